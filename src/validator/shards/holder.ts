@@ -19,6 +19,7 @@ import type { DataFolder } from "../../runtime/data-folder.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
 import type { Logger } from "../../runtime/log.js";
 import type { MeshFile } from "../../runtime/mesh-file.js";
+import { SwarmkeepError } from "../../statements/errors.js";
 import { knownAuthority } from "../issuing/authority.js";
 import { type CalledRoute, type ObservedLedger, routesWithCaller } from "../network/caller.js";
 import { custodyRoutes } from "../custody/custody-routes.js";
@@ -85,8 +86,11 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     };
     const nowSeconds = (): number => seconds(clock);
     const pin = hexlify(identity.pin);
-    const isOffered = (fleetId: number): boolean =>
-      projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
+    let hasCaughtUp = false;
+    const isOffered = (fleetId: number): boolean => {
+      if (!hasCaughtUp) throw catchingUp();
+      return projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
+    };
     const holding = new Holding({ context, ledger, store, nowSeconds, isOffered });
     const custody = {
       folder,
@@ -154,6 +158,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
         for (const event of batch.events) projection.apply(event);
         ledger.finalised = batch.through;
         if (!batch.upToDate) continue;
+        hasCaughtUp = true;
         source.finalityBlocks = Number(projection.genesis?.parameters.finalityBlocks ?? source.finalityBlocks);
         try {
           await follow(batch.through);
@@ -176,4 +181,13 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     await stop();
     throw error;
   }
+}
+
+/** Until then the holder may not have read its offer, and a refusal would make the registrar give up. */
+function catchingUp(): SwarmkeepError {
+  return new SwarmkeepError("this holder is still reading the ledger after its start", {
+    kind: "network",
+    code: "ledger-away",
+    advice: "Try again in a moment.",
+  });
 }

@@ -185,19 +185,20 @@ describe("a gateway as a shard holder", function () {
     expect(await causeOf(deliver(row(2, 1_000)))).to.equal("store-full");
     await holder.stop();
     holder = await start();
-    const [own] = holders.list;
-    const show = () => holders.sample(own as (typeof holders.list)[number], NAME, [row(1).id, row(2).id]);
-    for (;;) {
-      const shown = await show().catch((error: { code: string }) => error);
-      if ("shards" in shown) {
-        expect(shown.shards).to.deep.equal([row(1).bytes, null]);
-        expect(shown.count).to.equal(1);
-        break;
-      }
-      // Refuses until it has read the ledger again.
-      expect(shown.code).to.equal("not-offered");
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
+    const shown = await holders.sample(holders.list[0]!, NAME, [row(1).id, row(2).id]);
+    expect(shown.shards).to.deep.equal([row(1).bytes, null]);
+    expect(shown.count).to.equal(1);
+  });
+
+  it("lets its registrar wait until it has read the ledger after a start", async () => {
+    await holder.stop();
+    holder = await start();
+    // From now on the holder gets no events, until the ledger has refused it twice.
+    let refused = 0;
+    proxy.refuse = ({ method }) => (method === "eth_getLogs" && refused++ < 2 ? "hang up" : undefined);
+    expect((await holders.sample(holders.list[0]!, NAME, [])).count).to.equal(1);
+    expect(refused).to.be.above(2);
+    proxy.refuse = () => undefined;
   });
 
   it("waits for an unavailable ledger when it starts", async () => {
