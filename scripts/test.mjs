@@ -7,10 +7,10 @@
 // priority on the processor. The output of the contracts' tests is shown immediately, that of the others afterwards.
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { setPriority } from "node:os";
 import { dirname, join, normalize, sep } from "node:path";
 
 import { areCompiled } from "./contract-sources.mjs";
+import { runWatched } from "./watched-process.mjs";
 
 const SCENARIOS = join("test", "e2e", sep);
 /** The scenario of `npm test`: a mesh from its founding to a device that authenticates. */
@@ -60,30 +60,19 @@ const LONG = new Set(
 );
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
+/** A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process. */
+const SILENCE_SECONDS = 1_200;
+const EXIT_CHECK = join("test", "exit-check.ts");
 /** Files and results of the last `npm test`. */
 const RECORD = join("cache", "tests.json");
 
 const given = process.argv.slice(2);
 const mode = { "": "quick", "--all": "all", "--all --rest": "rest" }[given.join(" ")];
 
-function start(command, args, { niceness = 0, isShown = false } = {}) {
-  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"] });
-  if (child.pid !== undefined && niceness > 0) setPriority(child.pid, niceness);
-  const printed = [];
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes) => printed.push(bytes));
-  if (isShown) {
-    child.stdout.pipe(process.stdout, { end: false });
-    child.stderr.pipe(process.stderr, { end: false });
-  }
-  return new Promise((resolve, reject) => {
-    child.once("error", reject);
-    child.once("close", (code) => resolve({ ok: code === 0, text: Buffer.concat(printed).toString(), isShown }));
-  });
-}
-
+const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
 const hardhat = (args, options) => start("hardhat", ["test", ...args, "--no-compile"], options);
 /** Runs some files; none for an empty list, for which the runner would run all. */
-const mocha = (files, options) => (files.length === 0 ? undefined : hardhat(["mocha", ...files], options));
+const mocha = (files, options) => (files.length === 0 ? undefined : hardhat(["mocha", ...files, EXIT_CHECK], options));
 const compile = () => start("node", ["scripts/contracts.mjs", "--all"], { isShown: true, niceness: NICENESS });
 
 if (mode === undefined) {

@@ -1,0 +1,37 @@
+// Runs a command whose output is collected, and which cannot keep its caller waiting for ever.
+import { spawn } from "node:child_process";
+import { setPriority } from "node:os";
+
+/** Time for the last output after an exit. A process that the command left behind can keep the pipes open. */
+const DRAIN_MILLISECONDS = 5_000;
+
+/**
+ * Resolves with the output, and whether the command succeeded. It is killed after `silenceSeconds` without output.
+ * `isShown` passes the output on as it arrives.
+ */
+export function runWatched(command, args, { silenceSeconds, niceness = 0, isShown = false }) {
+  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"] });
+  if (child.pid !== undefined && niceness > 0) setPriority(child.pid, niceness);
+  const printed = [];
+  const print = (bytes, to) => {
+    printed.push(bytes);
+    if (isShown) to.write(bytes);
+  };
+  const silence = setTimeout(() => {
+    print(Buffer.from(`\nerror: ${command} printed nothing for ${silenceSeconds} s and was killed\n`), process.stderr);
+    child.kill("SIGKILL");
+  }, silenceSeconds * 1_000);
+  const read = (from, to) =>
+    from.on("data", (bytes) => {
+      silence.refresh();
+      print(bytes, to);
+    });
+  const streams = [read(child.stdout, process.stdout), read(child.stderr, process.stderr)];
+  child.once("exit", () => {
+    setTimeout(() => streams.forEach((stream) => stream.destroy()), DRAIN_MILLISECONDS).unref();
+  });
+  return new Promise((resolve, reject) => {
+    child.once("error", reject);
+    child.once("close", (code) => resolve({ ok: code === 0, text: Buffer.concat(printed).toString(), isShown }));
+  }).finally(() => clearTimeout(silence));
+}
