@@ -4,6 +4,7 @@ import { parseAddress } from "../src/ledger/address.js";
 import { parseBase64Body, parseBasicCredentials } from "../src/net/est-body.js";
 import { decodeError, encodeError } from "../src/net/error-body.js";
 import { formatEndpoint, parseEndpoint, parseListen } from "../src/net/endpoint.js";
+import { parseInterfaces } from "../src/net/mdns/links.js";
 import { decodeRecord } from "../src/operator/fleets/batch-folder.js";
 import { ADMISSION } from "../src/operator/proposals/kinds/admission.js";
 import { parseMember, parseRegistrar } from "../src/operator/mesh/genesis.js";
@@ -72,6 +73,7 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     textTarget("parseCount", "16", (text) => parseCount(text, "--count", 1_000)),
     textTarget("parseHours", "mon-fri 08:00-18:00", parseHours),
     textTarget("parseDuration", "90m", (text) => parseDuration(text, "--for")),
+    textTarget("parseInterfaces", "eth0,192.0.2.1", parseInterfaces),
     textTarget("parseListen", "127.0.0.1:0", parseListen),
     textTarget("parseNetwork", "10.20.0.0/16", parseNetwork),
     textTarget("parseJson", '{"a": 1}', (text) => parseJson(text, "body")),

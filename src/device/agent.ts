@@ -4,28 +4,16 @@
  */
 import { type Certificate, checkValidity, decodeCertificate, verifyCertificate } from "../certificate/certificate.js";
 import type { MeshTrust } from "../certificate/bundle.js";
-import {
-  type DrlHead,
-  type DrlProof,
-  type SignedDrlHead,
-  checkNotRevoked,
-  decodeDrlProof,
-  decodeSignedDrlHead,
-  verifyDrlHead,
-} from "../certificate/drl.js";
-import type { HeadMemory } from "../certificate/head-memory.js";
+import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../certificate/drl.js";
 import { verifyCertificateRequest } from "../certificate/pkcs10.js";
 import { makePresentation } from "../certificate/presentation.js";
 import { Refusal } from "../certificate/refusal.js";
 import { isSameKey } from "../certificate/same-key.js";
-import { MAXIMUM_CRL_LENGTH, verifyCrl } from "../certificate/x509-crl.js";
-import { meshAuthority } from "../certificate/x509-authority.js";
 import { PATH } from "../protocol/api.js";
 import { GatherError } from "../protocol/gather.js";
 import { type Clock, seconds, systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { COSE_ALG, type GroupAlgorithm, type KeyType, type RevocationReason } from "../statements/cose.js";
-import { when } from "../statements/time.js";
 import type { EvidenceSource, ObtainedRecord } from "./attestation.js";
 import type { Activate, MachineEvidence } from "./evidence/settings.js";
 import { renewalTime } from "./backoff.js";
@@ -34,9 +22,11 @@ import { openHeadMemory } from "./head-file.js";
 import { type IssuanceOptions, obtainCertificate } from "./issuance.js";
 import type { DeviceKeystore } from "./keystore.js";
 import { Mesh } from "./mesh.js";
+import type { Nearby, NeighbourOptions } from "./nearby/nearby.js";
 import { type Transport } from "./transport.js";
 import type { Provisioning } from "./provisioning.js";
 import { tooFewAnswers } from "./refusals.js";
+import { CRL_LIMITS, proofPath, revocationReaders } from "./revocation-data.js";
 import { revokeSelf } from "./revocation.js";
 import type { DeviceShards } from "./shards.js";
 import { type DeviceStore, type PemFile, damagedFile } from "./store.js";
@@ -47,6 +37,8 @@ export interface AgentOptions {
   readonly store: DeviceStore;
   readonly keystore: DeviceKeystore;
   readonly transport: Transport;
+  /** Local networks to ask (`openNearby`); give its transport as well, to use relays. Closed with the agent. */
+  readonly nearby?: Nearby | undefined;
   readonly checks: SigningChecks;
   readonly clock?: Clock;
   readonly random?: () => number;
@@ -146,6 +138,11 @@ export interface Agent {
   attest(source: EvidenceSource, options?: AskOptions & { readonly policy?: Uint8Array }): Promise<ObtainedRecord>;
   /** Provides the device's key from its shards; the code is loaded on first use. */
   shards(): Promise<DeviceShards>;
+  /**
+   * Answers devices on local networks while this one has a valid certificate, until `signal` is aborted: hands over its
+   * bundle and data about revocations, and relays connections to the committee.
+   */
+  serveNeighbours(options: NeighbourOptions, signal: AbortSignal): Promise<void>;
   /** Closes connections and the store, and erases keys. */
   close(): Promise<void>;
 }
@@ -166,8 +163,6 @@ export type AgentEvent =
   | { readonly event: "failed"; readonly error: unknown; readonly nextTry: number };
 
 const DEFAULT_ATTEMPTS = 5;
-/** The list of a large mesh has several megabytes. */
-const CRL_TIMEOUT_MILLISECONDS = 60_000;
 /** Seconds between attempts of a long-running agent after an error. */
 const RETRY_SECONDS = 60;
 /**
@@ -187,15 +182,16 @@ const proofMargin = ({ issued, expires }: DrlHead): number => Math.min(PROOF_MAR
  * ```
  */
 export async function createAgent(options: AgentOptions): Promise<Agent> {
-  const { store, keystore, transport, checks, clock = systemClock, random = Math.random } = options;
+  const { store, keystore, transport, nearby, checks, clock = systemClock, random = Math.random } = options;
   const { provisioning } = store;
   const { preSharedKey } = keystore;
   const credentials = deviceCredentials(store, keystore, clock);
-  const mesh = await Mesh.open({ store, preSharedKey, credentials, transport, checks, clock, random });
+  const mesh = await Mesh.open({ store, preSharedKey, credentials, transport, nearby, checks, clock, random });
   const memory = await openHeadMemory(store.headPath);
   const jitter = random();
   const newestCrl = await store.newestCrl();
   const context = { store, mesh, checks, clock, random };
+  const readers = revocationReaders(context, memory, newestCrl);
 
   const certificate = async (): Promise<Certificate | undefined> => {
     const stored = await store.certificate();
@@ -334,30 +330,12 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async head(signal) {
       await mesh.ensureCurrent([], signal);
-      return fetched(() =>
-        mesh.fetch(PATH.drlHead, (body) => verifiedHead(body, mesh.trust, seconds(clock), memory, checks), signal),
-      );
+      return fetched(() => mesh.fetch(PATH.drlHead, readers.head, signal));
     },
 
     async crl(signal) {
       await mesh.ensureCurrent([], signal);
-      const { meshId, keys } = mesh.trust;
-      const group = { authority: meshAuthority({ meshId, keys, crlUrl: undefined }), groupKey: keys.ed25519 };
-      const read = (body: Uint8Array): { readonly body: Uint8Array; readonly time: number } => {
-        const { thisUpdate: time, base } = verifyCrl(body, group, seconds(clock), checks.device);
-        if (base !== undefined)
-          throw new Refusal("wrong-kind", `the list contains only the changes since list ${base}`);
-        // Compared by time: an attacker with replaced keys could have signed a list with an arbitrarily high number.
-        if (time < newestCrl.value) {
-          throw new Refusal(
-            "head-rollback",
-            `the revocation list of ${when(time)} is older than that of ${when(newestCrl.value)}, which was seen before`,
-          );
-        }
-        return { body, time };
-      };
-      const limits = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: CRL_TIMEOUT_MILLISECONDS };
-      const newest = await fetched(() => mesh.fetch(PATH.crl, read, signal, limits));
+      const newest = await fetched(() => mesh.fetch(PATH.crl, readers.crl, signal, CRL_LIMITS));
       await newestCrl.raise(newest.time);
       return newest.body;
     },
@@ -374,13 +352,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async drlProof({ index = provisioning.index, algorithm = COSE_ALG.bls, signal } = {}) {
       await mesh.ensureCurrent([], signal);
-      const path = `${PATH.drlProof}/${index}?alg=${algorithm === COSE_ALG.bls ? "bls" : "ed25519"}`;
-      const read = (body: Uint8Array): Uint8Array => {
-        checkProof(decodeDrlProof(body), index, algorithm);
-        verifyDrlHead(decodeDrlProof(body), mesh.trust, seconds(clock), memory, checks);
-        return body;
-      };
-      const proof = await fetched(() => mesh.fetch(path, read, signal));
+      const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm);
+      const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal));
       checkNotRevoked(decodeDrlProof(proof), index);
       if (index === provisioning.index) await store.saveProof(proof);
       return proof;
@@ -461,6 +434,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return shards;
     },
 
+    async serveNeighbours(given, signal) {
+      const { serveNeighbours } = await import("./nearby/neighbour.js");
+      await serveNeighbours({ ...context, readers, own: nearby?.own }, given, signal);
+    },
+
     async close() {
       shards?.close();
       mesh.close();
@@ -482,30 +460,6 @@ async function renewOrEnrol(agent: Agent, signal: AbortSignal): Promise<Certific
     const refused = error instanceof SwarmkeepError || error instanceof Refusal;
     if (refused && ENROL_AGAIN.has(error.code)) return agent.enrol({ signal });
     throw error;
-  }
-}
-
-function verifiedHead(
-  body: Uint8Array,
-  trust: MeshTrust,
-  now: number,
-  memory: HeadMemory,
-  checks: SigningChecks,
-): SignedDrlHead {
-  const signed = decodeSignedDrlHead(body);
-  verifyDrlHead({ head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls }, trust, now, memory, checks);
-  return signed;
-}
-
-/** Checks that this is the requested proof; a proof that shows a revocation is valid too. */
-function checkProof(proof: DrlProof, index: number, algorithm: GroupAlgorithm): void {
-  if (proof.algorithm !== algorithm) {
-    throw new Refusal("wrong-kind", `the revocation proof uses algorithm ${proof.algorithm} instead of ${algorithm}`);
-  }
-  try {
-    checkNotRevoked(proof, index);
-  } catch (error) {
-    if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
   }
 }
 

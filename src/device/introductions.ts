@@ -7,7 +7,7 @@ import type { Client, Trust } from "../net/client.js";
 import { parseEndpoint } from "../net/endpoint.js";
 import { AHEAD, type Introduction, decodeIntroduction } from "../protocol/ahead.js";
 import { type CommitmentAnswer, PATH } from "../protocol/api.js";
-import { systemClock } from "../runtime/clock.js";
+import { systemClock, untilAborted } from "../runtime/clock.js";
 import type { Transport } from "./transport.js";
 
 /** Maximum length of a bundle. */
@@ -140,14 +140,4 @@ function isEndpoint(text: string): boolean {
   } catch {
     return false;
   }
-}
-
-function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return work;
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason as Error);
-    if (signal.aborted) return abort();
-    signal.addEventListener("abort", abort, { once: true });
-    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-  });
 }

@@ -2,19 +2,16 @@
  * The device's view of the mesh: its trust, and the validators that it can ask. Any of them may be unreachable, slow,
  * busy or dishonest, so all answers are verified.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { RemoteError } from "../net/error-body.js";
 import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } from "../net/client.js";
 import { MemberServers } from "../net/member-servers.js";
-import { type MeshTrust, decodeBundle, verifyBundle } from "../certificate/bundle.js";
+import { type MeshTrust, verifyBundle } from "../certificate/bundle.js";
 import type { CommitteeList, CommitteeMember } from "../certificate/committee-list.js";
 import { Refusal } from "../certificate/refusal.js";
-import { equalBytes } from "../crypto/bytes.js";
 import type { SignatureChecks } from "../certificate/signatures.js";
-import { isHandover, isSameKeys } from "../certificate/succession.js";
-import type { CommitmentAnswer } from "../protocol/api.js";
+import { type CommitmentAnswer, PATH } from "../protocol/api.js";
 import { type GatherOptions, GatherError, type Gathered, gather } from "../protocol/gather.js";
 import { preSharedKeyIdentity, validatorPreSharedKey } from "../protocol/pre-shared-key.js";
 import { type Clock, seconds } from "../runtime/clock.js";
@@ -22,8 +19,10 @@ import { SwarmkeepError } from "../runtime/errors.js";
 import { type Quorum, quorumOf } from "../statements/quorum.js";
 import { when } from "../statements/time.js";
 import { AheadBook, type AheadPlan, planAhead } from "./ahead.js";
+import { expectSuccession, isCertifiedBy, isNewer, lacks } from "./bundle-rules.js";
 import { Introductions } from "./introductions.js";
 import { MemberTimes } from "./member-times.js";
+import { type FetchLimits, type Nearby, orFromNearby } from "./nearby/nearby.js";
 import { type DeviceStore, damagedFile } from "./store.js";
 import type { Transport } from "./transport.js";
 
@@ -36,6 +35,8 @@ export interface MeshOptions {
    */
   readonly credentials?: () => Promise<ClientCredentials | undefined>;
   readonly transport: Transport;
+  /** A further source of bundles and other public data. */
+  readonly nearby?: Nearby | undefined;
   readonly checks: SignatureChecks;
   readonly clock: Clock;
   /** Numbers in [0, 1), to spread devices over validators. */
@@ -60,6 +61,8 @@ export type Asking = "itself" | "anyone";
 const BUNDLE_SOURCES = 3;
 /** Additional members that are asked, to tolerate an unreachable one. */
 const SPARE = 1;
+/** Lookups on the local network by a device that knows no validator. */
+const FIRST_LOOKUPS = 3;
 
 export class Mesh {
   readonly #options: MeshOptions;
@@ -207,7 +210,7 @@ export class Mesh {
   }
 
   /**
-   * Asks validators for a newer bundle: the given ones, those of the committee, and those of the provisioning file.
+   * Asks for a newer bundle: servers nearby, then validators: the given ones, those of the committee, and those of the provisioning file.
    * Returns whether one was stored. Skips unreachable and dishonest ones, and does not wait for the slowest.
    * @param recovered see `adopt`
    * @param messages see `ensureCurrent`
@@ -220,11 +223,16 @@ export class Mesh {
     recovered?: Uint8Array,
     messages = 0,
   ): Promise<boolean> {
-    const { store, transport } = this.#options;
+    const { store, transport, nearby } = this.#options;
     const listed = this.#trust?.committee === undefined ? [] : this.#ordered().map(({ endpoint }) => endpoint);
     const sources = [...new Set([...endpoints, ...listed, ...store.provisioning.validators])].filter(Boolean);
+    const accept = async (bundle: Uint8Array): Promise<boolean> =>
+      (await this.adopt(bundle, recovered)) && this.#trust?.committee !== undefined;
+    const attempts = sources.length === 0 ? FIRST_LOOKUPS : 1;
+    const problems = nearby === undefined ? [] : await nearby.fetch(PATH.bundle, accept, { signal, attempts });
+    if (problems === undefined) return true;
     if (sources.length === 0) {
-      if (this.#trust === undefined) throw noBundleFound([]);
+      if (this.#trust === undefined) throw noBundleFound(problems);
       return false;
     }
     this.#introductions?.close();
@@ -248,7 +256,7 @@ export class Mesh {
       await gather({ members: sources, needed, spare, ask, isFinal, patienceMilliseconds, ...(signal && { signal }) });
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
-      if (this.#trust === undefined) throw noBundleFound(error.failures.map((failure) => failure.error));
+      if (this.#trust === undefined) throw noBundleFound([...error.failures.map((one) => one.error), ...problems]);
     }
     return taken;
   }
@@ -390,17 +398,24 @@ export class Mesh {
     }
   }
 
+  /** Returns public data of members, or of servers nearby if members fail or are slow. @throws as `fetchFromMembers` */
+  fetch<T>(path: string, read: (body: Uint8Array) => T, signal?: AbortSignal, limits: FetchLimits = {}): Promise<T> {
+    const { nearby } = this.#options;
+    const fromMembers = (stop?: AbortSignal): Promise<T> => this.fetchFromMembers(path, read, stop, limits);
+    return nearby ? orFromNearby(fromMembers, nearby, { path, read, limits }, signal) : fromMembers(signal);
+  }
+
   /**
    * Returns the first valid answer of any member. `read` throws for an invalid one. If no member has a valid answer,
    * members of a newer list are asked: a device that was offline for many epochs may only know members that are gone,
    * or whose certificate or keys are outdated. Members that sent a Retry-After are asked once more after that time.
    * @throws GatherError, or the signal's reason
    */
-  async fetch<T>(
+  async fetchFromMembers<T>(
     path: string,
     read: (body: Uint8Array) => T,
     signal?: AbortSignal,
-    limits: Pick<ClientRequest, "maximumAnswerBytes" | "timeoutMilliseconds"> = {},
+    limits: FetchLimits = {},
   ): Promise<T> {
     const once = async (): Promise<T> => {
       const { parts } = await this.ask(
@@ -422,61 +437,22 @@ export class Mesh {
   }
 
   close(): void {
+    this.#options.nearby?.close();
     this.#introductions?.close();
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
   }
 }
 
-/** Whether the trust has a later generation, or the same generation with a committee list of a later tick. */
-function isNewer(found: MeshTrust, known: MeshTrust): boolean {
-  if (found.generation !== known.generation) return found.generation > known.generation;
-  return (found.committee?.tick ?? -1) > (known.committee?.tick ?? -1);
-}
-
-/**
- * Whether parts of a bundle were removed: the committee list, without which the device has no validators to ask for
- * another bundle, or the link to its keys, without which the previous keys are no longer accepted during the handover
- * time.
- */
-function lacks(found: MeshTrust, known: MeshTrust, now: number): boolean {
-  const { former } = known;
-  const endsHandover = former !== undefined && found.generation === known.generation && isHandover(former, now);
-  return (
-    (known.committee !== undefined && found.committee === undefined) || (endsHandover && found.former === undefined)
-  );
-}
-
 function noBundleFound(problems: readonly unknown[]): SwarmkeepError {
   const reasons = problems.map((problem) => (problem instanceof Error ? problem.message : String(problem)));
-  const told = reasons.length === 0 ? "no validator's address is known" : [...new Set(reasons)].join("; ");
+  const told = reasons.length === 0 ? "no validator's address is known" : [...new Set(reasons)].slice(0, 4).join("; ");
   return new SwarmkeepError(`no validator gave a trust bundle under the pinned root: ${told}`, {
     kind: "network",
     code: "no-bundle-found",
-    advice: "Give a validator with --validator <host:port>, or give a bundle with --bundle <file>.",
+    advice:
+      "Give a validator with --validator <host:port>, a local network with --discover, or a bundle with --bundle.",
     details: { reasons },
-  });
-}
-
-/** Whether this is the SHA-256 of the root CA's certificate for the bundle's newest keys. */
-function isCertifiedBy(fingerprint: Uint8Array, bundle: Uint8Array, { generations }: MeshTrust): boolean {
-  const newest = decodeBundle(bundle).crossCertificates.at(-1);
-  const isOfRoot = generations.at(-1)?.link === undefined;
-  return isOfRoot && newest !== undefined && equalBytes(sha256(newest), fingerprint);
-}
-
-/**
- * A device accepts new group keys only if the previous ones signed them, generation by generation. An attacker with the
- * root CA's key can therefore deceive only devices that have no bundle yet.
- */
-function expectSuccession(found: MeshTrust, pinned: MeshTrust): void {
-  const since = found.generations.filter(({ generation }) => generation >= pinned.generation);
-  const [first, ...later] = since;
-  const same = first?.generation === pinned.generation && isSameKeys(first.keys, pinned.keys);
-  if (same && later.every(({ link }) => link !== undefined)) return;
-  const what = `group keys of generation ${found.generation} that do not follow the pinned ones of generation ${pinned.generation}`;
-  throw new Refusal("wrong-mesh", `the bundle has ${what}, without a signature by the old keys`, {
-    field: "bundle.crossCertificates",
   });
 }
 

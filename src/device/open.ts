@@ -18,6 +18,7 @@ import {
   openSealedKeystore,
   type KeystoreOptions,
 } from "./keystore.js";
+import type { Nearby } from "./nearby/nearby.js";
 import type { Transport } from "./transport.js";
 import type { Provisioning } from "./provisioning.js";
 import { type DeviceStore, createDeviceStore, openDeviceStore } from "./store.js";
@@ -84,6 +85,24 @@ export async function initDevice(
 export interface OpenOptions {
   /** How this machine collects evidence, from now on; by default as before, and at first with the TPM. */
   readonly evidence?: Settings.EvidenceSettings | undefined;
+  /** Interfaces on which it asks for validators and neighbours, as for `openNearby`; by default none. */
+  readonly discover?: readonly string[] | undefined;
+}
+
+/**
+ * Lets an agent ask local networks for validators and neighbours. Nothing is sent until the agent needs them.
+ * @param interfaces names or IPv4 addresses; `all` for every one except loopback
+ * @throws SwarmkeepError `bad-interface`
+ * @example
+ * ```ts
+ * const nearby = await openNearby(store.provisioning, ["127.0.0.1"]);
+ * const own = await createAgent({ store, keystore, nearby, transport: nearby.transport, checks: await loadChecks() });
+ * own.provisioning.index; // => 257
+ * ```
+ */
+export async function openNearby({ meshId }: Provisioning, interfaces: readonly string[]): Promise<Nearby> {
+  const { openLocalNetwork } = await import("./nearby/local-network.js");
+  return openLocalNetwork(interfaces, meshId);
 }
 
 const evidenceFile = ({ folder }: DeviceStore): string => folder.file("evidence.json");
@@ -137,16 +156,18 @@ export function withStoredEvidence(
 export async function openDevice(
   path: string,
   passphrase: string,
-  { evidence: given }: OpenOptions = {},
+  { evidence: given, discover }: OpenOptions = {},
 ): Promise<{ readonly agent: Agent; readonly keystore: SealedKeystore }> {
   const store = await openDeviceStore(path);
   try {
     if (given !== undefined) await (await loadSettings()).storeEvidenceSettings(evidenceFile(store), given);
     const machine = withStoredEvidence(store, await openSealedKeystore(store.folder, passphrase));
     const { keystore } = machine;
+    const nearby = discover && (await openNearby(store.provisioning, discover));
+    const transport = nearby?.transport ?? tlsTransport;
     return {
       keystore,
-      agent: await createAgent({ store, ...machine, transport: tlsTransport, checks: await loadChecks() }),
+      agent: await createAgent({ store, ...machine, transport, nearby, checks: await loadChecks() }),
     };
   } catch (error) {
     await store.close();

@@ -33,6 +33,8 @@ export interface ClientOptions {
   readonly maximumAnswerBytes?: number;
   /** How long an unused connection is kept; 20,000 if not given, which is less than a server keeps it. */
   readonly idleMilliseconds?: number;
+  /** Opens connections; by default directly. */
+  readonly open?: typeof openConnection;
 }
 
 export interface ClientRequest {
@@ -85,7 +87,7 @@ export interface Client {
 const MAXIMUM_IDLE = 3;
 
 export function createClient(options: ClientOptions): Client {
-  const { endpoint, timeoutMilliseconds = 10_000, maximumAnswerBytes = 65_536 } = options;
+  const { endpoint, timeoutMilliseconds = 10_000, maximumAnswerBytes = 65_536, open = openConnection } = options;
   let { trust } = options;
   const idle = new IdleConnections(options.idleMilliseconds ?? 20_000);
 
@@ -99,7 +101,7 @@ export function createClient(options: ClientOptions): Client {
     for (;;) {
       const credentials = options.credentials?.();
       const kept = idle.take(credentials);
-      const connection = kept ?? (await openConnection(endpoint, trust, signal, credentials));
+      const connection = kept ?? (await open(endpoint, trust, signal, credentials));
       let answer: RawAnswer;
       try {
         answer = await attempt(connection, request, signal);

@@ -52,16 +52,26 @@ export class Unanswered extends Error {
   }
 }
 
-/** @throws SwarmkeepError; the reason of `signal` once it is aborted. */
+/**
+ * @param tunnel a stream to the endpoint, which is used in place of a TCP connection and closed with this one
+ * @throws SwarmkeepError; the reason of `signal` once it is aborted.
+ */
 export function openConnection(
   endpoint: Endpoint,
   trust: Trust,
   signal: AbortSignal,
   credentials?: ClientCredentials,
+  tunnel?: Duplex,
 ): Promise<Connection> {
   return new Promise((resolve, reject) => {
+    if (signal.aborted) tunnel?.destroy();
     signal.throwIfAborted();
-    const socket = connect({ ...endpoint, ...tlsOptions(endpoint, trust, credentials) });
+    const socket = connect({
+      ...endpoint,
+      ...tlsOptions(endpoint, trust, credentials),
+      ...(tunnel && { socket: tunnel }),
+    });
+    if (tunnel !== undefined) socket.once("close", () => tunnel.destroy());
     const abort = (): void => void socket.destroy(signal.reason as Error);
     const fail = (error: unknown): void => {
       signal.removeEventListener("abort", abort);

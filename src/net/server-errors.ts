@@ -1,5 +1,6 @@
 /** Converts every error of a server to a typed one: those of handlers, of the web framework and of the HTTP parser. */
 import type { Socket } from "node:net";
+import type { Writable } from "node:stream";
 
 import { systemCode } from "../runtime/errors.js";
 import { SwarmkeepError } from "../statements/errors.js";
@@ -80,7 +81,11 @@ export function answerBadRequest(error: Error & { code?: string }, socket: Socke
     socket.destroy();
     return;
   }
-  const answer = refusal(PARSER_STATUS.get(error.code ?? "") ?? 400, error);
+  endWithError(socket, refusal(PARSER_STATUS.get(error.code ?? "") ?? 400, error));
+}
+
+/** Answers on a connection that no HTTP server handles any longer, and ends it. */
+export function endWithError(socket: Writable, answer: SwarmkeepError): void {
   const body = encodeError(answer);
   const head = `HTTP/1.1 ${statusOf(answer)} ${answer.code}\r\ncontent-type: application/cbor\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n`;
   socket.end(Buffer.concat([Buffer.from(head), body]));

@@ -29,6 +29,17 @@ export const systemClock: Clock = {
     }),
 };
 
+/** Waits for `work`, which goes on if the signal is aborted. @throws the signal's reason */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) return abort();
+    signal.addEventListener("abort", abort, { once: true });
+    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
 /** A clock that advances only on request. */
 export class FakeClock implements Clock {
   #now: number;

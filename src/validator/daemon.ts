@@ -29,6 +29,7 @@ import { type Parts, assemble } from "./assembly.js";
 import type { HeadStore } from "./revocation/head-store.js";
 import { HistoryMark } from "./chain/history-mark.js";
 import { LedgerWatch } from "./chain/ledger-watch.js";
+import { announceValidator } from "./network/announcing.js";
 import { Listening } from "./network/listening.js";
 import { EntryWatch, ensureRegistered } from "./committee/membership.js";
 import { meshContext } from "./mesh-context.js";
@@ -159,6 +160,7 @@ class Validator implements RunningValidator {
       log,
       limits,
     });
+    atEnd(await announceValidator(settings, { meshId: mesh.meshId, server: this.#listening.server, log }));
 
     const { projection } = signingStatus;
     const registered = {

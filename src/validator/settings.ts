@@ -11,6 +11,7 @@ import { readBlsKeystore, writeBlsKeystore } from "../runtime/bls-keystore.js";
 import type { DataFolder } from "../runtime/data-folder.js";
 import { type KdfCost, type Sealer, STRONG_KDF, openSealer } from "../runtime/sealed-file.js";
 import { parseEndpoint, parseListen } from "../net/endpoint.js";
+import { checkInterfaces } from "../net/mdns/links.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../net/tls-identity.js";
 import { encodeScalar, g1, randomScalar } from "../crypto/group.js";
 import { type AcmeSettings, parseAcmeSettings } from "./acme/settings.js";
@@ -37,6 +38,8 @@ export interface ValidatorSettings extends CustodySettings, AcmeSettings {
   readonly crlListen?: string;
   /** `host:port` of EST and ACME, a separate port because their clients use TLS 1.2; none by default. */
   readonly estListen?: string;
+  /** Names or addresses of the interfaces on which it answers multicast DNS; none by default. */
+  readonly announce?: readonly string[];
   /** Maximum bytes of shards for devices; 1 GiB by default. */
   readonly shardQuotaBytes?: number;
   /** Node in a private IPFS network for its shards; none by default. */
@@ -202,6 +205,7 @@ export function checkSettings(settings: ValidatorSettings): void {
   const { postEvery, shardQuotaBytes, maximumFeeGwei } = settings;
   parseEndpoint(String(endpoint));
   if (settings.ipfs !== undefined) checkIpfsSettings(settings.ipfs);
+  checkInterfaces(settings.announce ?? []);
   checkCustody(settings);
   parseAcmeSettings(settings);
   for (const address of [crlListen, estListen]) if (address !== undefined) parseListen(String(address));

@@ -9,6 +9,7 @@ import {
   createSealedKeystore,
   openSealedKeystore,
 } from "../../src/device/keystore.js";
+import type { Nearby } from "../../src/device/nearby/nearby.js";
 import { withStoredEvidence } from "../../src/device/open.js";
 import type { Provisioning } from "../../src/device/provisioning.js";
 import { type DeviceStore, createDeviceStore, openDeviceStore } from "../../src/device/store.js";
@@ -53,7 +54,12 @@ export async function makeDevice(
 }
 
 /** Opens a device like after a restart. */
-export async function openTestDevice(mesh: TestMesh, path: string, transport = mesh.transport): Promise<TestDevice> {
+export async function openTestDevice(
+  mesh: TestMesh,
+  path: string,
+  transport = mesh.transport,
+  nearby?: Nearby,
+): Promise<TestDevice> {
   const store = await openDeviceStore(path);
   const machine = withStoredEvidence(store, await openSealedKeystore(store.folder, PASSPHRASE));
   const { clock } = mesh;
@@ -61,7 +67,7 @@ export async function openTestDevice(mesh: TestMesh, path: string, transport = m
     path,
     store,
     keystore: machine.keystore,
-    agent: await createAgent({ store, ...machine, transport, checks, clock, random: () => 0.5 }),
+    agent: await createAgent({ store, ...machine, transport, nearby, checks, clock, random: () => 0.5 }),
   };
 }
 

@@ -34,6 +34,7 @@ describe("the agent of a device", () => {
       "@noble/curves",
       "@noble/hashes",
       "cborg",
+      "multicast-dns",
       "shamir-secret-sharing",
       "sodium-native",
     ]);

@@ -43,11 +43,20 @@ import {
 import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../shared/options.js";
 import { nowSeconds, readObject } from "../shared/trust.js";
 import { readPrivateKey, registerInit } from "./init.js";
+import {
+  type AnnounceOptions,
+  type DiscoverOptions,
+  discoveryOf,
+  neighbourService,
+  registerDiscover,
+  withAnnounceOptions,
+  withDiscoverOption,
+} from "./nearby.js";
 import { registerShardCommands } from "./shards.js";
 
 type Device = Awaited<ReturnType<typeof openDevice>>;
 
-interface CertificateOptions {
+interface CertificateOptions extends DiscoverOptions {
   readonly alg?: string;
   readonly lifetime?: string;
   readonly scope?: string;
@@ -65,7 +74,7 @@ interface EnrollOptions extends CertificateOptions, EvidenceOptions {
   readonly key?: string;
 }
 
-interface RecoverOptions {
+interface RecoverOptions extends DiscoverOptions {
   readonly certificate: string;
   readonly validator?: readonly string[];
   readonly bundle?: string;
@@ -77,7 +86,7 @@ interface CsrOptions {
   readonly name?: readonly string[];
 }
 
-interface ProveOptions {
+interface ProveOptions extends DiscoverOptions {
   readonly challengeFile?: string;
   readonly audience?: string;
   readonly stapled?: boolean;
@@ -85,7 +94,7 @@ interface ProveOptions {
 }
 
 function withCertificateOptions(command: Command): Command {
-  return command
+  return withDiscoverOption(command)
     .option("--alg <name>", "the group key that signs the certificate: bls or ed25519")
     .option("--lifetime <time>", "lifetime of the certificate, such as 24h; by default that of the provisioning file")
     .option("--scope <scope>", "scope of the certificate; by default that of the provisioning file")
@@ -97,6 +106,7 @@ function withCertificateOptions(command: Command): Command {
 
 export function register(group: Command): void {
   registerInit(group);
+  registerDiscover(group);
 
   withEndorsementOption(withEvidenceOptions(withCertificateOptions(group.command("enroll"))))
     .alias("enrol")
@@ -107,13 +117,12 @@ export function register(group: Command): void {
     .option("--key <file>", "private key of the certificate request, PEM, if it is not the device's key")
     .action(action(enroll));
 
-  withCertificateOptions(group.command("renew"))
+  withAnnounceOptions(withCertificateOptions(group.command("renew")))
     .description("renew the certificate")
     .option("--watch", "keep renewing before expiry until stopped")
     .action(action(renew));
 
-  group
-    .command("run")
+  withAnnounceOptions(withDiscoverOption(group.command("run")))
     .description(
       "keep certificate, key, CA certificate and revocation list up to date for other programs until stopped",
     )
@@ -136,8 +145,7 @@ export function register(group: Command): void {
 
   group.command("show").description("show this device and its certificate; needs no passphrase").action(action(show));
 
-  group
-    .command("prove")
+  withDiscoverOption(group.command("prove"))
     .description("answer a challenge with a presentation")
     .argument("[challenge]", "16 to 64 bytes in hexadecimal digits")
     .option("--challenge-file <file>", "file with the challenge's bytes; - is the standard input")
@@ -149,8 +157,7 @@ export function register(group: Command): void {
     )
     .action(action(prove));
 
-  group
-    .command("recover")
+  withDiscoverOption(group.command("recover"))
     .description("accept recovered group keys that the root CA certified, after the old ones were lost or compromised")
     .requiredOption(
       "--certificate <sha256>",
@@ -162,14 +169,13 @@ export function register(group: Command): void {
 
   registerShardCommands(group, (context, work) => withDevice(context, {}, ({ agent }, signal) => work(agent, signal)));
 
-  group
-    .command("revoke")
+  withDiscoverOption(group.command("revoke"))
     .description("revoke this device permanently")
     .requiredOption("--reason <name>", "keyCompromise, cessationOfOperation, superseded, unspecified, ...")
     .action(
-      action<{ reason: string }>(async (context, { reason }) => {
+      action<DiscoverOptions & { reason: string }>(async (context, { reason, ...options }) => {
         const code = parseReason(reason);
-        await withDevice(context, {}, async ({ agent }) => {
+        await withDevice(context, discoveryOf(options), async ({ agent }) => {
           await agent.revoke(code);
           const { index } = agent.provisioning;
           context.print(
@@ -226,7 +232,7 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
   const key = options.key === undefined ? undefined : await readPrivateKey(options.key);
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
   const evidence = await evidenceSettings(options);
-  await withDevice(context, { evidence }, async ({ agent, keystore }, signal) => {
+  await withDevice(context, { evidence, ...discoveryOf(options) }, async ({ agent, keystore }, signal) => {
     if (bundle !== undefined) await agent.adoptBundle(bundle);
     if (key !== undefined) await keystore.add(key);
     const validators = options.validator ?? [];
@@ -240,7 +246,7 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
 async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
   const certificate = parseHex(options.certificate.replaceAll(":", ""), "--certificate", 32);
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
-  await withDevice(context, {}, async ({ agent }, signal) => {
+  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
     const taken =
       bundle === undefined
         ? await agent.refreshBundle(options.validator, signal, certificate)
@@ -261,16 +267,19 @@ function requestOf(content: Uint8Array): Uint8Array {
 
 async function renew(
   context: CommandContext,
-  options: CertificateOptions & { readonly watch?: boolean },
+  options: CertificateOptions & AnnounceOptions & { readonly watch?: boolean },
 ): Promise<void> {
   const wanted = certificateOptions(options);
-  await withDevice(context, {}, async ({ agent }, signal) => {
+  const besideNeighbours = neighbourService(context, options, options.watch === true);
+  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
     if (options.watch !== true) return report(context, await agent.renew({ ...wanted, signal }));
     try {
-      await agent.keepCertified(signal, (event) => {
-        if (event.event === "certified") report(context, event.certificate);
-        else process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
-      });
+      await besideNeighbours(agent, () =>
+        agent.keepCertified(signal, (event) => {
+          if (event.event === "certified") report(context, event.certificate);
+          else process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
+        }),
+      );
     } catch (error) {
       // An interruption is the normal end of --watch.
       if (!signal.aborted) throw error;
@@ -297,7 +306,7 @@ async function makeCsr(context: CommandContext, { out, scope, name: names = [] }
   });
 }
 
-interface RunOptions {
+interface RunOptions extends DiscoverOptions, AnnounceOptions {
   readonly out: string;
   readonly hook?: string;
   readonly interval: string;
@@ -315,7 +324,8 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
     const news = files.length > 0 ? files.join(", ") : "no changes";
     context.print({ folder, files }, `${news} in ${folder}`);
   };
-  await withDevice(context, {}, async ({ agent, keystore }, signal) => {
+  const besideNeighbours = neighbourService(context, options, !once);
+  await withDevice(context, discoveryOf(options), async ({ agent, keystore }, signal) => {
     if ((await agent.certificate()) === undefined) report(context, await agent.enrol({ signal }));
     const common = { agent, keystore, folder, hook, intervalSeconds };
     if (once) {
@@ -328,13 +338,15 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
       else failed(event.error);
     };
     try {
-      await Promise.all([
-        keepTlsFolder({ ...common, onEvent }, signal),
-        agent.keepCertified(signal, (event) => {
-          if (event.event === "certified") report(context, event.certificate);
-          else failed(event.error);
-        }),
-      ]);
+      await besideNeighbours(agent, () =>
+        Promise.all([
+          keepTlsFolder({ ...common, onEvent }, signal),
+          agent.keepCertified(signal, (event) => {
+            if (event.event === "certified") report(context, event.certificate);
+            else failed(event.error);
+          }),
+        ]),
+      );
     } catch (error) {
       // An interruption is the normal end.
       if (!signal.aborted) throw error;
@@ -395,7 +407,7 @@ async function prove(context: CommandContext, options: ProveOptions, text?: stri
       { kind: "usage", code: "bad-challenge", advice: "Copy the verifier's complete challenge." },
     );
   }
-  await withDevice(context, {}, async ({ agent }, signal) => {
+  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
     const { audience, stapled, out } = options;
     const presentation = await agent.prove(challenge, {
       ...(audience !== undefined && { audience }),

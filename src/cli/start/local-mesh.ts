@@ -176,7 +176,8 @@ async function initialiseAll(
       try {
         const listen = `127.0.0.1:${port}`;
         // A free port is chosen when the validator starts, and passed to EST clients.
-        const settings = { listen, endpoint: listen, scope: SCOPE, estListen: "127.0.0.1:0", ...custody };
+        const local = { estListen: "127.0.0.1:0", announce: ["127.0.0.1"] };
+        const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...custody };
         const initialise = (before?: ValidatorSettings): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, {
             settings: { ...settings, ...before, ...custody },

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { hexlify } from "ethers";
 
 import { parseListen } from "../../net/endpoint.js";
+import { parseInterfaces } from "../../net/mdns/links.js";
 import { openDataFolder } from "../../runtime/data-folder.js";
 import { createLogger } from "../../runtime/log.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -48,6 +49,7 @@ interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly estListen?: string;
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
+  readonly announce?: string | false;
   readonly sidePort?: string;
   readonly crlListen?: string;
   readonly postEvery?: string;
@@ -89,6 +91,11 @@ export function register(group: Command): void {
         "networks such as 10.20.0.0/16 to which it connects for ACME challenges, besides public addresses",
       )
       .option("--acme-resolver <address:port...>", "name servers for ACME challenges (default: those of this machine)")
+      .option(
+        "--announce <interfaces>",
+        "answer devices by multicast DNS on these interfaces, such as eth0,wlan0, or all",
+      )
+      .option("--no-announce", "stop answering multicast DNS, as by default")
       .option("--side-port <port>", "loopback port of /health and /metrics")
       .option("--crl-listen <host:port>", "address for certificate revocation lists over plain HTTP")
       .option("--post-every <n>", "post every n-th scheduled revocation head to the ledger; 0 for none")
@@ -175,6 +182,7 @@ export function register(group: Command): void {
 function settingsOf(options: InitOptions, before: ValidatorSettings | undefined): ValidatorSettings {
   const addresses = addressesOf(options, before);
   const scope = options.scope ?? before?.scope ?? missing("--scope <scope>");
+  const { announce } = options;
   const sidePort = number(options.sidePort);
   const postEvery = number(options.postEvery);
   const maximumFeeGwei = number(options.maxFee);
@@ -186,6 +194,7 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
     ...(options.estListen === undefined ? {} : { estListen: options.estListen }),
     ...(options.acmeNetwork === undefined ? {} : { acmeNetworks: options.acmeNetwork }),
     ...(options.acmeResolver === undefined ? {} : { acmeResolvers: options.acmeResolver }),
+    ...(announce === undefined ? {} : { announce: announce === false ? [] : parseInterfaces(announce) }),
     ...(sidePort === undefined ? {} : { sidePort }),
     ...(options.crlListen === undefined ? {} : { crlListen: options.crlListen }),
     ...(postEvery === undefined ? {} : { postEvery }),

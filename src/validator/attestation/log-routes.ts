@@ -5,7 +5,7 @@ import { PATH } from "../../protocol/api.js";
 import { BATCH_BYTES } from "../../protocol/attestation-batches.js";
 import { seatOf } from "../committee/committee.js";
 import { type CalledRoute, expectMember, expectValidator } from "../network/caller.js";
-import { indexParameter } from "../network/parameters.js";
+import { indexParameter } from "../../net/parameters.js";
 import type { SigningStatus } from "../signing-status.js";
 import type { LogKeeper } from "./log-keeper.js";
 

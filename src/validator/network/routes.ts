@@ -52,7 +52,7 @@ import type { HostNameBook } from "../est/host-name-book.js";
 import { hostNameRoutes } from "../est/host-name-routes.js";
 import { coSignDirectory, ofAnchors, ofRecords } from "../signing/directory-signing.js";
 import { coSignStatement } from "../signing/proposals.js";
-import { indexParameter } from "./parameters.js";
+import { indexParameter } from "../../net/parameters.js";
 import { holderRoutes } from "../shards/holder-routes.js";
 import type { Holding } from "../shards/holding.js";
 import type { Inheritance } from "../committee/inheritance.js";

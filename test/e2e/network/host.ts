@@ -9,7 +9,7 @@ const RELAY = fileURLToPath(new URL("./relay.mjs", import.meta.url));
 /** Reserved for network tests (RFC 2544). */
 const NETWORK = "198.18.77";
 /** No interface has this address: packets to it are lost without an error. */
-const NOWHERE = "02:00:00:00:ff:ff";
+export const NOWHERE = "02:00:00:00:ff:ff";
 
 export interface HostOptions {
   /** Number from 1 to 254. */

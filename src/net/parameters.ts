@@ -1,5 +1,5 @@
 /** Parameters in the paths and queries of requests. */
-import { HttpError } from "../../net/error-body.js";
+import { HttpError } from "./error-body.js";
 
 /** @throws HttpError `bad-request` */
 export function indexParameter(text: string | undefined): number {
