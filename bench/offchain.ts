@@ -14,6 +14,7 @@ import { estOverCfssl } from "./offchain/estOverCfssl.js";
 import { explorerIndexOverGetLogs } from "./offchain/explorerIndexOverGetLogs.js";
 import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/explorerPerSecond.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
+import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
 import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain/installedMegabytes.js";
 import {
@@ -86,4 +87,5 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   validatorResidentMegabytes,
   idleValidatorCpuPercent,
   idleValidatorCpuPercentPublic,
+  floodedValidatorCpuPercent,
 ];
