@@ -44,6 +44,32 @@ export function lagrangeAt(seats: readonly number[], point: number, order: bigin
   });
 }
 
+/**
+ * The coefficients at zero as `factor` times short integers, which may be negative. With seats up to 7 these have at
+ * most 8 bits instead of 255, so that interpolating points takes one long multiplication instead of one for each seat.
+ */
+export function shortLagrangeAtZero(
+  seats: readonly number[],
+  order: bigint,
+): { readonly integers: readonly bigint[]; readonly factor: bigint } {
+  expectSeats(seats);
+  const fractions = seats.map((seat) => {
+    const others = seats.filter((other) => other !== seat);
+    const numerator = others.reduce((product, other) => product * BigInt(other), 1n);
+    const denominator = others.reduce((product, other) => product * BigInt(other - seat), 1n);
+    const divisor = gcd(numerator, denominator);
+    return { numerator: numerator / divisor, denominator: denominator / divisor };
+  });
+  const common = fractions.reduce((lcm, { denominator }) => (lcm * abs(denominator)) / gcd(lcm, denominator), 1n);
+  return {
+    integers: fractions.map(({ numerator, denominator }) => ((numerator * common) / denominator) % order),
+    factor: inverse(common, order),
+  };
+}
+
+const abs = (value: bigint): bigint => (value < 0n ? -value : value);
+const gcd = (a: bigint, b: bigint): bigint => (b === 0n ? abs(a) : gcd(b, a % b));
+
 /** A polynomial of degree t - 1 with f(0) = `constant`, or a random one. Lowest coefficient first. */
 export function randomPolynomial<P extends GroupPoint<P>>(
   group: Group<P>,

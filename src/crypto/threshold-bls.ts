@@ -5,7 +5,7 @@
 import { type Bls, nobleBls } from "./bls.js";
 import { CryptoError } from "./errors.js";
 import { g1 } from "./group.js";
-import { lagrangeAtZero } from "./lagrange.js";
+import { shortLagrangeAtZero } from "./lagrange.js";
 
 /** A member's signature under its share. */
 export interface PartialSignature {
@@ -33,14 +33,20 @@ export function combinePartials(
   bls: Pick<Bls, "weightedSum"> = nobleBls,
 ): Uint8Array {
   if (partials.length === 0) throw new CryptoError("seats", "no partial signatures were given");
-  const lambdas = lagrangeAtZero(
+  const { integers, factor } = shortLagrangeAtZero(
     partials.map(({ seat }) => seat),
     g1.order,
   );
-  return bls.weightedSum(
-    partials.map(({ signature }) => signature),
-    lambdas,
+  const sum = bls.weightedSum(
+    partials.map(({ signature }, i) => ((integers[i] as bigint) < 0n ? negated(signature) : signature)),
+    integers.map((integer) => (integer < 0n ? -integer : integer)),
   );
+  return factor === 1n ? sum : bls.weightedSum([sum], [factor]);
+}
+
+/** The third bit of a compressed point selects one of the two values of y. */
+function negated(point: Uint8Array): Uint8Array {
+  return Uint8Array.from(point, (byte, i) => (i === 0 ? byte ^ 0x20 : byte));
 }
 
 /** Whether the partial signature is valid under its seat's verification key. */

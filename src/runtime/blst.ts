@@ -17,8 +17,6 @@ import "./sodium.js";
  */
 const blst = createRequire(import.meta.url)("@chainsafe/blst") as typeof Library;
 
-/** Bits of r. */
-const ORDER_BITS = 255;
 /** Of G2, compressed. */
 const INFINITY = new Uint8Array(96).fill(0xc0, 0, 1);
 
@@ -82,8 +80,9 @@ export const blstBls: Bls = {
     expectSome(signatures);
     const points = signatures.map(signature);
     let sum = signature(INFINITY);
-    for (let shift = 2 * Math.ceil(ORDER_BITS / 2) - 2; shift >= 0; shift -= 2) {
-      const terms = Array.from({ length: 4 }, () => sum);
+    const bits = Math.max(...weights.map((weight) => weight.toString(2).length));
+    for (let shift = 2 * Math.ceil(bits / 2) - 2; shift >= 0; shift -= 2) {
+      const terms = [sum, sum, sum, sum];
       for (const [i, point] of points.entries()) {
         const digit = Number(((weights[i] ?? 0n) >> BigInt(shift)) & 3n);
         for (let j = 0; j < digit; j++) terms.push(point);

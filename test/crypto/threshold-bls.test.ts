@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { nobleBls } from "../../src/crypto/bls.js";
 import { g1 } from "../../src/crypto/group.js";
 import { CryptoError } from "../../src/crypto/errors.js";
+import { lagrangeAtZero } from "../../src/crypto/lagrange.js";
 import { assembleSignature, combinePartials, verifyPartial } from "../../src/crypto/threshold-bls.js";
 import { blstBls } from "../../src/runtime/blst.js";
 import { sharedKeys } from "./shared-key-fixture.js";
@@ -24,6 +25,23 @@ describe("threshold BLS signature", () => {
       fc.property(seatsOf(key.t, N), (some) => {
         expect(combinePartials(some)).to.deep.equal(expected);
         expect(combinePartials(some, blstBls)).to.deep.equal(expected);
+      }),
+      { numRuns: 20 },
+    );
+  });
+
+  it("is the sum with Lagrange's coefficients, for any seats", () => {
+    const seats = fc.uniqueArray(fc.oneof(fc.integer({ min: 1, max: 32 }), fc.integer({ min: 1, max: 0xffff })), {
+      minLength: 1,
+      maxLength: 32,
+      size: "max",
+    });
+    fc.assert(
+      fc.property(seats, (some) => {
+        const signatures = some.map((seat) => blstBls.sign(new Uint8Array(32).fill(1), Buffer.from(`${seat}`)));
+        const any = some.map((seat, i) => ({ seat, signature: signatures[i]! }));
+        const expected = blstBls.weightedSum(signatures, lagrangeAtZero(some, g1.order));
+        expect(combinePartials(any, blstBls)).to.deep.equal(expected);
       }),
       { numRuns: 20 },
     );
