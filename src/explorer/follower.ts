@@ -16,6 +16,7 @@ import type { CompanionAddresses } from "../runtime/mesh-file.js";
 import type { Database } from "./database.js";
 import { Decoder, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
+import { ROOT_KEY, readRootKey } from "./root-key.js";
 import { CORE_TABLES, INDEX_FORMAT, readMeta, writeMeta } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
@@ -148,6 +149,7 @@ export class Follower {
     const places = await placesOf(anchor, endpoint.provider);
     this.#isMoving = places.next !== undefined;
     const known = await contractsOf(places, endpoint, this.#options.companions);
+    const rootKey = await readRootKey(known.first.anchor, endpoint);
     const before = knownIn(database);
     // The index lacks earlier events of contracts that were unknown at the time.
     if (before !== undefined && !isDeepStrictEqual(identifying(before), identifying(known))) {
@@ -155,6 +157,7 @@ export class Follower {
       prepare(database, `${endpoint.chainId}/${anchor.toLowerCase()}`, views);
     }
     writeMeta(database, CONTRACTS, JSON.stringify(known));
+    writeMeta(database, ROOT_KEY, rootKey);
     this.#mesh = meshOf(known, views);
     const { decoder } = this.#mesh;
     this.#indexer = new Indexer({ chain: this.#chain, database, decoder, views: this.#mesh.views, firstBlock });

@@ -7,6 +7,7 @@ import { getBytes, toBeHex } from "ethers";
 import { network } from "hardhat";
 
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
+import type { Trust } from "../../src/explorer/views/certificates/view.js";
 import type { ComparedContracts } from "../../src/explorer/views/contracts/view.js";
 import { decodeDrlProof, isListed, verifyDrlHead } from "../../src/certificate/drl.js";
 import { HeadMemory } from "../../src/certificate/head-memory.js";
@@ -326,6 +327,9 @@ describe("explorer", () => {
     await proxy.stop();
     await eventually("it says so", async () => (explorer.status().phase === "rpc-gone" ? true : undefined));
     expect(await get("/fleets/1")).to.have.property("devices");
+    const { rootKey, generations } = await get<Trust>("/trust");
+    expect(rootKey, "certificates can still be verified").to.match(/^0[23][0-9a-f]{64}$/);
+    expect(generations).to.have.length(1);
     const overview = await get<{ findings: { title: string; level: string }[] }>("/overview");
     expect(overview.findings[0]).to.include({ title: "Ledger", level: "bad" });
     await proxy.start();

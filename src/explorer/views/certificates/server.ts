@@ -1,13 +1,16 @@
 /** Trust data from the ledger: root key, group keys by generation, cross-certificates. */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
-import { toBeHex } from "ethers";
+import { isHexString, toBeHex } from "ethers";
 
 import { decodeX509Certificate } from "../../../certificate/x509.js";
 import { g1FromEip2537 } from "../../../crypto/points.js";
+import { Chain } from "../../chain.js";
 import type { Database } from "../../database.js";
 import type { Args } from "../../json.js";
 import { type EventRow, argsOf, newest, newestAbout, numberOf, textOf, sourceOf } from "../../records.js";
 import { TrustAnchor__factory } from "../../../../typechain-types/factories/TrustAnchor__factory.js";
+import { ROOT_KEY, readRootKey } from "../../root-key.js";
+import { readMeta } from "../../schema.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { type GenerationKeys, type Trust, manifest } from "./view.js";
 
@@ -22,29 +25,22 @@ function keysOf(args: Args): { readonly bls: string; readonly ed25519: string } 
   };
 }
 
-/** Read from the transaction itself, since long bytes in decoded arguments are truncated. */
-async function crossCertificate(
-  { endpoint, decoder, database }: ViewContext,
-  generation: number,
-): Promise<GenerationKeys["crossCertificate"]> {
-  const row = certificationOf(database, generation);
-  if (row === undefined) return undefined;
-  const logs = (await endpoint.send("eth_getLogs", [
-    {
-      address: decoder.contracts,
-      fromBlock: `0x${row.block.toString(16)}`,
-      toBlock: `0x${row.block.toString(16)}`,
-    },
-  ])) as { transactionHash: string; topics: string[]; data: string }[];
-  const abi = TrustAnchor__factory.createInterface();
-  for (const log of logs) {
-    const parsed = abi.parseLog(log);
-    if (parsed?.name !== "KeysCertified" || parsed.args["generation"] !== BigInt(generation)) continue;
-    const der = String(parsed.args["certificate"]).slice(2);
-    const { notBefore, notAfter } = decodeX509Certificate(hexToBytes(der), "cross-certificate");
-    return { der, notBefore, notAfter, source: sourceOf(row) };
-  }
-  return undefined;
+/** The certificate of an event, in hexadecimal. The node is asked only for one that is longer than the index stores. */
+async function certificateIn({ endpoint, decoder }: ViewContext, row: EventRow): Promise<string | undefined> {
+  const stored = textOf(argsOf(row), "certificate");
+  if (isHexString(stored)) return stored.slice(2);
+  const logs = await new Chain(endpoint).logs(decoder.contracts, row.block, row.block);
+  const log = logs.find(({ logIndex }) => logIndex === row.place);
+  const parsed = log && TrustAnchor__factory.createInterface().parseLog(log);
+  return parsed?.name === "KeysCertified" ? String(parsed.args["certificate"]).slice(2) : undefined;
+}
+
+async function crossCertificate(context: ViewContext, generation: number): Promise<GenerationKeys["crossCertificate"]> {
+  const row = certificationOf(context.database, generation);
+  const der = row && (await certificateIn(context, row));
+  if (row === undefined || der === undefined) return undefined;
+  const { notBefore, notAfter } = decodeX509Certificate(hexToBytes(der), "cross-certificate");
+  return { der, notBefore, notAfter, source: sourceOf(row) };
 }
 
 export function certificationOf(database: Database, generation: number): EventRow | undefined {
@@ -63,16 +59,14 @@ async function trustOf(context: ViewContext): Promise<Trust> {
       return certificate === undefined ? keys : { ...keys, crossCertificate: certificate };
     }),
   );
-  const { x, y } = await TrustAnchor__factory.connect(known.anchor, endpoint.provider).rootKey();
   const meshId = textOf(newest(database, "GenesisAccepted")?.args ?? {}, "meshId");
-  const parity = BigInt(y) % 2n === 1n ? "03" : "02";
   return {
     chainId: status().chainId,
     meshId: meshId.slice(2),
     anchor: known.anchor.slice(2).toLowerCase(),
     registry: known.registry.slice(2).toLowerCase(),
     revocationList: known.revocations.slice(2).toLowerCase(),
-    rootKey: `${parity}${x.slice(2)}`,
+    rootKey: readMeta(database, ROOT_KEY) ?? (await readRootKey(known.anchor, endpoint)),
     generations,
   };
 }
