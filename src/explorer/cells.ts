@@ -61,9 +61,11 @@ export function contains(cells: Cells, text: string, labels: Labels = new Map())
     .filter(([path]) => !TIMES.has(path.slice(path.lastIndexOf(".") + 1)))
     .map(([path, value]) => (path.endsWith("fleetId") ? `fleet ${value}` : value))
     .join("\n")
+    .replace(THOUSANDS, "")
     .toLowerCase();
   const names = [...labels].filter(([subject]) => hasWhole(all, subject)).map(([, label]) => label.toLowerCase());
   return text
+    .replace(THOUSANDS, "")
     .toLowerCase()
     .split(/\s+/)
     .every(
@@ -80,4 +82,6 @@ function hasWhole(text: string, word: string): boolean {
   return false;
 }
 
+/** Separators in numbers, which a search may have or omit. */
+const THOUSANDS = /(?<=\d),(?=\d{3}(?!\d))/g;
 const WORD = /[0-9a-z]/;

@@ -14,11 +14,21 @@ export function inGwei(wei: bigint): number {
   return Number(wei / GWEI);
 }
 
-/** Costs of the mesh's transactions on a day. @param day days since 1970, UTC */
-export function costOf(database: Database, day: number): { readonly gas: number; readonly wei: bigint } {
+/**
+ * Costs of the mesh's transactions on a day.
+ * @param day days since 1970, UTC
+ * @param purposes by default all
+ */
+export function costOf(
+  database: Database,
+  day: number,
+  purposes?: readonly string[],
+): { readonly gas: number; readonly wei: bigint } {
+  const some = purposes === undefined ? "" : `AND purpose IN (${purposes.map(() => "?").join(", ")})`;
   const sum = database.get<{ gas: number | null; gwei: number | null }>(
-    `SELECT sum(gasUsed) AS gas, ${FEES} FROM transactions WHERE day = ?`,
+    `SELECT sum(gasUsed) AS gas, ${FEES} FROM transactions WHERE day = ? ${some}`,
     day,
+    ...(purposes ?? []),
   );
   return { gas: sum?.gas ?? 0, wei: inWei(sum?.gwei ?? 0) };
 }

@@ -65,6 +65,9 @@ export function utc(seconds: Json | undefined): string {
     : text(seconds);
 }
 
+/** Formats "1 device", "1,000,000 devices". */
+const counted = (value: Json | undefined, what: string): string =>
+  `${BigInt(text(value) || "0").toLocaleString("en-GB")} ${what}${text(value) === "1" ? "" : "s"}`;
 const validator = (args: Args, name = "account"): Part => link("validator", text(args[name]));
 const ceremony = (args: Args): Part[] => {
   const attempt = args["attempt"] === undefined ? "" : `, attempt ${text(args["attempt"])}`;
@@ -186,13 +189,14 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   Activated: (args) =>
     say`${ceremony(args)} succeeded: epoch ${text(args["epoch"])} of generation ${text(args["generation"])} holds the keys`,
   GrantGiven: (args) =>
-    say`${link("address", text(args["registrar"]))} may register ${text(args["indexes"])} devices within ${listed(args["scopes"])} until ${utc(args["expiry"])} (${grant(args)})`,
+    say`${link("address", text(args["registrar"]))} may register ${counted(args["indexes"], "device")} within ${listed(args["scopes"])} until ${utc(args["expiry"])} (${grant(args)})`,
   CandidateTaken: (args) =>
     say`${link("device", text(args["index"]))} may become a candidate for the committee; ${text(args["left"])} more of ${grant(args)} may`,
   FleetRegistered: (args) => say`${fleet(args)} was registered under ${grant(args)}`,
   BatchAppended: (args) =>
-    say`${text(args["count"])} ${text(args["count"]) === "1" ? "device" : "devices"} joined ${fleet(args)}: ${link("device", text(args["base"]))} to ${link("device", String(Number(args["base"]) + Number(args["count"]) - 1))}`,
-  Revoked: (args) => say`The swarm revoked ${devices(args["entries"])} permanently: ${reasonName(args["reason"])}`,
+    say`${counted(args["count"], "device")} joined ${fleet(args)}: ${link("device", text(args["base"]))} to ${link("device", String(Number(args["base"]) + Number(args["count"]) - 1))}`,
+  Revoked: (args) =>
+    say`The swarm revoked ${devices(args["entries"])} permanently, reason: ${reasonName(args["reason"])}`,
   Held: (args) => say`The registrar of ${fleet(args)} holds ${devices(args["entries"])}`,
   Released: (args) => say`The registrar of ${fleet(args)} released ${devices(args["entries"])}`,
   HeadPosted: (args) => say`Head ${text(args["number"])} of the revocation list was posted`,
@@ -237,7 +241,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   HolderAdded: (args) => say`${deviceIn(args)} offers to keep shards of ${fleet(args)}, at ${text(args["endpoint"])}`,
   RecordsChanged: (args) => say`A customer's keys in custody changed: update ${text(args["version"])}`,
   RecordsAppended: (args) =>
-    say`Batch ${text(args["number"])} of the attestation log has ${text(args["records"])} records`,
+    say`Batch ${text(args["number"])} of the attestation log has ${counted(args["records"], "record")}`,
   PolicyChanged: (args) =>
     args["policy"] === "0x"
       ? say`Devices of ${fleet(args)} need not attest any longer`
@@ -263,9 +267,9 @@ const CALLS: Readonly<Record<string, Tell>> = {
   exit: () => say`started to leave`,
   withdraw: () => say`withdrew its stake`,
   giveGrant: () => say`submitted a grant of the swarm`,
-  registerFleet: (args) => say`registered a fleet of ${text(args["count"])} devices under ${grant(args)}`,
-  appendBatch: (args) => say`added ${text(args["count"])} devices to ${fleet(args)}`,
-  revoke: (args) => say`submitted a revocation by the swarm: ${reasonName(args["reason"])}`,
+  registerFleet: (args) => say`registered a fleet of ${counted(args["count"], "device")} under ${grant(args)}`,
+  appendBatch: (args) => say`added ${counted(args["count"], "device")} to ${fleet(args)}`,
+  revoke: (args) => say`submitted a revocation by the swarm, reason: ${reasonName(args["reason"])}`,
   hold: () => say`put devices on hold`,
   release: () => say`released devices from hold`,
   postHead: (args) => say`posted head ${number(args["head"])} of the revocation list`,

@@ -11,7 +11,7 @@ import { deadlinesOf, healthOf } from "../../src/explorer/views/overview/health.
 import type { EpochLine } from "../../src/explorer/views/draws/view.js";
 import type { Health, Overview } from "../../src/explorer/views/overview/view.js";
 import { accountOf } from "./large-chain.js";
-import { type OpenStage, Stage, StagedMesh, openStage } from "./staged.js";
+import { type OpenStage, Stage, type StagedEvent, StagedMesh, openStage } from "./staged.js";
 
 const account = (i: number): string => `0x${String(i).padStart(40, "0")}`;
 
@@ -270,19 +270,7 @@ describe("the health of a mesh", () => {
     const mesh = founded()
       .heads(T + 30, T + 320)
       .draw(T + 325);
-    const attempt = mesh.startCeremony(T + 330, mesh.members);
-    const accepted = [1, 2, 4, 5, 7].map(accountOf);
-    for (const account of accepted) mesh.accept(T + 332, account, attempt.ceremony, 1);
-    const nobody = `0x${"0".repeat(40)}`;
-    const office = { generation: 1, epoch: 2, ceremony: attempt.ceremony, committee: [...accepted, nobody, nobody] };
-    mesh.advance(T + 340, ["ceremony", "Seated", { ...attempt, accounts: accepted, deadline: T + 348 }]);
-    mesh
-      .advance(
-        T + 350,
-        ["ceremony", "Activated", { ...attempt, generation: 1, epoch: 2 }],
-        ["groupKeys", "OfficeTaken", office],
-      )
-      .heads(T + 360, T + 370);
+    mesh.handOverTo(T + 330, [1, 2, 4, 5, 7]).heads(T + 360, T + 370);
     const health = await judged(mesh, T + 375);
     expect(health).to.include({ level: "warning", problem: "Committee", spare: 0 });
     expect(health.words).to.equal(
@@ -295,6 +283,78 @@ describe("the health of a mesh", () => {
     mesh.at(T + 380, { from: accountOf(3), contract: "registry", method: "update" });
     await opened?.index();
     expect((await judged(mesh, T + 381)).remedy).to.contain("the validator at v6.example:8443 can run");
+  });
+
+  /** In the second epoch, whose seat 7 is empty. */
+  const withEmptySeat = (): StagedMesh =>
+    founded()
+      .heads(T + 30, T + 320)
+      .draw(T + 325)
+      .handOverTo(T + 330, [1, 2, 3, 4, 5, 6]);
+
+  it("says once how many more may fail if one seat is empty and another one is silent", async () => {
+    const health = await judged(withEmptySeat().heads(T + 360, T + 560, [1, 2, 4, 5, 6]), T + 565);
+    expect(health).to.include({ spare: 0, brief: "Seat 7 empty, seat 3 silent" });
+    expect(health.words).to.match(
+      /did not accept in time\. Seat 3 did not post .*: if it is down, no other may fail\.$/,
+    );
+    expect(health.findings.flatMap(({ detail }) => detail.match(/may fail/g) ?? [])).to.have.length(1);
+    expect(health.remedy).to.contain("the validators at v3.example:8443 and v7.example:8443 can run");
+  });
+
+  it("does not say that more may fail beside an empty seat while signatures are missing", async () => {
+    const health = await judged(
+      withEmptySeat()
+        .heads(T + 360, T + 370)
+        .at(T + 470),
+      T + 471,
+    );
+    expect(health.brief).to.equal("No signature for 99 s, seat 7 empty");
+    expect(health.findings.map(({ detail }) => detail).join(" ")).not.to.contain("may fail");
+  });
+
+  it("does not hide a stuck handover behind an empty seat", async () => {
+    const health = await judged(withEmptySeat().heads(T + 360, T + 1_190, [1, 2, 3, 4, 5, 6]), T + 1_195);
+    expect(health.brief).to.equal("Seat 7 empty, handover stuck for 9 min");
+    expect(health.words).to.contain("1 more may fail. The handover to epoch 3 has been stuck for 9 min");
+  });
+
+  it("shows a validator as silent after it lost its seat, until it is back", async () => {
+    const mesh = founded()
+      .heads(T + 30, T + 320)
+      .draw(T + 325);
+    const { ceremony } = mesh.startCeremony(T + 326, mesh.members);
+    const others = mesh.members.slice(0, 6);
+    for (const one of others) mesh.accept(T + 327, one, ceremony, 1);
+    mesh.failAccept(T + 329, ceremony, 1).handOver(T + 330, others);
+    const health = await judged(mesh, T + 342);
+    const silent = "did not deal in time (ceremony 3, attempt 1)";
+    expect(health.silentCandidates).to.deep.equal([{ account: accountOf(7), endpoint: "v7.example:8443", silent }]);
+    expect(health.findings.find(({ title }) => title === "Not in office")).to.include({
+      level: "note",
+      detail: `0x000000…0007 ${silent}, and may be down.`,
+    });
+    mesh.at(T + 343, { from: accountOf(7), contract: "registry", method: "update" });
+    await opened?.index();
+    expect((await judged(mesh, T + 344)).silentCandidates).to.deep.equal([]);
+  });
+
+  it("says why an attempt failed in which every member performed its duties", async () => {
+    const mesh = founded()
+      .heads(T + 30, T + 320)
+      .draw(T + 325);
+    const { members: accounts } = mesh;
+    const attempt = mesh.startCeremony(T + 330, accounts);
+    const byAll = (name: string, key: string): StagedEvent[] =>
+      accounts.map((_, i) => ["ceremony", name, { ...attempt, [key]: i + 1 }]);
+    mesh
+      .advance(T + 332, ["ceremony", "Seated", { ...attempt, accounts }], ...byAll("Dealt", "dealer"))
+      .advance(T + 334, ["ceremony", "Dealings", attempt], ...byAll("Acknowledged", "receiver"))
+      .advance(T + 336, ["ceremony", "Closed", { ...attempt, counted: 0b111110 }])
+      .failAccept(T + 345, attempt.ceremony, 1);
+    expect(await detailAt(mesh, T + 346)).to.contain(
+      "is delayed: in attempt 1, enough members acknowledged their shares, but none put the committee into office in time; attempt 2",
+    );
   });
 
   it("tells when the next rotation begins, and how long the last one took", async () => {

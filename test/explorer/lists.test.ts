@@ -80,6 +80,23 @@ describe("the explorer's lists", () => {
     expect(await counts({ account: accountOf(1) })).to.deep.equal([]);
   });
 
+  it("are also those of a tenant, a grant, a fleet and a ceremony", async () => {
+    expect(await all("/fleets", "fleetId", { account: REGISTRAR, sort: "devices" })).to.deep.equal([2, 3, 1]);
+    expect(await all("/fleets", "fleetId", { account: accountOf(1) })).to.deep.equal([]);
+    expect(await all("/fleets", "fleetId", { grant: "1" })).to.deep.equal([3, 2, 1]);
+    expect(await all("/fleets", "fleetId", { grant: "2" })).to.deep.equal([]);
+    expect(await all("/fleets/:fleet/batches", "count", { fleet: "2" })).to.deep.equal([100, 400]);
+    expect(await all("/fleets/:fleet/batches", "batch", { fleet: "2", q: "600" })).to.deep.equal([0]);
+    const steps = await all("/ceremonies/:ceremony/events", "name", { ceremony: "2", account: accountOf(3) });
+    expect(steps).to.include.ordered.members(["Invited", "Accepted", "Seated", "Dealt", "Acknowledged"]);
+  });
+
+  it("find a large number with and without separators", async () => {
+    for (const q of ["register 1,000,000 devices", "register 1000000 devices"]) {
+      expect(await all("/events", "name", { q }), q).to.deep.equal(["GrantGiven"]);
+    }
+  });
+
   it("count the refused devices of a fleet", async () => {
     const fleet = (id: string): Promise<Record<string, unknown>> => stage.answer("/fleets/:fleet", { fleet: id });
     expect(await fleet("1")).to.include({ devices: 400, revoked: 3, held: 0 });

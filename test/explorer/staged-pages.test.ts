@@ -20,7 +20,7 @@ import {
   startBrowser,
   until,
 } from "./browser.js";
-import { accountOf } from "./large-chain.js";
+import { REGISTRAR, accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
@@ -73,6 +73,28 @@ describe("the explorer's pages of a staged mesh", function () {
   const shows = (page: Page, text: RegExp): Promise<void> =>
     until(page, `${text}.test(document.querySelector('main').innerText)`);
 
+  /** Opens a page of another history, for a reader in Tokyo. */
+  async function withMesh(
+    mesh: StagedMesh,
+    path: string,
+    look: (page: Page, url: string) => Promise<void>,
+  ): Promise<void> {
+    const other = await openStage(mesh);
+    const served = await other.serve(PAGES, { labels });
+    const reader = await browser.newContext({ viewport: DESK, timezoneId: "Asia/Tokyo" });
+    try {
+      const { page, complaints } = await openPage(reader, served.url);
+      await page.goto(`${served.url}${path}`);
+      await settled(page);
+      await look(page, served.url);
+      expect(complaints).to.deep.equal([]);
+    } finally {
+      await reader.close();
+      await served.close();
+      other.close();
+    }
+  }
+
   it("show the same state of the mesh on the overview, in the list of validators and in the tab's title", async () => {
     const verdict =
       /Signing works: last signature 3 s ago. The handover to epoch 2 has been stuck for 10 min: seats 4 \(0x000000…0004 Old town\) and 6 did/;
@@ -80,47 +102,88 @@ describe("the explorer's pages of a staged mesh", function () {
       const { page, complaints } = await open(path);
       await shows(page, verdict);
       await shows(page, /0x000000…0003 Harbour gateway/);
-      expect(await page.title()).to.match(/^! Handover · (Overview|Validators) · Swarmkeep explorer$/);
+      expect(await page.title()).to.match(/^! Handover stuck for 10 min · (Overview|Validators) · Swarmkeep explorer$/);
       expect(complaints).to.deep.equal([]);
       await page.close();
     }
   });
 
-  it("have no accessibility problem, on large and small screens", async () => {
-    const { page, complaints } = await open("/");
-    const problems: string[] = [];
-    for (const path of [
-      "/",
-      "/validators?sort=stake",
-      "/events?q=accepted",
-      "/revocation",
-      "/fleets",
-      "/ceremonies",
-      "/ceremonies/2",
-      "/trends?period=day",
-      "/epochs/2",
-      `/validators/${accountOf(3)}`,
-      "/gas",
-      "/blocks/1",
-      "/contracts/registry",
-      "/contracts/registry?tab=interface",
-      "/certificates",
-      "/api",
-    ]) {
-      await page.goto(`${server.url}${path}`);
-      await settled(page);
+  for (const path of [
+    "/",
+    "/validators?sort=stake",
+    "/events?q=accepted",
+    "/revocation",
+    "/fleets",
+    "/ceremonies",
+    "/ceremonies/2",
+    "/trends?period=day",
+    "/epochs/2",
+    `/validators/${accountOf(3)}`,
+    "/gas",
+    "/blocks/1",
+    "/contracts/registry",
+    "/contracts/registry?tab=interface",
+    "/certificates",
+    "/api",
+  ]) {
+    it(`have no accessibility problem at ${path}, on large and small screens`, async () => {
+      const { page, complaints } = await open(path);
       for (const summary of await page.locator("main details > summary").all()) await summary.click();
       await settled(page);
       for (const size of [PHONE, DESK]) {
         await page.setViewportSize(size);
         await drawn(page);
-        problems.push(...(await accessProblems(page)).map((problem) => `${path} ${size.width}: ${problem}`));
-        if ((await overflow(page)) > 0) problems.push(`${path} ${size.width}: is wider than the window`);
+        expect(await accessProblems(page), `${size.width} pixels`).to.deep.equal([]);
+        expect(await overflow(page), `wider than ${size.width} pixels`).to.be.at.most(0);
       }
-    }
-    expect(problems).to.deep.equal([]);
-    expect(complaints).to.deep.equal([]);
-    await page.close();
+      expect(complaints).to.deep.equal([]);
+      await page.close();
+    });
+  }
+
+  it("say for what the mesh paid today, with one-off costs apart", async () => {
+    const mesh = new StagedMesh().found(1_700_000_000).heads(1_700_000_010, 1_700_000_030);
+    await withMesh(mesh, "/gas", async (page) => {
+      await shows(page, /Recurring costs: 0.0003 ETH, 300,000 gas\. One-off costs: 0.0008 ETH, 800,000 gas\./);
+      await page.getByRole("link", { name: "Overview" }).click();
+      await shows(page, /1,100,000 gas since midnight UTC; one-off < 0.001 ETH/);
+    });
+  });
+
+  it("mark validators that lost their seats as silent, and say that others were drawn before", async () => {
+    const mesh = new StagedMesh()
+      .found(T)
+      .handOver(T + 10)
+      .draw(T + 325)
+      .handOverTo(T + 330, [1, 2, 3, 4, 5, 6]);
+    mesh.startCeremony(T + 400, mesh.members.slice(0, 6));
+    await withMesh(mesh, "/validators", async (page) => {
+      await shows(page, /0x000000…0007\s+active\s+silent/);
+      await page.getByRole("link", { name: "0x000000…0007" }).click();
+      await shows(page, /not in office silent did not accept in time \(ceremony 2, attempt 1\), and may be down/);
+      await shows(page, /Ceremony 3\s+none\s+not invited: the seats went to candidates that were drawn before it/);
+    });
+  });
+
+  it("have a toolbar on the lists of a tenant, a grant, a fleet and a ceremony, and show times in the reader's zone", async () => {
+    const mesh = new StagedMesh().found(1_700_000_000).handOver(1_700_000_010).registerFleets(1_700_000_030, 3, 400);
+    await withMesh(mesh, "/ceremonies/1", async (page, url) => {
+      await shows(page, /invited to ceremony 1, attempt 1, until 2023-11-15 07:13:38\./);
+      for (const [path, label, text, rows] of [
+        ["/ceremonies/1", "Events of the ceremony", "succeeded", 1],
+        [`/tenants/${REGISTRAR}`, "Fleets", "fleet 2", 1],
+        ["/grants/1", "Fleets", "lamps", 3],
+        ["/fleets/2", "Batches", "600", 1],
+      ] as const) {
+        await page.goto(`${url}${path}`);
+        await page.getByLabel(`Search in ${label}`).fill(text);
+        await page.waitForURL(/q=/);
+        const file = page.getByRole("group", { name: `Filters of ${label}` }).getByRole("link", { name: "JSON" });
+        await until(page, "[...document.querySelectorAll('.downloads a')].some(({ href }) => href.includes('q='))");
+        const answer = await page.request.get(`${url}${await file.getAttribute("href")}`);
+        expect(await answer.json(), path).to.have.length(rows);
+      }
+    });
   });
 
   it("say which duties the comparison of two weeks counts, since members may miss others", async () => {
@@ -139,22 +202,15 @@ describe("the explorer's pages of a staged mesh", function () {
     ] as const) {
       mesh.draw(start, { seats: 4, weights }).handOver(start + 5, seats.map(accountOf));
     }
-    const other = await openStage(mesh);
-    const served = await other.serve(PAGES, { labels });
-    const { page } = await openPage(context, served.url);
-    await page.setViewportSize(DESK);
-    await page.goto(`${served.url}/validators/${accountOf(4)}`);
-    await settled(page);
-    await shows(
-      page,
-      /weighs 441 of 3,403 [^]+drawn in place 4 of 4;[^]+not drawn: it was in place 5, and there are 4 seats/,
-    );
-    await page.evaluate("document.getElementById('draws').scrollIntoView()");
-    await page.evaluate("scrollBy(0, -80)");
-    await picture(page, "validator-draws");
-    await page.close();
-    await served.close();
-    other.close();
+    await withMesh(mesh, `/validators/${accountOf(4)}`, async (page) => {
+      await shows(
+        page,
+        /weighs 441 of 3,403 [^]+drawn in place 4 of 4;[^]+not drawn: it was in place 5, and there are 4 seats/,
+      );
+      await page.evaluate("document.getElementById('draws').scrollIntoView()");
+      await page.evaluate("scrollBy(0, -80)");
+      await picture(page, "validator-draws");
+    });
   });
 
   it("keep filters and order of a list in the address, and return to the same place with Back", async () => {
@@ -225,9 +281,15 @@ describe("the explorer's pages of a staged mesh", function () {
     const { page } = await open("/");
     await page.waitForSelector('#health[data-level="warning"]');
     const port = Number(new URL(server.url).port);
+    // `swarmkeep start` ends the explorer after its node.
+    stage.set({ status: { phase: "rpc-gone", problem: { message: "the node does not answer", advice: "Check it." } } });
+    await shows(page, /asks the node again every second[^]+last known: 2 more seats may fail/);
+    expect(await accessProblems(page)).to.deep.equal([]);
     await server.close();
+    stage.set({ status: {} });
     await page.waitForSelector('#health[data-level="stale"]');
     await shows(page, /has not answered since[^]+continues when an explorer runs at 127.0.0.1/);
+    expect(await page.locator("main").innerText()).not.to.contain("asks the node again");
     expect(await page.title()).to.equal("? No new data · Overview · Swarmkeep explorer");
     // Browsers do not repeat the request automatically after an error response.
     const busy = createServer((_, response) => void response.writeHead(503).end()).listen(port, "127.0.0.1");

@@ -2,7 +2,7 @@
  * A mesh whose history a test defines: blocks with transactions and events in the encoding of the contracts' ABIs,
  * which the index reads like those of a node. Omitted arguments are zero.
  */
-import { getAddress, id as keccakOf, toBeHex, zeroPadValue } from "ethers";
+import { ZeroAddress, getAddress, id as keccakOf, toBeHex, zeroPadValue } from "ethers";
 
 import type { ChainBlock, Receipt } from "../../src/explorer/chain.js";
 import { Database } from "../../src/explorer/database.js";
@@ -319,6 +319,20 @@ export class StagedMesh extends Stage {
         "Invited",
         { ceremony, attempt: attempt + 1, accounts: this.members, deadline: Math.floor(time) + 16 },
       ],
+    );
+  }
+
+  /** Runs a resharing in which only `seats` accept. Their committee takes office after 20 s, with empty seats at its end. */
+  handOverTo(time: number, seats: readonly number[]): this {
+    const attempt = this.startCeremony(time, this.members);
+    const accounts = seats.map(accountOf);
+    for (const account of accounts) this.accept(time + 2, account, attempt.ceremony, 1);
+    const committee = this.members.map((_, i) => accounts[i] ?? ZeroAddress);
+    const office = { generation: 1, epoch: ++this.#epoch, ceremony: attempt.ceremony, committee };
+    return this.advance(time + 10, ["ceremony", "Seated", { ...attempt, accounts, deadline: time + 18 }]).advance(
+      time + 20,
+      ["ceremony", "Activated", { ...attempt, ...office }],
+      ["groupKeys", "OfficeTaken", office],
     );
   }
 

@@ -57,8 +57,30 @@ describe("the timeline of a ceremony", () => {
     const { list, words } = await told(mesh, ceremony);
     expect(words).to.equal("waits for seats 1, 2, 3, 4, 5, 6 and 7 to accept");
     const first = list[1]?.timeline as Timeline;
-    expect(first.words).to.equal("failed after 8 s; missing: seats 4, 6 and 7");
+    expect(first.words).to.equal("failed after 8 s: too few validators accepted; missing: seats 4, 6 and 7");
     expect(bars(first, accountOf(4))).to.deep.equal(["accept missed 100-108"]);
+  });
+
+  it("calls members missing, not slow, if an attempt succeeds without them", async () => {
+    const mesh = new StagedMesh().found(T);
+    mesh.handOverTo(T + 10, [1, 2, 4, 5, 7]);
+    const { newest } = await told(mesh, 1);
+    expect(newest.words).to.match(/^took 20 s; missing: .*0x000000…0003 and 0x000000…0006$/);
+  });
+
+  it("shows the invitations of a candidate in their order", async () => {
+    const mesh = new StagedMesh().found(T);
+    const invite = (seats: readonly number[]): StagedEvent => [
+      "ceremony",
+      "Invited",
+      { ceremony: 1, attempt: 1, accounts: seats.map(accountOf) },
+    ];
+    mesh.startCeremony(T + 10, [1, 2, 3, 4].map(accountOf));
+    mesh.advance(T + 18, invite([1, 2, 3, 5])).advance(T + 26, invite([1, 2, 3, 4]));
+    expect(bars((await told(mesh, 1)).newest, accountOf(4))).to.deep.equal([
+      "accept missed 10-18",
+      "accept awaited 26-",
+    ]);
   });
 
   it("shows the reason why a dealing is not counted", async () => {

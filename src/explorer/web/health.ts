@@ -42,6 +42,8 @@ export interface KnownHealth {
   readonly health: Health;
   /** Whether node or server have become unavailable since. */
   readonly isStale: boolean;
+  /** What the server does about an unavailable node; undefined if the server itself is unavailable. */
+  readonly next: string | undefined;
 }
 
 /** Undefined before the first answer. */
@@ -54,6 +56,7 @@ export function useHealth(): KnownHealth | undefined {
   return {
     health,
     isStale: awaySince !== undefined || health.next !== undefined || time - received > OUTDATED_SECONDS,
+    next: awaySince === undefined ? health.next : undefined,
   };
 }
 
@@ -62,5 +65,6 @@ export function warningIn(state: KnownHealth | undefined): string {
   if (state === undefined) return "";
   const { health, isStale } = state;
   if (isStale) return "? No new data · ";
-  return health.problem === undefined ? "" : `${health.level === "bad" ? "✕" : "!"} ${health.problem} · `;
+  const problem = health.brief ?? health.problem;
+  return problem === undefined ? "" : `${health.level === "bad" ? "✕" : "!"} ${problem} · `;
 }

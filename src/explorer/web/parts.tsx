@@ -61,13 +61,20 @@ export function Name({ of }: { of: string }): JSX.Element | null {
   return name === undefined ? null : <span class="name"> {name}</span>;
 }
 
-/** Renders a sentence with its links. */
+/** A time as a part of a sentence of the API. */
+const UTC_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/;
+
+/** Renders a sentence with its links, and its times in the chosen zone. */
 export function Words({ parts }: { parts: Sentence }): JSX.Element {
   return (
     <>
       {parts.map((part) =>
         typeof part === "string" ? (
-          part
+          UTC_TIME.test(part) ? (
+            <Time at={Date.parse(`${part.slice(0, 19).replace(" ", "T")}Z`) / 1000} />
+          ) : (
+            part
+          )
         ) : part.kind === "epoch" && presentViews.get()?.has("draws") !== true ? (
           (part.label ?? part.value)
         ) : (

@@ -61,13 +61,14 @@ export function TimelineChart({
               deadline < to ? <i key={phase} class="limit" style={{ left: place(deadline, to).left }} /> : null,
             )}
             {row.bars.map(({ duty, state, start: from, end: to = end }) => (
-              <i key={duty} class={`bar ${duty} ${state}`} style={place(from, to)} />
+              <i key={`${duty} ${from}`} class={`bar ${duty} ${state}`} style={place(from, to)} />
             ))}
           </span>
           <span role="cell">
             {row.bars.map((bar, i) => (
-              <span key={bar.duty}>
+              <span key={`${bar.duty} ${bar.start}`}>
                 {i === 0 ? "" : ", "}
+                {row.bars[i - 1]?.duty === bar.duty ? <span class="quiet">invited again: </span> : null}
                 <Step bar={bar} />
               </span>
             ))}
@@ -86,7 +87,7 @@ function placesOf({ seat, dealer }: TimelineRow, isHandover: boolean): string {
 }
 
 function Step({ bar: { duty, start, end, state, uncounted, source } }: { bar: Bar }): JSX.Element {
-  if (state === "awaited") return <span class="quiet">{DID[duty]}: not yet</span>;
+  if (state === "awaited") return <span class="quiet">not {DID[duty]} yet</span>;
   if (state === "missed" || source === undefined) return <Badge tone="bad">not {DID[duty]}</Badge>;
   return (
     <>

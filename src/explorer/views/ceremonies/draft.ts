@@ -20,7 +20,10 @@ export interface Draft {
   readonly phases: PhaseSpan[];
   /** Number of its first event. */
   readonly first: number;
+  readonly seats: number;
   phase: Phase;
+  /** Why it failed. */
+  cause?: string;
   deadline: number;
   people: Map<string, Person>;
   /** Those that did not accept in time, with the end of their time. */

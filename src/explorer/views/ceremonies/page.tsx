@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 
+import type { EventLine } from "../../lines.js";
 import { useData, useTable } from "../../web/data.js";
 import { capital, count, ether, plural } from "../../web/format.js";
 import { EVENT_COLUMNS } from "../../web/lines.js";
@@ -46,7 +47,11 @@ const COLUMNS: readonly Column<CeremonyLine>[] = [
     cell: ({ phase, ended, deadline }) => (
       <>
         <Badge tone={TONES[phase]}>{phase === "active" ? "succeeded" : NAMES[phase]}</Badge>{" "}
-        {ended === undefined && deadline > 0 ? <Countdown to={deadline} /> : null}
+        {ended === undefined && deadline > 0 ? (
+          <>
+            deadline <Countdown to={deadline} />
+          </>
+        ) : null}
       </>
     ),
   },
@@ -101,6 +106,7 @@ function All(): JSX.Element {
 
 function One({ ceremony }: { ceremony: string }): JSX.Element {
   const detail = useData<CeremonyDetail>(`/ceremonies/${ceremony}`);
+  const events = useTable<EventLine>(`/ceremonies/${ceremony}/events`);
   return (
     <>
       <Title kind="Ceremony">{ceremony}</Title>
@@ -151,11 +157,13 @@ function One({ ceremony }: { ceremony: string }): JSX.Element {
               </Folded>
             ))}
             <Card title="All events">
-              <Table
+              <LongTable
                 label="Events of the ceremony"
                 columns={EVENT_COLUMNS}
                 keyOf={({ id }) => id}
-                items={one.events.slice(-400)}
+                list={events}
+                filters={["account"]}
+                isOldestFirst
               />
             </Card>
           </>
@@ -254,7 +262,7 @@ function AttemptCard({ attempt }: { attempt: Attempt }): JSX.Element {
           <Table
             label={`Failures of attempt ${number}`}
             columns={FAILURES}
-            keyOf={({ account, words }) => `${account}${words}`}
+            keyOf={({ account, words, source }) => `${account}${words}${source.hash}`}
             items={failures}
           />
         </>

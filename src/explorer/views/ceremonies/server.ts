@@ -1,10 +1,10 @@
 /** Lists ceremonies, newest first, and shows a single one. */
 import type { Database } from "../../database.js";
-import type { Page } from "../../lines.js";
-import { readPage } from "../../lists.js";
+import type { EventLine, Page } from "../../lines.js";
+import { isMentioned, readPage } from "../../lists.js";
 import { CEREMONY } from "../../parameters.js";
 import { notFound, numberIn } from "../../query.js";
-import { eventLine, eventsAbout } from "../../records.js";
+import { type EventRow, eventLine, eventsAbout, senderOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
 import { ceremonyOf, eventsOfCeremony } from "./story.js";
 import { type CeremonyRow, TABLES, applyToCeremonies, forgetCeremoniesAbove } from "./table.js";
@@ -65,6 +65,23 @@ export const view: ViewServer = {
         if (found === undefined) throw notFound(`ceremony ${ceremony}`);
         return { ...found, events: eventsOfCeremony(database, ceremony).map(eventLine) };
       },
+    },
+    {
+      path: "/ceremonies/:ceremony/events",
+      about: "Events of a ceremony, oldest first",
+      parameters: { ceremony: CEREMONY },
+      list: { filters: ["account"], isOldestFirst: true },
+      answer: ({ database }, query): Page<EventLine> =>
+        readPage<EventRow, EventLine>(database, query, {
+          sql: "SELECT e.* FROM mentions m JOIN events e ON e.id = m.id WHERE m.kind = 'ceremony' AND m.key = ? AND m.source = 'event'",
+          values: [String(query.number("ceremony"))],
+          key: "m.id",
+          counts: "rows",
+          item: eventLine,
+          isOfAccount: (row, _, account) =>
+            senderOf(database, row).by === account ||
+            isMentioned(database, { id: row.id, source: "event" }, "address", account),
+        }),
     },
   ],
   search({ database }, text) {

@@ -3,6 +3,7 @@
  * attempt; who failed or did not respond; and the stake slashed in the same transaction. A transaction may end one
  * attempt and start the next: events before the first one of the next attempt belong to the previous attempt.
  */
+import { quorumOf } from "../../../statements/quorum.js";
 import type { Args } from "../../json.js";
 import type { Database } from "../../database.js";
 import type { Source } from "../../lines.js";
@@ -11,7 +12,7 @@ import { isNobody } from "../../wording.js";
 import { ceremonyKind, offenceName } from "../../words.js";
 import type { Draft, Person } from "./draft.js";
 import { timelineOf } from "./timeline.js";
-import type { Attempt, CeremonyStory, Participant, Phase } from "./view.js";
+import { type Attempt, type CeremonyStory, NOT_ACTIVATED, type Participant, type Phase } from "./view.js";
 
 /** Maximum number of events of a ceremony; with 32 seats an attempt has some 150. */
 const MOST_EVENTS = 10_000;
@@ -60,7 +61,7 @@ export function tellStory(database: Database, rows: readonly EventRow[]): Story 
     if (number === 0) continue;
     let draft = drafts.at(-1);
     if (draft?.attempt !== number) {
-      draft = newDraft(number, drafts.length === 0 ? first.id : row.id, committee);
+      draft = newDraft(number, drafts.length === 0 ? first.id : row.id, numberOf(begin, "seats"), committee);
       drafts.push(draft);
     }
     draft.hashes.add(row.hash);
@@ -80,7 +81,7 @@ export function tellStory(database: Database, rows: readonly EventRow[]): Story 
   };
 }
 
-function newDraft(attempt: number, first: number, committee: readonly string[]): Draft {
+function newDraft(attempt: number, first: number, seats: number, committee: readonly string[]): Draft {
   const dealers = new Map<string, Person>();
   committee.forEach((account, i) => {
     if (!isNobody(account)) person(dealers, account).seat = i + 1;
@@ -88,6 +89,7 @@ function newDraft(attempt: number, first: number, committee: readonly string[]):
   return {
     attempt,
     first,
+    seats,
     phases: [],
     phase: "accept",
     deadline: 0,
@@ -205,6 +207,7 @@ function applyEvent(draft: Draft, row: EventRow, args: Args): boolean {
         for (const one of people.values())
           if (one.acknowledged === undefined) miss(one, "acknowledge its shares in time");
       }
+      draft.cause = causeOf(draft);
       draft.phase = "failed";
       break;
     case "Activated":
@@ -214,6 +217,15 @@ function applyEvent(draft: Draft, row: EventRow, args: Args): boolean {
     default:
   }
   return false;
+}
+
+/** Why an attempt failed in its current phase. */
+function causeOf({ phase, people, seats }: Draft): string {
+  if (phase === "accept") return "too few validators accepted";
+  if (phase === "deal") return "too few members dealt";
+  if (phase === "complain") return "too few dealings were valid";
+  const acknowledged = [...people.values()].filter((one) => one.acknowledged !== undefined);
+  return acknowledged.length < quorumOf(seats).a ? "too few members acknowledged their shares" : NOT_ACTIVATED;
 }
 
 /**
@@ -246,7 +258,7 @@ function addCosts(database: Database, draft: Draft, next: number): void {
 }
 
 function finished(database: Database, draft: Draft): Attempt {
-  const { attempt, phase, deadline, people, dealers, failures, hashes } = draft;
+  const { attempt, phase, cause, deadline, people, dealers, failures, hashes } = draft;
   let gas = 0;
   for (const hash of hashes) {
     gas += database.get<{ gasUsed: number }>("SELECT gasUsed FROM transactions WHERE hash = ?", hash)?.gasUsed ?? 0;
@@ -254,7 +266,17 @@ function finished(database: Database, draft: Draft): Attempt {
   const sorted = (map: Map<string, Person>): Participant[] =>
     [...map.values()].toSorted((a, b) => a.seat - b.seat || (a.account < b.account ? -1 : 1));
   const timeline = timelineOf(draft);
-  return { attempt, phase, deadline, participants: sorted(people), dealers: sorted(dealers), failures, gas, timeline };
+  return {
+    attempt,
+    phase,
+    ...(cause === undefined ? {} : { cause }),
+    deadline,
+    participants: sorted(people),
+    dealers: sorted(dealers),
+    failures,
+    gas,
+    timeline,
+  };
 }
 
 const NEXT: Readonly<Record<Phase, string>> = {

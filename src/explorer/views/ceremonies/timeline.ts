@@ -45,6 +45,8 @@ export function timelineOf(draft: Draft): Timeline {
     if (complain === undefined || one.seat === 0) continue;
     rowOf(one.account).bars.push(barOf("acknowledge", complain.start, one.acknowledged, end));
   }
+  // A candidate may be invited again after others were replaced.
+  for (const { bars } of rows.values()) bars.sort((a, b) => a.start - b.start);
   const sorted = [...rows.values()].toSorted((a, b) => (a.seat || 99) - (b.seat || 99) || a.dealer - b.dealer);
   return {
     start: accept?.start ?? 0,
@@ -73,14 +75,16 @@ const AWAITED: Readonly<Record<Duty, (members: string) => string>> = {
   acknowledge: (members) => `waits for ${members} to acknowledge their shares`,
 };
 
-function wordsOf({ phases, phase }: Draft, rows: readonly Row[]): string {
+function wordsOf({ phases, cause }: Draft, rows: readonly Row[]): string {
   const [first, last] = [phases[0], phases.at(-1)];
   if (first === undefined || last === undefined) return "";
   if (last.end !== undefined) {
-    const isFailed = phase === "failed";
-    const shown = isFailed ? rows.filter(({ bars }) => bars.at(-1)?.state === "missed") : slowestOf(rows);
-    const took = `${isFailed ? "failed after" : "took"} ${span(last.end - first.start)}`;
-    return shown.length === 0 ? took : `${took}; ${isFailed ? "missing" : "slowest"}: ${named(shown)}`;
+    const seconds = span(last.end - first.start);
+    const took = cause === undefined ? `took ${seconds}` : `failed after ${seconds}: ${cause}`;
+    const missing = rows.filter(({ bars }) => bars.at(-1)?.state === "missed");
+    if (missing.length > 0) return `${took}; missing: ${named(missing)}`;
+    const slowest = cause === undefined ? slowestOf(rows) : [];
+    return slowest.length === 0 ? took : `${took}; slowest: ${named(slowest)}`;
   }
   const duty = last.phase === "accept" || last.phase === "deal" ? last.phase : "acknowledge";
   const awaited = rows.filter(({ bars }) => bars.some((bar) => bar.duty === duty && bar.state === "awaited"));

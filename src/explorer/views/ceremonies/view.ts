@@ -93,9 +93,14 @@ export interface Timeline {
   readonly words: string;
 }
 
+/** The cause of a failed attempt in which enough members performed their duties. */
+export const NOT_ACTIVATED = "enough members acknowledged their shares, but none put the committee into office in time";
+
 export interface Attempt {
   readonly attempt: number;
   readonly phase: Phase;
+  /** Why it failed: "too few validators accepted". */
+  readonly cause?: string;
   readonly deadline: number;
   readonly participants: readonly Participant[];
   /** Dealers, if they differ from the receivers: the committee in office. */

@@ -33,6 +33,8 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
   }
 }
 
+const CHARGED = "A batch takes up a multiple of 256 devices of its tenant's grant.";
+
 const tenant = (account: string): JSX.Element => <Link kind="tenant" value={account} />;
 
 const GRANTS: readonly Column<GrantLine>[] = [
@@ -54,7 +56,7 @@ const FLEETS: readonly Column<FleetLine>[] = [
 ];
 
 const BATCHES: readonly Column<BatchLine>[] = [
-  { title: "Batch", width: 0.5, cell: ({ batch }) => batch },
+  { title: "Batch", sort: "", width: 0.5, cell: ({ batch }) => batch },
   {
     title: "Devices",
     width: 2,
@@ -106,8 +108,7 @@ function All(): JSX.Element {
         {totals.value === undefined
           ? "Tenants register devices within their grants."
           : `${plural(totals.value.devices, "device")} in ${plural(totals.value.fleets, "fleet")}, under ${plural(totals.value.grants, "grant")}.`}{" "}
-        The ledger keeps one hash for each batch of devices; a device is found by its index. A batch takes up a multiple
-        of 256 devices of its tenant's grant.
+        The ledger keeps one hash for each batch of devices; a device is found by its index. {CHARGED}
       </p>
       <Card title="Who may register devices">
         <LongTable
@@ -169,6 +170,7 @@ function Devices({ fleet: { fleetId, devices, revoked, held } }: { fleet: FleetD
 
 function Fleet({ id }: { id: string }): JSX.Element {
   const detail = useData<FleetDetail>(`/fleets/${id}`);
+  const batches = useTable<BatchLine>(`/fleets/${id}/batches`);
   return (
     <>
       <Title kind="Fleet">
@@ -197,7 +199,7 @@ function Fleet({ id }: { id: string }): JSX.Element {
             </Card>
             <ShardsCard of="fleet" index={fleet.fleetId} />
             <Card title="Batches of devices">
-              <Table label="Batches" columns={BATCHES} keyOf={({ batch }) => batch} items={fleet.list} />
+              <LongTable label="Batches" columns={BATCHES} keyOf={({ batch }) => batch} list={batches} />
             </Card>
           </>
         )}
@@ -208,6 +210,8 @@ function Fleet({ id }: { id: string }): JSX.Element {
 
 function Tenant({ account }: { account: string }): JSX.Element {
   const detail = useData<TenantDetail>(`/tenants/${account}`);
+  const grants = useTable<GrantLine>(`/grants?account=${encodeURIComponent(account)}`, { prefix: "grants" });
+  const fleets = useTable<FleetLine>(`/fleets?account=${encodeURIComponent(account)}`);
   return (
     <>
       <Title kind="Tenant">
@@ -218,17 +222,19 @@ function Tenant({ account }: { account: string }): JSX.Element {
         <Link kind="address" value={account} label="Activity of this account" />
       </p>
       <Loaded of={detail} what="the tenant">
-        {({ grants, fleets }) => (
+        {() => (
           <>
             <Card title="Grants, and their remaining budget">
-              <Table label="Grants" columns={GRANTS} keyOf={({ grantId }) => grantId} items={grants} />
+              <LongTable label="Grants" columns={GRANTS} keyOf={({ grantId }) => grantId} list={grants} />
+              <p class="quiet">{CHARGED}</p>
             </Card>
             <Card title="Fleets">
-              <Table
+              <LongTable
                 label="Fleets"
                 columns={FLEETS}
                 keyOf={({ fleetId }) => fleetId}
-                items={fleets}
+                list={fleets}
+                filters={["fleet"]}
                 empty="This tenant has not registered a fleet yet."
               />
             </Card>
@@ -240,7 +246,8 @@ function Tenant({ account }: { account: string }): JSX.Element {
 }
 
 function Grant({ id }: { id: string }): JSX.Element {
-  const detail = useData<GrantLine & { readonly fleets: readonly FleetLine[] }>(`/grants/${id}`);
+  const detail = useData<GrantLine>(`/grants/${id}`);
+  const fleets = useTable<FleetLine>(`/fleets?grant=${encodeURIComponent(id)}`);
   return (
     <>
       <Title kind="Grant">{id}</Title>
@@ -260,11 +267,12 @@ function Grant({ id }: { id: string }): JSX.Element {
               />
             </Card>
             <Card title="Fleets under this grant">
-              <Table
+              <LongTable
                 label="Fleets"
                 columns={FLEETS}
                 keyOf={({ fleetId }) => fleetId}
-                items={grant.fleets}
+                list={fleets}
+                filters={["fleet"]}
                 empty="There are no fleets under this grant yet."
               />
             </Card>

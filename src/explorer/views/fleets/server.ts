@@ -1,8 +1,8 @@
 /** Lists fleets and grants, and shows a single tenant, fleet or device. */
 import { drlPosition } from "../../../certificate/drl.js";
 import type { Page } from "../../lines.js";
-import { DEVICE, FLEET, GRANT, TENANT } from "../../parameters.js";
-import { notFound, numberIn } from "../../query.js";
+import { DEVICE, FLEET, GRANT, TENANT, wholeNumber } from "../../parameters.js";
+import { type Query, notFound, numberIn } from "../../query.js";
 import { readPage } from "../../lists.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { changesOfDevice, countsNow } from "../revocation/table.js";
@@ -19,6 +19,7 @@ import {
   grantLine,
 } from "./table.js";
 import {
+  type BatchLine,
   type DeviceDetail,
   type FleetDetail,
   type FleetLine,
@@ -49,6 +50,13 @@ function deviceOf({ database }: ViewContext, index: number): DeviceDetail | unde
   };
 }
 
+/** All rows, or by an index those of the query's account. */
+function ofTenant(table: "fleets" | "grants", query: Query): { sql: string; values: string[] } {
+  return query.text("account") === undefined
+    ? { sql: `SELECT * FROM ${table}`, values: [] }
+    : { sql: `SELECT * FROM ${table} WHERE registrar = ?`, values: [query.hex("account")] };
+}
+
 export const view: ViewServer = {
   manifest,
   tables: TABLES,
@@ -58,10 +66,14 @@ export const view: ViewServer = {
     {
       path: "/fleets",
       about: "Fleets with their policies and numbers of devices",
+      parameters: { grant: wholeNumber("number of their grant") },
       list: { sorts: { devices: "devices", account: "registrar" }, filters: ["account", "fleet"] },
       answer({ database }, query): Page<FleetLine> {
+        const grantId = query.optionalNumber("grant");
         return readPage<FleetRow, FleetLine>(database, query, {
-          sql: "SELECT * FROM fleets",
+          ...(grantId === undefined
+            ? ofTenant("fleets", query)
+            : { sql: "SELECT * FROM fleets WHERE grantId = ?", values: [grantId] }),
           key: "fleetId",
           isOfAccount: ({ registrar }, _, account) => registrar === account,
           isOfFleet: (row, _, fleetId) => row.fleetId === fleetId,
@@ -75,7 +87,7 @@ export const view: ViewServer = {
       list: { sorts: { expiry: "expiry", left: "remaining", account: "registrar" }, filters: ["account", "fleet"] },
       answer({ database }, query): Page<GrantLine> {
         return readPage<GrantRow, GrantLine>(database, query, {
-          sql: "SELECT * FROM grants",
+          ...ofTenant("grants", query),
           key: "grantId",
           isOfAccount: ({ registrar }, _, account) => registrar === account,
           isOfFleet: ({ grantId }, _, fleetId) =>
@@ -114,6 +126,20 @@ export const view: ViewServer = {
         const refused = countsNow(database, fleetId);
         return { ...fleetLine(row), ...refused, grant: grantLine(grant), list: batches.map(batchLine) };
       },
+    },
+    {
+      path: "/fleets/:fleet/batches",
+      about: "Batches of devices of a fleet; a search for a number finds the batch of that device",
+      parameters: { fleet: FLEET },
+      list: {},
+      answer: ({ database }, query): Page<BatchLine> =>
+        readPage<BatchRow, BatchLine>(database, query, {
+          sql: "SELECT * FROM batches WHERE fleetId = ?",
+          values: [query.number("fleet")],
+          key: "batch",
+          isOfDevice: ({ base, count }, index) => index >= base && index < base + count,
+          item: batchLine,
+        }),
     },
     {
       path: "/tenants/:account",

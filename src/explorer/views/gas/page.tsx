@@ -4,7 +4,7 @@ import { Bars, type BarsProps, thousands } from "../../web/bars.js";
 import { useData } from "../../web/data.js";
 import { capital, count, ether, plural } from "../../web/format.js";
 import { TRANSACTION_COLUMNS } from "../../web/lines.js";
-import { Card, Empty, Loaded, Title } from "../../web/parts.js";
+import { Badge, Card, Empty, Loaded, Title } from "../../web/parts.js";
 import { type Column, Table } from "../../web/table.js";
 import type { GasDay, GasReport, GasShare } from "./view.js";
 
@@ -17,14 +17,7 @@ export function Page(): JSX.Element {
       <Loaded of={report} what="the report">
         {({ today, days, largest }) => (
           <>
-            <Card
-              title="Today"
-              aside={
-                <strong>
-                  {ether(feesOf(today.shares))}, {count(today.gas)} gas
-                </strong>
-              }
-            >
+            <Card title="Today" aside={<strong>{costIn(today.shares)}</strong>}>
               <Shares day={today} />
             </Card>
             <Card title="By day">
@@ -39,6 +32,12 @@ export function Page(): JSX.Element {
                   { title: "Day", cell: ({ start }: GasDay) => new Date(1000 * start).toISOString().slice(0, 10) },
                   { title: "Gas", isNumber: true, cell: ({ gas }) => count(gas) },
                   { title: "Fees", isNumber: true, cell: ({ shares }) => ether(feesOf(shares)) },
+                  {
+                    title: "Of which one-off",
+                    isNumber: true,
+                    width: 2,
+                    cell: ({ shares }) => costIn(shares.filter(({ isOneOff }) => isOneOff)),
+                  },
                   {
                     title: "Main purpose",
                     width: 2,
@@ -88,6 +87,11 @@ function feesOf(shares: readonly GasShare[]): string {
   return shares.reduce((sum, { wei }) => sum + BigInt(wei), 0n).toString();
 }
 
+/** "0.04 ETH, 35,911,871 gas" */
+function costIn(shares: readonly GasShare[]): string {
+  return `${ether(feesOf(shares))}, ${count(shares.reduce((sum, { gas }) => sum + gas, 0))} gas`;
+}
+
 function percent(part: number, whole: number): string {
   const share = (100 * part) / Math.max(1, whole);
   return share > 0 && share < 1 ? "< 1%" : `${Math.round(share)}%`;
@@ -95,7 +99,15 @@ function percent(part: number, whole: number): string {
 
 function Shares({ day: { shares, gas } }: { day: GasDay }): JSX.Element {
   const columns: readonly Column<GasShare>[] = [
-    { title: "Purpose", width: 1.6, cell: ({ purpose }) => capital(purpose) },
+    {
+      title: "Purpose",
+      width: 1.6,
+      cell: ({ purpose, isOneOff }) => (
+        <>
+          {capital(purpose)} {isOneOff ? <Badge tone="note">one-off</Badge> : null}
+        </>
+      ),
+    },
     {
       title: "Share",
       width: 2,
@@ -117,7 +129,8 @@ function Shares({ day: { shares, gas } }: { day: GasDay }): JSX.Element {
           shares.reduce((sum, { transactions }) => sum + transactions, 0),
           "transaction",
         )}{" "}
-        so far.
+        so far. Recurring costs: <strong>{costIn(shares.filter(({ isOneOff }) => !isOneOff))}</strong>. One-off costs:{" "}
+        <strong>{costIn(shares.filter(({ isOneOff }) => isOneOff))}</strong>.
       </p>
       <Table label="Gas of today by purpose" columns={columns} keyOf={({ purpose }) => purpose} items={shares} />
     </>

@@ -1,6 +1,7 @@
 /** Sums up the gas of the mesh's transactions by day (UTC) and purpose. */
 import { FEES, inWei } from "../../fees.js";
 import { wholeNumber } from "../../parameters.js";
+import { ONE_OFF } from "../../purposes.js";
 import { type TransactionRow, transactionLine } from "../../records.js";
 import type { ViewServer } from "../../view.js";
 import { type GasDay, type GasReport, manifest } from "./view.js";
@@ -22,6 +23,7 @@ function dayOf(day: number, sums: readonly Sum[]): GasDay {
   const shares = sums
     .map(({ purpose, transactions, gas, gwei }) => ({
       purpose,
+      isOneOff: ONE_OFF.some((one) => one === purpose),
       transactions,
       gas,
       wei: inWei(gwei).toString(),

@@ -6,6 +6,8 @@ export const manifest: Manifest = { name: "gas", title: "Gas", order: 60, paths:
 
 export interface GasShare {
   readonly purpose: string;
+  /** Whether such costs do not recur while a mesh runs. */
+  readonly isOneOff: boolean;
   readonly transactions: number;
   readonly gas: number;
   /** Wei, as text. */

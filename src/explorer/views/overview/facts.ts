@@ -31,7 +31,7 @@ import { schedulesOfFleets } from "../shards/schedule.js";
 import type { Schedule } from "../shards/view.js";
 import { firstClause, isNobody } from "../../wording.js";
 import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../validators/table.js";
-import type { Overview, Seat } from "./view.js";
+import type { Overview, Seat, SilentCandidate } from "./view.js";
 
 /** A seat in office with the evidence of what its member did and missed. */
 export interface SeatFacts extends Omit<Seat, "silent"> {
@@ -45,6 +45,7 @@ export interface OfficeFacts extends Omit<NonNullable<Overview["office"]>, "seat
   readonly seats: readonly SeatFacts[];
   /** Invited validators whose seats remained empty, since they did not accept. */
   readonly absent: readonly Absent[];
+  readonly silentCandidates: readonly SilentCandidate[];
 }
 
 export interface Absent {
@@ -230,6 +231,18 @@ function absentFrom(
   }));
 }
 
+function silentCandidatesOf(
+  database: Database,
+  committee: readonly string[],
+  missed: Evidence["missed"],
+): readonly SilentCandidate[] {
+  return [...missed].flatMap(([account, { words, time }]) => {
+    const row = committee.includes(account) ? undefined : validatorNow(database, account);
+    const isSilent = row?.state === "active" && (newestBy(database, account)?.time ?? 0) < time;
+    return isSilent ? { account, endpoint: row.endpoint, silent: words } : [];
+  });
+}
+
 interface History {
   /** The newest ceremonies, oldest first. */
   readonly ceremonies: readonly CeremonyStory[];
@@ -265,6 +278,7 @@ function officeOf(
       committee,
       ceremonies.find(({ ceremony }) => ceremony === textOf(args, "ceremony")),
     ),
+    silentCandidates: silentCandidatesOf(database, committee, missed),
     n,
     t,
     f,

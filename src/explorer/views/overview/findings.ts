@@ -2,7 +2,7 @@
 import type { Schedule } from "../shards/view.js";
 import type { Facts } from "./facts.js";
 import { ceremonyFinding } from "./handover.js";
-import { checkValidators, mayFail, membersFinding, seatsOf } from "./members.js";
+import { awayFrom, checkValidators, mayFail, membersFinding, seatsOf, silentCandidatesFinding } from "./members.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
 
@@ -38,6 +38,7 @@ export function findingsOf(facts: Facts): Finding[] {
     committee(facts, signed?.level !== "bad"),
     ceremonyFinding(facts),
     membersFinding(facts, signed?.level),
+    silentCandidatesFinding(facts),
     keys(facts),
     list(facts),
     candidates(facts),
@@ -71,6 +72,7 @@ function signing(facts: Facts): Finding | undefined {
     level: "bad",
     title,
     detail: `No signature on the ledger for ${age}, although one is due every ${span(postedEvery)}: fewer than ${office.t} of ${office.n} members are up, or none can pay for transactions. Until this is resolved, there are no certificates, revocations or handovers.`,
+    brief: `no signature for ${age}`,
     path,
     remedy: checkValidators(suspects(facts)),
   };
@@ -132,9 +134,11 @@ function committee({ office, began, now, labels }: Facts, isSigning: boolean): F
       detail: `Only ${t + margin} of ${n} members are still eligible, but ${t} are needed for a signature: it takes members that are leaving, jailed or slashed.`,
       path: "/validators",
     };
+  // With silent members or overdue signatures, their findings say how many more may fail.
+  const isComplete = isSigning && seatsOf(office).every(({ silent }) => silent === undefined);
   if (lost.length + empty.length > 0) {
     const are = (some: readonly unknown[]): string => (some.length === 1 ? "is" : "are");
-    const away = absent.filter(({ isBack }) => !isBack);
+    const away = awayFrom(office);
     const who = absent.map(({ account }) => ({ account, seat: 0 }));
     const why = who.length === 0 ? "" : `, since ${membersNamed(who, labels)} did not accept in time`;
     const parts = [
@@ -144,12 +148,12 @@ function committee({ office, began, now, labels }: Facts, isSigning: boolean): F
     return {
       level: "warning",
       title,
-      detail: `${capital(parts.join("; "))}: ${mayFail(margin)}.`,
+      detail: `${capital(parts.join("; "))}${isComplete ? `: ${mayFail(margin)}` : ""}.`,
+      brief: empty.length > 0 ? `${membersNamed(empty)} empty` : `${membersNamed(lost)} not eligible`,
       path: "/validators",
       ...(away.length === 0 ? {} : { remedy: checkValidators(away) }),
     };
   }
-  const isComplete = isSigning && seatsOf(office).every(({ silent }) => silent === undefined);
   return {
     level: "good",
     title,

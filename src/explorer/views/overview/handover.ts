@@ -1,5 +1,5 @@
 /** Ceremonies under way: the handover to the next committee after an epoch, and the generation of keys. */
-import type { CeremonyStory, Failure } from "../ceremonies/view.js";
+import { type CeremonyStory, type Failure, NOT_ACTIVATED } from "../ceremonies/view.js";
 import type { Facts } from "./facts.js";
 import { checkValidators } from "./members.js";
 import type { Finding } from "./view.js";
@@ -7,6 +7,8 @@ import { LATE_SECONDS, capital, firstClause, membersNamed, span } from "../../wo
 
 /** Tolerance for a draw and a resharing after the end of an epoch: the length of the epoch, within these bounds. */
 const PATIENCE_SECONDS = { least: 120, most: 3_600 } as const;
+
+export const HANDOVER = "Handover";
 
 function failuresIn({ list }: CeremonyStory): readonly Failure[] {
   return list.find((attempt) => attempt.failures.length > 0)?.failures ?? [];
@@ -22,7 +24,10 @@ function remedyOf(running: CeremonyStory, { office }: Facts): { readonly remedy?
 /** The newest failures: "seats 4 and 6 did not accept in time"; undefined if there are none. */
 function reasonOf(running: CeremonyStory, { office, labels }: Facts): string | undefined {
   const failures = failuresIn(running);
-  if (failures.length === 0) return undefined;
+  // No failure of a member explains this one.
+  const last = running.list.find(({ cause }) => cause !== undefined);
+  const unexplained = last?.cause === NOT_ACTIVATED ? [`in attempt ${last.attempt}, ${NOT_ACTIVATED}`] : [];
+  if (failures.length + unexplained.length === 0) return undefined;
   const seats = new Map(office?.seats.map(({ account, seat }) => [account, seat]));
   const byReason = new Map<string, Set<string>>();
   for (const { words, account } of failures) {
@@ -34,6 +39,7 @@ function reasonOf(running: CeremonyStory, { office, labels }: Facts): string | u
       const members = [...some].map((account) => ({ account, seat: seats.get(account) ?? 0 }));
       return `${membersNamed(members, labels)} ${reason}`;
     })
+    .concat(unexplained)
     .join("; ");
 }
 
@@ -65,7 +71,8 @@ function handoverFinding(facts: Facts, running: CeremonyStory | undefined): Find
   const state = isStuck ? `has been stuck for ${span(over)}` : isDelayed ? "is delayed" : "is under way";
   return {
     level: isStuck || isDelayed ? "warning" : "note",
-    title: "Handover",
+    title: HANDOVER,
+    ...(isStuck || isDelayed ? { brief: isStuck ? `handover stuck for ${span(over)}` : "handover delayed" } : {}),
     detail: `The handover to epoch ${next} ${state}: ${[...(reason === undefined ? [] : [reason]), step].join("; ")}. The committee of epoch ${office.epoch} stays in office until then.`,
     path: running === undefined ? "/epochs" : `/ceremonies/${running.ceremony}`,
     ...((isStuck || isDelayed) && running !== undefined ? remedyOf(running, facts) : {}),

@@ -4,9 +4,10 @@
  */
 import type { Facts } from "./facts.js";
 import { LEDGER, SIGNATURES, findingsOf, isAtStandstill, overdueFrom } from "./findings.js";
+import { HANDOVER } from "./handover.js";
 import { seatsOf, spareOf } from "./members.js";
 import type { Deadline, Finding, Health, Level } from "./view.js";
-import { LATE_SECONDS, fleetNamed } from "../../wording.js";
+import { LATE_SECONDS, capital, fleetNamed } from "../../wording.js";
 
 const DEADLINES = 8;
 /** Titles of the findings about members that are away, and empty seats. */
@@ -28,15 +29,18 @@ export function healthOf(given: Facts): Health {
   const facts = asKnown(given);
   const { office, signature, now, status } = facts;
   const findings = findingsOf(facts);
-  const worst = findings.find(({ level }) => level === "bad" || level === "warning");
+  const worst = findings.find(isProblem);
   const level = findings[0]?.level ?? "note";
   const seats = office === undefined ? [] : seatsOf(office);
   const isSigning = !findings.some((one) => one.title === SIGNATURES && one.level === "bad");
+  const told = toldOf(facts, findings);
+  const briefs = told.filter(isProblem).map(({ brief, title }) => brief ?? title.toLowerCase());
   return {
     level,
     title: titleOf(facts, level),
     ...(worst === undefined ? {} : { problem: worst.title }),
-    words: wordsOf(facts, findings),
+    ...(briefs.length === 0 ? {} : { brief: capital(briefs.join(", ")) }),
+    words: told.map(({ detail }) => detail).join(" "),
     ...remedyOf(facts, findings),
     findings,
     asOf: now,
@@ -46,7 +50,12 @@ export function healthOf(given: Facts): Health {
       ? {}
       : { spare: isSigning ? spareOf(office, seats) : Math.min(-1, spareOf(office, seats)) }),
     seats,
+    silentCandidates: office?.silentCandidates ?? [],
   };
+}
+
+function isProblem({ level }: Finding): boolean {
+  return level === "bad" || level === "warning";
 }
 
 function titleOf({ status, began, office }: Facts, level: Level): string {
@@ -56,22 +65,21 @@ function titleOf({ status, began, office }: Facts, level: Level): string {
   return TITLES[level];
 }
 
-/** Whether the swarm signs, and the most severe problem, or who is away if it does not sign. */
-function wordsOf(facts: Facts, findings: readonly Finding[]): string {
+/** Findings of the verdict: whether the swarm signs, the most severe problem, who is away, and a late handover. */
+function toldOf(facts: Facts, findings: readonly Finding[]): readonly Finding[] {
   const { status, office } = facts;
   const named = (title: string): Finding | undefined => findings.find((finding) => finding.title === title);
   // A ledger at a standstill explains missing signatures. Before the first keys, the ceremony is the news.
   const lead = isAtStandstill(facts) ? LEDGER : office === undefined ? "Ceremony" : SIGNATURES;
   const hidden = status.problem === undefined ? [lead] : [lead, LEDGER];
-  const others = findings.filter(
-    ({ title, level }) => !hidden.includes(title) && (level === "bad" || level === "warning"),
-  );
+  const others = findings.filter((finding) => !hidden.includes(finding.title) && isProblem(finding));
   // Who is away explains missing signatures; expired heads are only a consequence.
   const isCause = ({ title }: Finding): boolean => MEMBERS.has(title);
   const causes = named(SIGNATURES)?.level === "bad" ? others.filter(isCause) : [];
-  const told = causes.length > 0 ? causes : others.slice(0, 1);
-  const words = [named(lead), ...told].flatMap((finding) => finding?.detail ?? []);
-  return words.length === 0 ? (findings[0]?.detail ?? "") : words.join(" ");
+  const problems =
+    causes.length > 0 ? causes : others.filter((one, i) => i === 0 || isCause(one) || one.title === HANDOVER);
+  const told = [named(lead), ...problems].flatMap((finding) => finding ?? []);
+  return told.length === 0 ? findings.slice(0, 1) : told;
 }
 
 /** The remedy for the most severe problem that has one. An unavailable node has its own advice. */

@@ -33,6 +33,14 @@ export function checkValidators(validators: readonly { readonly endpoint: string
   return `Check whether the ${validators.length === 1 ? "validator" : "validators"}${which} can run, reach the chain and pay for transactions.`;
 }
 
+/** Silent members, and the validators that left seats empty and are not back. */
+export function awayFrom(office: OfficeFacts): readonly { readonly endpoint: string }[] {
+  return [
+    ...seatsOf(office).filter(({ silent }) => silent !== undefined),
+    ...office.absent.filter(({ isBack }) => !isBack),
+  ];
+}
+
 /** "no other may fail", "2 more may fail" */
 export function mayFail(spare: number): string {
   return `${spare <= 0 ? "no other" : `${spare} more`} may fail`;
@@ -65,7 +73,28 @@ export function membersFinding({ office, now, labels }: Facts, signing: Level | 
     level: "warning",
     title: isOne ? "Member" : "Members",
     detail: `${capital(membersNamed(silent, labels))} ${what}, ${last}: ${rest}.`,
+    brief: `${membersNamed(silent)} silent`,
     path: isOne ? `/validators/${first.account}` : "/validators",
-    remedy: checkValidators(silent),
+    remedy: checkValidators(awayFrom(office)),
+  };
+}
+
+/** Candidates that may be down, unless empty seats show that. The committee does not depend on them. */
+export function silentCandidatesFinding({ office, labels }: Facts): Finding | undefined {
+  const silent = office?.silentCandidates.filter(
+    ({ account }) => !office.absent.some((one) => one.account === account),
+  );
+  const [first] = silent ?? [];
+  if (silent === undefined || first === undefined) return undefined;
+  const who = membersNamed(
+    silent.map(({ account }) => ({ account, seat: 0 })),
+    labels,
+  );
+  const isOne = silent.length === 1;
+  return {
+    level: "note",
+    title: "Not in office",
+    detail: `${who} ${isOne ? first.silent : "missed their last duties"}, and may be down.`,
+    path: isOne ? `/validators/${first.account}` : "/validators",
   };
 }

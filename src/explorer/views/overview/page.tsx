@@ -22,7 +22,7 @@ import {
 import { now } from "../../web/settings.js";
 import { useSignal } from "../../web/signal.js";
 import { Table } from "../../web/table.js";
-import { Sign } from "./parts.js";
+import { Sign, Unbroken } from "./parts.js";
 import { isNobody } from "../../wording.js";
 import type { Overview } from "./view.js";
 
@@ -41,9 +41,10 @@ export function Page(): JSX.Element {
 
 function Shown({ overview }: { overview: Overview }): JSX.Element {
   const { health, office, deadlines, totals, recent, parameters, meshId, genesis, asOf } = overview;
+  const isStale = useHealth()?.isStale === true;
   return (
     <>
-      <div class="tiles">
+      <div class={isStale ? "tiles outdated" : "tiles"}>
         <Tile
           title="Epoch"
           value={office === undefined ? "none" : count(office.epoch)}
@@ -53,15 +54,7 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
         <Tile
           title="Quorum"
           value={office === undefined ? "none" : `${office.t} of ${office.n}`}
-          note={
-            health.spare === undefined
-              ? ""
-              : health.spare < 0
-                ? "too few members sign"
-                : health.spare === 0
-                  ? "no more seat may fail"
-                  : `${plural(health.spare, "more seat")} may fail`
-          }
+          note={health.spare === undefined ? "" : `${isStale ? "last known: " : ""}${spareInWords(health.spare)}`}
         />
         <Tile
           title="Revocation head"
@@ -98,7 +91,7 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
         <Tile
           title="Cost today"
           value={ether(totals.feesToday, 3)}
-          note={`${count(totals.gasToday)} gas since midnight UTC; yesterday ${ether(totals.feesYesterday)}`}
+          note={`${count(totals.gasToday)} gas since midnight UTC${totals.oneOffFeesToday === "0" ? "" : `; one-off ${ether(totals.oneOffFeesToday, 3)}`}; yesterday ${ether(totals.feesYesterday)}`}
           href="/gas"
         />
       </div>
@@ -107,7 +100,7 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
           {office === undefined ? (
             <Empty>No committee is in office yet: the key ceremony has to succeed first.</Empty>
           ) : (
-            <ol class="seats">
+            <ol class={isStale ? "seats outdated" : "seats"}>
               {office.seats.map(({ seat, account, endpoint, scope, sound, words, silent, seen }) => (
                 <li key={seat} class={sound ? "" : "unsound"}>
                   <span class="seat">{seat}</span>
@@ -182,6 +175,11 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
   );
 }
 
+function spareInWords(spare: number): string {
+  if (spare < 0) return "too few members sign";
+  return spare === 0 ? "no more seat may fail" : `${plural(spare, "more seat")} may fail`;
+}
+
 const LABELS: Readonly<Record<string, string>> = {
   committeeSize: "Seats of a committee",
   admission: "Admission of validators",
@@ -222,8 +220,8 @@ function Parameter({ name, value }: { name: string; value: string }): JSX.Elemen
 function State(): JSX.Element {
   const state = useHealth();
   if (state === undefined) return <Loading what="the state of the mesh" />;
-  const { health, isStale } = state;
-  const { level, title, words, remedy, next, findings, asOf } = health;
+  const { health, isStale, next } = state;
+  const { level, title, words, remedy, findings, asOf } = health;
   const told = findings.filter(({ detail, path }) => path !== undefined && words.includes(detail));
   const others = findings.filter((finding) => !told.includes(finding));
   return (
@@ -239,7 +237,7 @@ function State(): JSX.Element {
       </h2>
       <p class="answer">
         {isStale ? "At that time: " : ""}
-        {words}{" "}
+        <Unbroken text={words} />{" "}
         <span class="quiet">
           {told.map(({ title: name, path }, i) => (
             <Fragment key={name}>
@@ -260,7 +258,7 @@ function State(): JSX.Element {
           <li key={name} class={one}>
             <Sign level={one} />
             <span>
-              <strong>{path === undefined ? name : <a href={path}>{name}</a>}</strong> {detail}
+              <strong>{path === undefined ? name : <a href={path}>{name}</a>}</strong> <Unbroken text={detail} />
             </span>
           </li>
         ))}

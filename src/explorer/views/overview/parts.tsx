@@ -45,6 +45,12 @@ export function Rotation({ office }: { office: NonNullable<Overview["office"]> }
   );
 }
 
+/** A text whose shortened addresses look like all others, and are not broken across lines. */
+export function Unbroken({ text }: { text: string }): JSX.Element {
+  const parts = text.split(/(0x[0-9a-f]{6}…[0-9a-f]{4})/);
+  return <>{parts.map((part, i) => (i % 2 === 0 ? part : <span class="mono unbroken">{part}</span>))}</>;
+}
+
 /** Whether the swarm signs, in one line. */
 export function HealthLine(): JSX.Element | null {
   const state = useHealth();
@@ -60,14 +66,18 @@ export function HealthLine(): JSX.Element | null {
             Last known state, <Time at={health.asOf} />:{" "}
           </>
         ) : null}
-        {health.words}
+        <Unbroken text={health.words} />
         {isStale || health.remedy === undefined ? "" : ` ${health.remedy}`}
       </span>
     </p>
   );
 }
 
-/** A seat in office, and whether its member may be down. @param isExplained shows the reason beside it */
+/**
+ * A validator's seat in office, and whether it may be down.
+ * @param seat 0 for none
+ * @param isExplained shows the reason beside it
+ */
 export function SeatBadge({
   account,
   seat,
@@ -77,10 +87,11 @@ export function SeatBadge({
   seat: number;
   isExplained?: boolean;
 }): JSX.Element {
-  const silent = useHealth()?.health.seats.find((one) => one.account === account)?.silent;
+  const { seats = [], silentCandidates = [] } = useHealth()?.health ?? {};
+  const silent = [...seats, ...silentCandidates].find((one) => one.account === account)?.silent;
   return (
     <>
-      <Badge tone="good">seat {seat}</Badge>{" "}
+      {seat > 0 ? <Badge tone="good">seat {seat}</Badge> : isExplained ? "not in office" : null}{" "}
       {silent === undefined ? null : (
         <Badge tone="warning">
           <span title={silent}>silent</span>

@@ -1,5 +1,6 @@
 /** Collects the data of the overview from the index. */
 import { costOf } from "../../fees.js";
+import { ONE_OFF } from "../../purposes.js";
 import { type EventRow, eventLine, field, newest, numberOf, sourceOf, textOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { ceremonyLine } from "../ceremonies/server.js";
@@ -54,6 +55,7 @@ function overviewOf(context: ViewContext): Overview {
       gasToday: cost.gas,
       feesToday: cost.wei.toString(),
       feesYesterday: costOf(database, today - 1).wei.toString(),
+      oneOffFeesToday: costOf(database, today, ONE_OFF).wei.toString(),
     },
     parameters: (field(genesis?.args ?? {}, "parameters") ?? {}) as Record<string, string>,
     recent: recent.map(eventLine),

@@ -13,6 +13,8 @@ export interface Finding {
   readonly level: Level;
   readonly title: string;
   readonly detail: string;
+  /** The problem in a few words, for titles of tabs; by default `title`. */
+  readonly brief?: string;
   /** Page with details. */
   readonly path?: string;
   /** What an operator should do first. */
@@ -33,6 +35,14 @@ export interface Seat {
   readonly seen?: Seen;
 }
 
+/** A candidate without a seat that missed a deadline of the newest ceremonies, and has sent nothing since. */
+export interface SilentCandidate {
+  readonly account: string;
+  readonly endpoint: string;
+  /** What it missed. */
+  readonly silent: string;
+}
+
 export interface Deadline {
   readonly title: string;
   /** Seconds since 1970. */
@@ -48,7 +58,9 @@ export interface Health {
   readonly title: string;
   /** Title of the most severe finding that is a warning or bad. */
   readonly problem?: string;
-  /** Whether the swarm signs, and the most severe problem. */
+  /** The problems of `words` in a few words: "Seats 4 and 6 silent". */
+  readonly brief?: string;
+  /** Whether the swarm signs, the most severe problem, and those of members and handover. */
   readonly words: string;
   /** What an operator should do first about the problem. */
   readonly remedy?: string;
@@ -64,6 +76,8 @@ export interface Health {
   readonly spare?: number;
   /** Members in office. */
   readonly seats: readonly Seat[];
+  /** Validators without a seat that may be down. */
+  readonly silentCandidates: readonly SilentCandidate[];
 }
 
 export interface Overview {
@@ -102,6 +116,8 @@ export interface Overview {
     /** Fees in wei, as text. */
     readonly feesToday: string;
     readonly feesYesterday: string;
+    /** The part of today's fees that does not recur. */
+    readonly oneOffFeesToday: string;
   };
   readonly parameters: Readonly<Record<string, string>>;
   /** Newest first. */

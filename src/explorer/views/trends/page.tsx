@@ -218,11 +218,15 @@ function Costs({ lines, period }: { lines: readonly TrendLine[]; period: Period 
         list={[
           ["In total", `${ether(wei("wei").toString())}, ${count(gas("gas"))} gas`],
           ["One-off costs", `${ether(wei("oneOffWei").toString())}, ${count(gas("oneOffGas"))} gas`],
-          ["Recurring costs per day", days === 1 ? perDay : `${perDay}, average of ${plural(days, "day")}`],
+          [
+            used.length * step < 86_400 ? "Recurring costs so far, in less than a day" : "Recurring costs per day",
+            days === 1 ? perDay : `${perDay}, average of ${plural(days, "day")}`,
+          ],
         ]}
       />
       <p class="quiet">
-        One-off costs are those of founding the mesh, of joining and leaving, and of registering devices.
+        One-off costs are those of founding the mesh, certifying its keys, governance, joining and leaving, and
+        registering devices.
       </p>
     </Card>
   );

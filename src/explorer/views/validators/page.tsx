@@ -34,7 +34,7 @@ const COLUMNS: readonly Column<ValidatorLine>[] = [
     title: "State",
     cell: ({ account, state, seat }) => (
       <>
-        <Badge tone={TONES[state]}>{state}</Badge> {seat > 0 ? <SeatBadge account={account} seat={seat} /> : null}
+        <Badge tone={TONES[state]}>{state}</Badge> <SeatBadge account={account} seat={seat} />
       </>
     ),
     width: 1.4,
@@ -163,7 +163,7 @@ function Draws({ account }: { account: string }): JSX.Element | null {
   const draws = useData<DrawsOf>(isPresent ? `/draws-of/${account}` : undefined);
   if (!isPresent) return null;
   return (
-    <Card title="Draws">
+    <Card title="Draws" aside={<a href={`/epochs?account=${account}`}>All its epochs in office</a>}>
       <Loaded of={draws} what="the draws">
         {({ weight, total, items }) => (
           <>
@@ -207,10 +207,7 @@ function One({ account }: { account: string }): JSX.Element {
                       <span class="quiet">{MEANINGS[one.state]}</span>
                     </>,
                   ],
-                  [
-                    "Committee",
-                    one.seat > 0 ? <SeatBadge account={one.account} seat={one.seat} isExplained /> : "not in office",
-                  ],
+                  ["Committee", <SeatBadge account={one.account} seat={one.seat} isExplained />],
                   [
                     "Eligible",
                     one.eligible
@@ -239,7 +236,7 @@ function One({ account }: { account: string }): JSX.Element {
             </Card>
             <Service account={account} />
             <Draws account={account} />
-            <Card title="Key ceremonies">
+            <Card title="Key ceremonies" aside={<a href={`/ceremonies?account=${account}`}>All its ceremonies</a>}>
               <Table
                 label="Ceremonies"
                 columns={PARTS}
@@ -248,7 +245,7 @@ function One({ account }: { account: string }): JSX.Element {
                 empty="There have been no ceremonies yet."
               />
             </Card>
-            <Card title="Fines">
+            <Card title="Slashes" aside={<a href={`/events?name=Slashed&account=${account}`}>All its slashes</a>}>
               {one.slashes.length === 0 ? (
                 <Empty>There are no slashes.</Empty>
               ) : (

@@ -118,10 +118,12 @@ export function partIn(database: Database, account: string, detail: CeremonyStor
   return { ...of, seat: 0, words: `not invited: ${whyNot(database, account, detail, seats)}`, failed: false };
 }
 
-/** Eligible validators are invited in the order of the list, up to the number of seats. */
-function whyNot(database: Database, account: string, { started, list }: CeremonyStory, seats: number): string {
+/** Only the first key generation invites eligible validators in the order of the list, up to the number of seats. */
+function whyNot(database: Database, account: string, { kind, started, list }: CeremonyStory, seats: number): string {
   const reason = obstacleAt(database, account, started.block);
   if (reason !== undefined) return reason;
+  if (kind === "resharing") return "the seats went to candidates that were drawn before it";
+  if (kind === "re-key") return "it was not among the members that replace the group keys";
   const position = validatorAt(database, account, started.block)?.position ?? 0;
   const before = database.get<{ count: number }>(
     "SELECT count(*) AS count FROM validators WHERE until IS NULL AND position < ?",
