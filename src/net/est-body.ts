@@ -41,6 +41,23 @@ export function parseBase64Body(body: Uint8Array): Uint8Array {
   });
 }
 
+/** Encodes a certificate for the header `client-cert` (RFC 9440, section 2.2). */
+export function clientCertHeader(certificate: Uint8Array): string {
+  return `:${Buffer.from(certificate).toString("base64")}:`;
+}
+
+/** Returns the DER in that header. @throws HttpError `bad-client-cert` (400) */
+export function certificateOfHeader(header: string): Uint8Array {
+  const certificate = new Uint8Array(Buffer.from(header.slice(1, -1), "base64"));
+  if (certificate.length > 0 && clientCertHeader(certificate) === header) return certificate;
+  throw new HttpError("the header Client-Cert is not one certificate", {
+    status: 400,
+    kind: "usage",
+    code: "bad-client-cert",
+    advice: "Send the certificate's DER in base64, between two colons (RFC 9440).",
+  });
+}
+
 /** Credentials of `Authorization: Basic` (RFC 7617). */
 export interface BasicCredentials {
   readonly user: string;

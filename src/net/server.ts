@@ -56,6 +56,8 @@ export interface Exchange {
   readonly query: ReadonlyMap<string, string>;
   /** The header `authorization`, unchanged. */
   readonly authorization: string | undefined;
+  /** The header `client-cert` (RFC 9440), unchanged. Any client can send any certificate in it. */
+  readonly clientCert: string | undefined;
   /** Conditions of a conditional request. */
   readonly conditions: { readonly ifNoneMatch: string | undefined; readonly ifModifiedSince: string | undefined };
   readonly peer: Peer;
@@ -338,6 +340,7 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
       failpoint("server.before-handle");
       const answer = await route.handle({
         authorization: request.headers.authorization,
+        clientCert: request.headers["client-cert"]?.toString(),
         conditions: {
           ifNoneMatch: request.headers["if-none-match"],
           ifModifiedSince: request.headers["if-modified-since"],

@@ -95,8 +95,8 @@ export function subjectOf<Code extends EnrolmentCode>(
 type ContextOf = (device: { readonly index: number; readonly scope: string }) => IssuanceContext;
 
 /**
- * Returns the content of a device certificate signed by the swarm, of a valid generation, also if it has expired. The
- * handshake has proven that the client holds its key. @throws Refusal
+ * Returns the content of a device certificate signed by the swarm, of a valid generation, also if it has expired.
+ * @throws Refusal
  */
 export function signedCertificate(
   encoded: Uint8Array,

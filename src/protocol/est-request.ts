@@ -12,7 +12,7 @@ const U32 = 0xffff_ffff;
 
 /** Proofs of the device to the contacted validator, in addition to its request. */
 export interface EstProof {
-  /** The client certificate of the handshake, DER. */
+  /** The client certificate of the handshake, or the one that a gateway forwards, DER. */
   readonly certificate?: Uint8Array | undefined;
   readonly code?: { readonly index: number; readonly characters: string } | undefined;
 }

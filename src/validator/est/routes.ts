@@ -5,7 +5,13 @@ import { Refusal } from "../../certificate/refusal.js";
 import { meshLabel } from "../../certificate/x509-names.js";
 import { addressKey } from "../../net/addresses.js";
 import { HttpError, statusOf } from "../../net/error-body.js";
-import { EST_TYPE, estAnswer, parseBase64Body, parseBasicCredentials } from "../../net/est-body.js";
+import {
+  EST_TYPE,
+  certificateOfHeader,
+  estAnswer,
+  parseBase64Body,
+  parseBasicCredentials,
+} from "../../net/est-body.js";
 import { expectToken } from "../../net/server-errors.js";
 import type { Answer, Exchange, Route } from "../../net/server.js";
 import { TokenBuckets } from "../../net/token-buckets.js";
@@ -61,17 +67,19 @@ export function estRoutes(options: EstOptions): Route[] {
   const label = meshLabel(options.meshId);
   const attributes = encodeCsrAttributes(WANTED_ATTRIBUTES);
 
-  async function enrol({ peer, authorization, body, signal, parameters }: Exchange, renews: boolean): Promise<Answer> {
+  async function enrol(exchange: Exchange, renews: boolean): Promise<Answer> {
+    const { peer, authorization, clientCert, body, signal, parameters } = exchange;
     const address = addressKey(peer.address);
     expectToken(asking.take(address), TOO_MANY);
     const { code, problem } = codeOf(authorization);
-    const proofs = { certificate: peer.certificate, code };
-    const name = nameOrRefuse(proofs);
+    // A forwarded certificate does not identify its sender, whose failures must not count against the device.
+    const name = nameOrRefuse({ certificate: peer.certificate, code });
     const who = name !== undefined ? [name] : code === undefined ? [address] : [address, `device ${code.index}`];
     // Clients over their limit of failures are refused before their request is read.
     for (const one of who) expectToken(failing.wait(one), TOO_MANY);
     try {
-      const certificate = await options.enrol(parseBase64Body(body), proofs, signal);
+      const current = clientCert === undefined ? peer.certificate : certificateOfHeader(clientCert);
+      const certificate = await options.enrol(parseBase64Body(body), { certificate: current, code }, signal);
       return estAnswer(encodeCertsOnly([certificate]), EST_TYPE.certsOnly, inLines(parameters));
     } catch (error) {
       const isUnproven = error instanceof SwarmkeepError && error.code === "no-proof";

@@ -54,7 +54,12 @@ interface Reply {
 function post(
   server: RunningServer,
   body: string | Uint8Array,
-  { from = "127.0.0.1", user, type = "application/pkcs10" }: { from?: string; user?: string; type?: string } = {},
+  {
+    from = "127.0.0.1",
+    user,
+    type = "application/pkcs10",
+    forwarded,
+  }: { from?: string; user?: string; type?: string; forwarded?: string } = {},
 ): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
@@ -68,6 +73,7 @@ function post(
         agent: false,
         headers: {
           "content-type": type,
+          ...(forwarded === undefined ? {} : { "client-cert": forwarded }),
           ...(user === undefined ? {} : { authorization: `Basic ${Buffer.from(user).toString("base64")}` }),
         },
       },
@@ -276,6 +282,34 @@ describe("EST with hostile clients", () => {
     for (const place of [from, elsewhere]) await untilLimited(() => ({ ...wrong, from: place }));
     const right = { user: `${BASE}:right` };
     for (const place of [from, elsewhere]) expect(await ask(body, { ...right, from: place })).to.deep.equal(GOOD);
+  });
+
+  it("a forwarded certificate is a proof, but does not identify its sender", async () => {
+    const seen: unknown[] = [];
+    const routes = estRoutes({
+      meshId,
+      authorities: () => [],
+      nameOf: ({ certificate }) => void seen.push(certificate),
+      enrol: async (_, { certificate }) => (seen.push(certificate), Uint8Array.of(0x30, 0)),
+    });
+    const identity = await tlsIdentity(await generateTlsKey());
+    const own = await startServer({
+      port: 0,
+      identity,
+      log: silentLogger,
+      limits: UNHURRIED,
+      errors: EST_ERRORS,
+      routes,
+    });
+    try {
+      expect((await post(own, "MAA=", { forwarded: ":AQID:" })).status).to.equal(200);
+      expect(seen).to.deep.equal([undefined, Uint8Array.of(1, 2, 3)]);
+      for (const forwarded of ["AQID", "::", ":AQI:", ":AQID:, :AQID:"]) {
+        expect(errorCode(await post(own, "MAA=", { forwarded })), forwarded).to.equal("bad-client-cert");
+      }
+    } finally {
+      await own.close();
+    }
   });
 
   it("a used request with the other form of its signature counts as used", async () => {
