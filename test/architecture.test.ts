@@ -12,7 +12,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ["protocol"],
   ["custody"],
   ["net", "ledger", "runtime", "shards", "store", "attestation"],
-  ["validator", "device", "operator", "explorer", "simulation"],
+  ["validator", "device", "operator", "gateway", "explorer", "simulation"],
   ["cli"],
 ];
 

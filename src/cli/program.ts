@@ -31,6 +31,7 @@ const GROUPS: readonly GroupEntry[] = [
   { name: "attest", summary: "show and judge what machines run", load: () => import("./attest.js") },
   { name: "shards", summary: "keys of devices in shards: generate, rotate, verify", load: () => import("./shards.js") },
   { name: "holder", summary: "store shards on a gateway-class device", load: () => import("./holder.js") },
+  { name: "coap", summary: "run a gateway for devices without TCP", load: () => import("./coap.js") },
   { name: "keys", summary: "keys that no machine holds: sign, log in, decrypt", load: () => import("./keys/keys.js") },
   { name: "cert", summary: "show and verify certificates, offline", load: () => import("./cert.js") },
   { name: "committee", summary: "show the committee and why it was drawn", load: () => import("./committee.js") },

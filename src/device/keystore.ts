@@ -175,8 +175,20 @@ export async function openSealedKeystore(folder: DataFolder, passphrase: string)
   };
 }
 
+/**
+ * Reads the pre-shared key of a delivery or a keystore, which the caller erases; undefined if there is none.
+ * @example
+ * ```ts
+ * const file = (name) => `${folder}/${name}`;
+ * await readPreSharedKey(await openSealer(file("seal.json"), passphrase), file); // => undefined
+ * ```
+ */
+export function readPreSharedKey(sealer: Sealer, file: (name: string) => string): Promise<Uint8Array | undefined> {
+  return sealer.readIfPresent(file(FILE.preSharedKey), PURPOSE.preSharedKey);
+}
+
 async function unsealSecret(sealer: Sealer, file: (name: string) => string): Promise<DeviceSecret> {
-  const preSharedKey = await sealer.readIfPresent(file(FILE.preSharedKey), PURPOSE.preSharedKey);
+  const preSharedKey = await readPreSharedKey(sealer, file);
   if (preSharedKey !== undefined) return { kind: "pre-shared-key", preSharedKey };
   const der = await sealer.readIfPresent(file(FILE.identity), PURPOSE.identity);
   if (der === undefined) throw keyMissing(file(FILE.identity));

@@ -120,6 +120,6 @@ export function decodeError(status: number, retryAfter: number | undefined, body
 }
 
 /** Removes control characters, which could manipulate a terminal. */
-function printable(text: string): string {
+export function printable(text: string): string {
   return text.slice(0, MAXIMUM_TEXT).replace(/\p{C}/gu, "?");
 }

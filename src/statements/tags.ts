@@ -22,6 +22,7 @@ export const TAG = {
   certifiedKey: "swarmkeep/certified-key/v1",
   renewedKey: "swarmkeep/renewed-key/v1",
   preSharedKey: "swarmkeep/psk/v1",
+  gatewayPreSharedKey: "swarmkeep/gateway-psk/v1",
   acmeCredential: "swarmkeep/acme-credential/v1",
   manifestKey: "swarmkeep/manifest-key/v1",
   draw: "swarmkeep/draw/v1",

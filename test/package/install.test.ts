@@ -13,6 +13,7 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { guarded } from "../e2e/processes.js";
+import { withMbedTls } from "../gateway/clients.js";
 import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
@@ -128,6 +129,13 @@ describe("the package", function () {
   it("does not change the Node that a project's scripts use", async () => {
     const before = await run("node -p process.execPath", full, OLDER);
     expect(await run("npm run --silent which", full, OLDER)).to.equal(before);
+  });
+
+  withMbedTls(() => {
+    it("builds the DTLS program of a CoAP gateway", async () => {
+      await run(`${join(programs(full), "swarmkeep")} coap build --out dtls`, full, OLDER);
+      expect(existsSync(join(full, "dtls"))).to.equal(true);
+    });
   });
 
   it("contains the files in use, and the documents that messages refer to", () => {

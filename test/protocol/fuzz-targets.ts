@@ -2,6 +2,7 @@ import * as ahead from "../../src/protocol/ahead.js";
 import * as acme from "../../src/protocol/acme.js";
 import * as attestation from "../../src/protocol/attestation-batches.js";
 import * as api from "../../src/protocol/api.js";
+import { decodeCoapMessage, encodeCoapMessage } from "../../src/protocol/coap.js";
 import { type EnrolmentCodes, decodeEnrolmentCodes, encodeEnrolmentCodes } from "../../src/protocol/enrolment-codes.js";
 import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../src/protocol/est-request.js";
 import { decodeHostNameRule, encodeHostNameRule } from "../../src/protocol/host-name-rule.js";
@@ -323,6 +324,24 @@ export const protocolTargets: readonly FuzzTarget[] = [
     [{ order, commitments: [parts, parts] }],
     repair.encodeSumRequest,
     repair.decodeSumRequest,
+  ),
+  target(
+    "decodeCoapMessage",
+    [
+      {
+        type: 0,
+        code: 2,
+        id: 7,
+        token: word.slice(28),
+        options: [
+          [11, word],
+          [292, word.slice(30)],
+        ],
+        payload: word,
+      },
+    ],
+    encodeCoapMessage,
+    decodeCoapMessage,
   ),
   target("decodeSharePair", [{ g1: word, ed25519: key32 }], repair.encodeSharePair, repair.decodeSharePair),
 ];

@@ -42,6 +42,7 @@ import {
 } from "../shared/evidence-options.js";
 import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../shared/options.js";
 import { nowSeconds, readObject } from "../shared/trust.js";
+import { registerCoap } from "./coap.js";
 import { readPrivateKey, registerInit } from "./init.js";
 import {
   type AnnounceOptions,
@@ -142,6 +143,8 @@ export function register(group: Command): void {
     .option("--name <name...>", "DNS names to request, below the device's own")
     .option("--out <file>", "write the request to this file, in PEM, instead of the standard output")
     .action(action(makeCsr));
+
+  registerCoap(group, (context, work) => withDevice(context, {}, work));
 
   group.command("show").description("show this device and its certificate; needs no passphrase").action(action(show));
 

@@ -30,6 +30,7 @@ import {
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { registerAcme } from "./acme.js";
 import { batchPath, expectName, provisioningContext } from "./batches.js";
+import { registerCoap } from "./coap.js";
 import { registerRegistration } from "./register.js";
 import { registerHostNames } from "./host-names.js";
 import { registerPay } from "./pay.js";
@@ -90,6 +91,7 @@ export function register(group: Command): void {
     .option("--out <file>", "write the code to this file, readable by its owner only, instead of the standard output")
     .action(action(code));
   registerAcme(group);
+  registerCoap(group);
   registerPay(group);
   registerHostNames(group);
 }

@@ -25,6 +25,8 @@ import { isScope } from "../../statements/scope.js";
 
 const FORMAT = 1;
 const FILE = { facts: "batch.json", devices: "devices.bin", deliveries: "devices", keys: "psk" } as const;
+/** Derivation of the key that seals all deliveries of a batch. */
+export const DEVICE_SEAL_FILE = "device-seal.json";
 export const RECORD_LENGTH = 67;
 /** Limit of devices in one batch. A million devices take 67 MB of records and 64 MB of memory for the tree. */
 export const MAXIMUM_BATCH = 4_000_000;

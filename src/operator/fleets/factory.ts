@@ -29,6 +29,7 @@ import type { KeyType } from "../../statements/cose.js";
 import {
   type BatchFacts,
   type BatchFolder,
+  DEVICE_SEAL_FILE,
   MAXIMUM_BATCH,
   RECORD_LENGTH,
   channelKeysPath,
@@ -203,7 +204,7 @@ interface Listed {
 async function* deliveries(file: FileOf, order: BatchOrder, made: Made, listed: Listed): AsyncGenerator<FolderContent> {
   const { master } = order;
   const hasSecrets = made.privateKeys.size + made.preSharedKeys.size > 0 || master !== undefined;
-  const header = file("device-seal.json");
+  const header = file(DEVICE_SEAL_FILE);
   const sealer = hasSecrets
     ? await openSealer(header, order.devicePassphrase, order.deviceCost ?? DEVICE_KDF)
     : undefined;
