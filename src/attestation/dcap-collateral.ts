@@ -12,6 +12,7 @@ import { secondsOf } from "../statements/text.js";
 import type { EnclaveReport, Tee } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
 import { isValidAt } from "./evidence.js";
+import { type Shape, jsonOfShape } from "./json-shape.js";
 import { isSignedBy, keyOfInfo } from "./keys.js";
 import { MAXIMUM_CHAIN, MAXIMUM_VENDOR_CRL, type VendorCertificate } from "./vendor-certificate.js";
 
@@ -141,24 +142,55 @@ interface EnclaveIdentity {
   readonly tcbLevels: VersionLevels;
 }
 
+const COMMON = {
+  id: "string",
+  version: "number",
+  tcbEvaluationDataNumber: "number",
+  issueDate: "string",
+  nextUpdate: "string",
+} as const;
+const MODULE = { mrsigner: "string", attributes: "string", attributesMask: "string" } as const;
+const COMPONENTS: Shape = [{ svn: "number" }];
+const VERSION_LEVELS: Shape = [{ tcb: { isvsvn: "number" }, tcbStatus: "string" }];
+const TCB_INFO: Shape = {
+  ...COMMON,
+  fmspc: "string",
+  pceId: "string",
+  "tdxModule?": MODULE,
+  "tdxModuleIdentities?": [{ ...MODULE, id: "string", tcbLevels: VERSION_LEVELS }],
+  tcbLevels: [
+    {
+      tcb: { "sgxtcbcomponents?": COMPONENTS, "tdxtcbcomponents?": COMPONENTS, pcesvn: "number" },
+      tcbStatus: "string",
+    },
+  ],
+};
+const ENCLAVE_IDENTITY: Shape = {
+  ...COMMON,
+  ...MODULE,
+  miscselect: "string",
+  miscselectMask: "string",
+  tcbLevels: VERSION_LEVELS,
+};
+
 interface Signed {
   readonly json: Uint8Array;
   readonly signature: Uint8Array;
   readonly signer: VendorCertificate;
 }
 
-/** Verifies and parses signed JSON that is valid at `time`. @throws EvidenceError */
-function readSigned<T>({ json, signature, signer }: Signed, time: number, field: string): T {
+/** Verifies and parses signed JSON that is valid at `time`. @throws EvidenceError; Refusal `malformed` */
+function readSigned<T>({ json, signature, signer }: Signed, shape: Shape, time: number, field: string): T {
   if (!isSignedBy(keyOfInfo(signer.key, field), { hash: "sha256", form: "raw" }, json, signature)) {
     throw new EvidenceError("evidence-forged", field, "is not signed by Intel");
   }
-  const content = JSON.parse(new TextDecoder().decode(json)) as { issueDate?: string; nextUpdate?: string };
+  const content = jsonOfShape<T & { issueDate: string; nextUpdate: string }>(json, shape, field);
   const [from, until] = [secondsOf(content.issueDate), secondsOf(content.nextUpdate)];
   if (from === undefined || until === undefined || !isValidAt(time, from, until)) {
     const period = `is valid from ${content.issueDate} to ${content.nextUpdate}`;
     throw new EvidenceError("evidence-expired", field, period);
   }
-  return content as T;
+  return content;
 }
 
 /** Compares hex in either case with the masked bytes. */
@@ -232,6 +264,7 @@ export function platformStatus(request: StatusRequest): PlatformStatus {
   const infoField = "evidence.tcbInfo";
   const info = readSigned<TcbInfo>(
     { json: collateral.tcbInfo, signature: collateral.tcbInfoSignature, signer },
+    TCB_INFO,
     time,
     infoField,
   );
@@ -273,7 +306,7 @@ function statusOfQuotingEnclave(
 ): PlatformStatus {
   const field = "evidence.enclaveIdentity";
   const signed = { json: collateral.enclaveIdentity, signature: collateral.enclaveIdentitySignature, signer };
-  const identity = readSigned<EnclaveIdentity>(signed, time, field);
+  const identity = readSigned<EnclaveIdentity>(signed, ENCLAVE_IDENTITY, time, field);
   if (identity.id !== (tee === "tdx" ? "TD_QE" : "QE") || identity.version !== 2) {
     throw new EvidenceError("evidence-unsupported", field, `is not version 2 of the identity for ${tee.toUpperCase()}`);
   }

@@ -1,6 +1,7 @@
 /** Decoders of evidence with valid inputs. hostile-evidence.test.ts attacks the verification as a whole. */
 import { decodeDcap, encodeDcap } from "../../src/attestation/dcap.js";
 import { parseDcapQuote } from "../../src/attestation/dcap-quote.js";
+import { replayEventLog } from "../../src/attestation/event-log.js";
 import { decodeEvidenceFile, encodeEvidenceFile } from "../../src/attestation/evidence-file.js";
 import { decodeSevSnp, encodeSevSnp } from "../../src/attestation/kinds/sev-snp.js";
 import { TPM2, decodeTpm2, encodeTpm2, parseQuote } from "../../src/attestation/kinds/tpm2.js";
@@ -14,11 +15,13 @@ import {
   encodeCredential,
 } from "../../src/attestation/tpm/activation.js";
 import { parseCertifiedName, parsePublicArea, parseTpmSignature } from "../../src/attestation/tpm/structures.js";
-import { parseCollateral } from "../../src/attestation/vendor-files.js";
+import { verifyEndorsementChain } from "../../src/attestation/vendor-certificate.js";
+import { evidenceFromFiles, parseCollateral } from "../../src/attestation/vendor-files.js";
 import { pem } from "../../src/certificate/pem.js";
 import { decodeEvidenceSettings } from "../../src/device/evidence/settings.js";
 import { type FuzzTarget, fuzzTarget } from "../fuzz-target.js";
 import { bootedMachine, intelMachine, snpMachine, tpmMachine } from "./made-evidence.js";
+import { NOW, issue } from "./test-vendor.js";
 
 const COLLATERAL = {
   tcb_info: "{}",
@@ -85,5 +88,22 @@ export function attestationTargets(): readonly FuzzTarget[] {
     fuzzTarget("decodeSevSnp", [snpMachine().evidence], decodeSevSnp, encodeSevSnp),
     fuzzTarget("decodeDcap", intel, decodeDcap, encodeDcap),
     fuzzTarget("parseDcapQuote", [decodeDcap(intel[1] as Uint8Array).quote], (bytes) => parseDcapQuote(bytes, "tdx")),
+  ];
+}
+
+/** Parsers that are part of a verification, and not decoders by their name. */
+export function innerTargets(): readonly FuzzTarget[] {
+  const authority = issue("Manufacturer", "P-256", undefined, { isAuthority: true });
+  const { report, certificates } = decodeSevSnp(snpMachine().evidence);
+  return [
+    fuzzTarget("replayEventLog", [bootedMachine().eventLog], (bytes) => replayEventLog(bytes, "sha256")),
+    fuzzTarget("verifyEndorsementChain", [issue("TPM", "P-256", authority).certificate], (bytes) =>
+      verifyEndorsementChain([bytes, authority.certificate], NOW),
+    ),
+    fuzzTarget(
+      "evidenceFromFiles",
+      [Buffer.from(certificates.map((one) => pem("CERTIFICATE", one)).join(""))],
+      (bytes) => evidenceFromFiles([report, bytes]),
+    ),
   ];
 }
