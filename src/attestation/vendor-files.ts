@@ -11,26 +11,30 @@ import type { Collateral } from "./dcap-collateral.js";
 import { TEE } from "./dcap-quote.js";
 import { type CollectedEvidence, decodeEvidenceFile } from "./evidence-file.js";
 import { nitro } from "./kinds/nitro.js";
+import { PSA, encodePsa } from "./kinds/psa.js";
 import { REPORT_LENGTH, encodeSevSnp, sevSnp } from "./kinds/sev-snp.js";
 import { sgx } from "./kinds/sgx.js";
 import { tdx } from "./kinds/tdx.js";
 import { isRevocationList, sortChain } from "./vendor-certificate.js";
+
+/** CBOR tag 18. */
+const SIGN1_TAG = 0xd2;
 
 function unknown(problem: string): SwarmkeepError {
   return new SwarmkeepError(`the files are not known as evidence: ${problem}`, {
     kind: "usage",
     code: "evidence-files",
     advice:
-      "Give a file of `swarmkeep attest evidence`; a SEV-SNP report and its certificates; an SGX or TDX quote and its collateral in JSON; or a Nitro document.",
+      "Give a file of `swarmkeep attest evidence`; a SEV-SNP report and its certificates; an SGX or TDX quote and its collateral in JSON; a Nitro document; or a PSA token and its public key.",
   });
 }
 
-/** Returns the certificates and revocation lists of a file in PEM or DER, in order. */
+/** Returns the certificates, revocation lists or key of a file in PEM or DER, in order. */
 function vendorObjectsIn(content: Uint8Array): readonly Uint8Array[] {
   const text = decodeText(content);
   if (isPem(text)) return parsePem(text).map(({ der }) => der);
   if (content[0] === DER.sequence) return [content];
-  throw unknown("a file beside the report is not a certificate in PEM or DER");
+  throw unknown("a file beside the report is not a certificate or key in PEM or DER");
 }
 
 /** Reads collateral in the format of Intel's library and of caching services (PCCS): JSON with PEM, JSON texts and hex. */
@@ -73,10 +77,15 @@ export function evidenceFromFiles([first = new Uint8Array(), ...others]: readonl
     const evidence = encodeDcap({ quote: first, collateral: parseCollateral(others[0] as Uint8Array) });
     return { kind: (type === TEE.tdx ? tdx() : sgx()).number, evidence };
   }
+  // Only a token of PSA has its key in another file.
+  if (first[0] === SIGN1_TAG && others.length === 1) {
+    const [key = new Uint8Array()] = vendorObjectsIn(others[0] as Uint8Array);
+    return { kind: PSA.number, evidence: encodePsa({ token: first, key }) };
+  }
   if (others.length > 0 || isQuote || first.length === REPORT_LENGTH) {
     throw unknown("they do not belong together");
   }
   // A COSE_Sign1 is an array of four items, a file of this program one of two.
-  const isDocument = first[0] === 0x84 || first[0] === 0xd2;
+  const isDocument = first[0] === 0x84 || first[0] === SIGN1_TAG;
   return isDocument ? { kind: nitro().number, evidence: first } : decodeEvidenceFile(first);
 }

@@ -6,6 +6,7 @@ import type { Collateral } from "../../src/attestation/dcap-collateral.js";
 import type { Tee } from "../../src/attestation/dcap-quote.js";
 import type { EvidenceKind } from "../../src/attestation/evidence.js";
 import { nitro } from "../../src/attestation/kinds/nitro.js";
+import { PSA, encodePsa } from "../../src/attestation/kinds/psa.js";
 import { encodeSevSnp, sevSnp } from "../../src/attestation/kinds/sev-snp.js";
 import { sgx } from "../../src/attestation/kinds/sgx.js";
 import { SOFTWARE, signSoftware } from "../../src/attestation/kinds/software.js";
@@ -19,6 +20,7 @@ import { extension } from "../../src/certificate/x509.js";
 import { concatBytes, toBytes } from "../../src/crypto/bytes.js";
 import { generateDeviceKey, softwareIdentity } from "../../src/device/identity.js";
 import { KEY_TYPE } from "../../src/statements/cose.js";
+import { psaToken } from "./psa-device.js";
 import { FROM, type Issued, issue, revocationList, rootsOf, signRaw } from "./test-vendor.js";
 
 const repeat = (byte: number, length: number): Uint8Array => new Uint8Array(length).fill(byte);
@@ -441,6 +443,7 @@ export async function oneOfEachKind(): Promise<readonly Made[]> {
     intelMachine("tdx"),
     nitroEnclave(),
     await softwareMachine(),
+    { kind: PSA, evidence: encodePsa(psaToken(NONCE)) },
   ];
 }
 
