@@ -7,18 +7,25 @@ import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {AttestationStatements} from "./libraries/AttestationStatements.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
+import {Deadlines} from "./libraries/Deadlines.sol";
 import {RevocationEntries} from "./libraries/RevocationEntries.sol";
 
 /// @title Implements {IAttestationLog}
 contract AttestationLog is IAttestationLog, MeshCompanion {
     uint256 private constant MAXIMUM_POLICY_LENGTH = 65_536;
+    uint256 private constant MAXIMUM_PROOFS = 64;
+    uint64 private constant WORD_BITS = 256;
 
     Head private _head;
     mapping(uint64 fleetId => FleetPolicy) private _policies;
     /// @inheritdoc IAttestationLog
     mapping(uint32 word => uint256 bits) public held;
     /// @inheritdoc IAttestationLog
-    uint64 public holdChanges;
+    bytes32 public deadlines;
+    /// @inheritdoc IAttestationLog
+    uint64 public validatorFleet;
+    /// @inheritdoc IAttestationLog
+    uint64 public decisions;
 
     constructor(ITrustAnchor anchor_) MeshCompanion(anchor_) {}
 
@@ -28,19 +35,22 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
         bytes32 previousHead,
         bytes32 root,
         uint32 records,
+        bytes32 deadlines_,
+        uint64 policyBlock,
         BLS12381.G2Point calldata signature
     ) external {
         Head memory last = _head;
-        _requireNext(number, last.number);
+        if (number != last.number + 1) revert WrongNumber(number, last.number + 1);
         if (previousHead != last.digest) revert WrongHead(previousHead, last.digest);
         if (records == 0 || root == 0) revert EmptyBatch();
         bytes32 digest = _requireSwarmSignature(
-            AttestationStatements.attestationBatch(number, previousHead, root, records),
+            AttestationStatements.attestationBatch(number, previousHead, root, records, deadlines_, policyBlock),
             signature
         );
 
         _head = Head(number, uint64(block.number), last.records + records, digest);
-        emit RecordsAppended(number, digest, root, records, last.blockNumber);
+        deadlines = deadlines_;
+        emit RecordsAppended(number, digest, root, records, deadlines_, policyBlock, last.blockNumber);
     }
 
     /// @inheritdoc IAttestationLog
@@ -51,28 +61,41 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
 
         FleetPolicy memory last = _policies[fleetId];
         bytes32 digest = policy.length == 0 ? bytes32(0) : sha256(policy);
-        _policies[fleetId] = FleetPolicy(last.version + 1, uint64(block.number), digest);
-        emit PolicyChanged(fleetId, last.version + 1, digest, last.blockNumber, policy);
+        uint64 version = last.version + 1;
+        uint64 term = last.term == 0 ? version : last.term;
+        if (policy.length == 0) term = 0;
+        _policies[fleetId] = FleetPolicy(version, uint64(block.number), term, digest);
+        emit PolicyChanged(fleetId, version, term, digest, uint64(block.timestamp), last.blockNumber, policy);
     }
 
     /// @inheritdoc IAttestationLog
-    function changeHolds(
-        uint64 number,
-        bool isHeld,
-        uint32[] calldata words,
-        uint256[] calldata masks,
-        BLS12381.G2Point calldata signature
-    ) external {
-        _requireNext(number, holdChanges);
-        // Checks the lengths, which {RevocationEntries-applyTo} needs.
-        RevocationEntries.highestIndex(words, masks);
-        _requireSwarmSignature(
-            AttestationStatements.attestationHolds(number, isHeld, RevocationEntries.hash(words, masks)),
-            signature
-        );
+    function enforce(WordProof[] calldata proofs) external {
+        if (proofs.length > MAXIMUM_PROOFS) revert TooManyProofs(proofs.length);
+        bytes memory holds = RevocationEntries.reserve(proofs.length);
+        bytes memory releases = RevocationEntries.reserve(proofs.length);
 
-        holdChanges = number;
-        emit HoldsChanged(number, isHeld, RevocationEntries.applyTo(held, words, masks, isHeld));
+        for (uint256 i = 0; i < proofs.length; i++) {
+            uint32 word = proofs[i].word;
+            (uint256 previous, uint256 due) = (held[word], _dueHolds(proofs[i]));
+            held[word] = due;
+            if (due & ~previous != 0) RevocationEntries.append(holds, word, due & ~previous);
+            if (previous & ~due != 0) RevocationEntries.append(releases, word, previous & ~due);
+        }
+        // A transaction that repeats another one already fails when its gas is estimated.
+        if (holds.length == 0 && releases.length == 0) revert NothingToEnforce();
+        if (holds.length != 0) emit AttestationHeld(holds);
+        if (releases.length != 0) emit AttestationReleased(releases);
+    }
+
+    /// @inheritdoc IAttestationLog
+    function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external {
+        if (fleetId != 0 && _policies[fleetId].term == 0) revert NoAppraisalPolicy(fleetId);
+        // Bound to its number: otherwise an older decision that nobody submitted could undo a later one.
+        uint64 decision = decisions + 1;
+        _consumeStatement(AttestationStatements.attestedValidators(fleetId, decision, expiry), expiry, signature);
+
+        (validatorFleet, decisions) = (fleetId, decision);
+        emit ValidatorFleetChanged(fleetId);
     }
 
     /// @inheritdoc IAttestationLog
@@ -85,8 +108,17 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
         return _policies[fleetId];
     }
 
-    function _requireNext(uint64 number, uint64 last) private pure {
-        if (number != last + 1) revert WrongNumber(number, last + 1);
+    /// @inheritdoc IAttestationLog
+    function isHeld(uint64 index) external view returns (bool) {
+        uint64 word = index / WORD_BITS;
+        return word <= type(uint32).max && (held[uint32(word)] >> (index % WORD_BITS)) & 1 == 1;
+    }
+
+    /// @dev The devices of a word that have to be on hold now.
+    function _dueHolds(WordProof calldata proof) private view returns (uint256) {
+        if (Deadlines.rootOf(proof) != deadlines) revert WrongDeadlines(proof.word, deadlines);
+        bool isInForce = _policies[proof.fleetId].term == proof.term;
+        return isInForce ? Deadlines.passed(proof.deadlines, block.timestamp) : 0;
     }
 
     function _registrarOf(uint64 fleetId) private view returns (address registrar) {

@@ -206,6 +206,15 @@ const LINES: Readonly<Record<string, Tries>> = {
     "attestation/kinds.test.ts": ["is refused if its certificates are not valid at the time"],
     "attestation/policy.test.ts": ["refuses another image, an older firmware, a debug build and another kind"],
   },
+  "two heads of the attestation log are valid at one number": {
+    "contracts/AttestationLog.test.ts": ["takes one of two batches that the swarm signed for the same number"],
+  },
+  "a silent machine stays trusted past its deadline": {
+    "contracts/AttestationHolds.test.ts": [
+      "begin at a device's deadline, and not a second earlier, without a signature",
+    ],
+    "validator/attestation/holds.test.ts": ["begin when a device is silent past its deadline, without another batch"],
+  },
   "a share or key is written unencrypted or logged": {
     "operator/custody/custody-keys.test.ts": ["have no unencrypted share on a disk"],
     "cli/keys/import.test.ts": ["writes the key to no file, and prints it nowhere"],

@@ -47,8 +47,15 @@ async function servedLog(separator: Uint8Array) {
   let previousHead: Uint8Array = new Uint8Array(32);
   for (let number = 1; number <= BATCHES; number++) {
     const root = toBytes(number, 32);
-    const head = headAfter(separator, { number, previousHead, root, records: 1_024 });
-    const values = [number, head, root, 1_024, (number - 1) * BLOCKS];
+    const head = headAfter(separator, {
+      number,
+      previousHead,
+      root,
+      records: 1_024,
+      deadlines: root,
+      policyBlock: number,
+    });
+    const values = [number, head, root, 1_024, root, number, (number - 1) * BLOCKS];
     const hash = keccak256(toBytes(number, 32));
     logs.push({
       ...INTERFACES.attestations.encodeEventLog(fragment, values),

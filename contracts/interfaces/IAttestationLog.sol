@@ -4,7 +4,7 @@ pragma solidity ^0.8.37;
 import {BLS12381} from "../libraries/BLS12381.sol";
 import {ISwarmStatements} from "./ISwarmStatements.sol";
 
-/// @title Log of attestation records, and fleets' appraisal policies
+/// @title Log of attestation records, fleets' appraisal policies, and holds of devices that fail or are silent
 /// @notice Records are kept by the members. The ledger has one Merkle root for each batch of them, in a hash chain: its
 /// order decides between batches that were signed for the same number (docs/protocol.md, section 22.4).
 /// @dev The log belongs to the first anchor of a mesh and outlasts its moves: the group keys and fleets are always those
@@ -26,34 +26,75 @@ interface IAttestationLog is ISwarmStatements {
     /// @notice The appraisal policy of a fleet.
     /// @param version Number of changes.
     /// @param blockNumber Block of the newest change, whose event has the policy.
+    /// @param term The version since which the fleet has had a policy without interruption; zero while it has none.
+    /// Deadlines of other terms are void.
     /// @param digest SHA-256 of the encoded policy, which records contain; zero for none.
     struct FleetPolicy {
         uint64 version;
         uint64 blockNumber;
+        uint64 term;
         bytes32 digest;
+    }
+
+    /// @notice The deadlines of devices [256 * word, 256 * word + 256), with their path to {deadlines}.
+    /// @param fleetId The fleet of these devices.
+    /// @param term {FleetPolicy-term} in which the deadlines were set.
+    /// @param deadlines Unix times of 32 bits, eight in each element from its most significant end; zero for a device
+    /// that has never attested. The deadline of a device that failed is in the past.
+    /// @param issuedHash keccak256 of the times of the devices' newest records, which only members use.
+    /// @param position Of the leaf, from 0.
+    /// @param words Number of leaves.
+    /// @param path Siblings, bottom-up.
+    struct WordProof {
+        uint32 word;
+        uint64 fleetId;
+        uint64 term;
+        uint256[32] deadlines;
+        bytes32 issuedHash;
+        uint32 position;
+        uint32 words;
+        bytes32[] path;
     }
 
     /// @notice A batch was appended.
     /// @param head Digest of the statement: {Head-digest} after this batch.
     /// @param root SHA-256 Merkle root over the records.
+    /// @param deadlines {deadlines} after this batch.
+    /// @param policyBlock The block by whose fleets and policies the records changed the deadlines.
     /// @param previousBlock Block of the previous batch; 0 for the first.
-    event RecordsAppended(uint64 indexed number, bytes32 head, bytes32 root, uint32 records, uint64 previousBlock);
+    event RecordsAppended(
+        uint64 indexed number,
+        bytes32 head,
+        bytes32 root,
+        uint32 records,
+        bytes32 deadlines,
+        uint64 policyBlock,
+        uint64 previousBlock
+    );
     /// @notice The registrar of a fleet changed its appraisal policy.
+    /// @param term See {FleetPolicy}.
+    /// @param time Of this block.
     /// @param previousBlock Block of the previous change; 0 for the first.
     /// @param policy Encoded; empty if machines of the fleet need not attest any longer.
     event PolicyChanged(
         uint64 indexed fleetId,
         uint64 indexed version,
+        uint64 term,
         bytes32 digest,
+        uint64 time,
         uint64 previousBlock,
         bytes policy
     );
-    /// @notice Devices were put on hold or released because of their attestation.
+    /// @notice Devices were put on hold because they failed, or missed their deadline.
     /// @param entries 4 bytes of word and 32 bytes of mask each, as in events of {IRevocationList}.
-    event HoldsChanged(uint64 indexed number, bool isHeld, bytes entries);
+    event AttestationHeld(bytes entries);
+    /// @notice Devices were released because they have a good record, or need not attest any longer.
+    /// @param entries As in {AttestationHeld}.
+    event AttestationReleased(bytes entries);
+    /// @notice Validators have to be attested devices of this fleet; 0 if they need not be attested any longer.
+    event ValidatorFleetChanged(uint64 indexed fleetId);
 
-    /// @notice The next batch or change of holds has number `expected`, not `number`: another one came first. Read the
-    /// log again.
+    /// @notice The next batch has number `expected`, not `number`: another one came first. Read the log again.
     error WrongNumber(uint64 number, uint64 expected);
     /// @notice The batch was signed for another history: the newest head is `expected`, not `previousHead`.
     error WrongHead(bytes32 previousHead, bytes32 expected);
@@ -65,14 +106,25 @@ interface IAttestationLog is ISwarmStatements {
     error NotRegistrar(address caller, address registrar);
     /// @notice An appraisal policy has at most 65,536 bytes, not `length`.
     error PolicyTooLong(uint256 length);
+    /// @notice The deadlines of word `word` do not have the root `root` of the newest batch: request them again.
+    error WrongDeadlines(uint32 word, bytes32 root);
+    /// @notice One call enforces the deadlines of at most 64 words, not `count`.
+    error TooManyProofs(uint256 count);
+    /// @notice The holds of these devices already agree with their deadlines.
+    error NothingToEnforce();
+    /// @notice Fleet `fleetId` has no appraisal policy: its registrar has to set one first.
+    error NoAppraisalPolicy(uint64 fleetId);
 
     /// @notice Appends a batch by the swarm's AttestationBatch statement (ordered). Anyone may submit it.
     /// @param previousHead {Head-digest} of the batch before.
+    /// @param deadlines_ The next value of {deadlines}.
     function append(
         uint64 number,
         bytes32 previousHead,
         bytes32 root,
         uint32 records,
+        bytes32 deadlines_,
+        uint64 policyBlock,
         BLS12381.G2Point calldata signature
     ) external;
 
@@ -80,18 +132,15 @@ interface IAttestationLog is ISwarmStatements {
     /// @param policy Encoded as in docs/protocol.md, section 22.2; empty for none.
     function changePolicy(uint64 fleetId, bytes calldata policy) external;
 
-    /// @notice Puts devices on hold, or releases them, by the swarm's AttestationHolds statement (ordered). Anyone may
-    /// submit it. Holds of registrars in {IRevocationList} are not affected.
-    /// @param number One more than {holdChanges}.
-    /// @param words Numbers of the groups of 256 devices, increasing; at most 512.
-    /// @param masks Bit i of an element stands for device 256 * word + i.
-    function changeHolds(
-        uint64 number,
-        bool isHeld,
-        uint32[] calldata words,
-        uint256[] calldata masks,
-        BLS12381.G2Point calldata signature
-    ) external;
+    /// @notice Holds the devices of some words whose deadline has passed, and releases the others. Anyone may call it,
+    /// without a signature. Holds of registrars in {IRevocationList} are not affected.
+    /// @param proofs At most 64.
+    function enforce(WordProof[] calldata proofs) external;
+
+    /// @notice Sets {validatorFleet} by the swarm's AttestedValidators statement with the number {decisions} + 1. Anyone
+    /// may submit it. Members apply it, not the contracts of the mesh (docs/protocol.md, section 22.8).
+    /// @param fleetId A fleet with an appraisal policy, or 0.
+    function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
     /// @notice The newest batch; all zero before the first.
     function head() external view returns (Head memory);
@@ -99,6 +148,12 @@ interface IAttestationLog is ISwarmStatements {
     function policyOf(uint64 fleetId) external view returns (FleetPolicy memory);
     /// @notice Devices [256 * word, 256 * word + 256) that are on hold because of their attestation, as bits.
     function held(uint32 word) external view returns (uint256 bits);
-    /// @notice Number of changes of holds.
-    function holdChanges() external view returns (uint64);
+    /// @notice Whether a device is on hold because of its attestation. {IRevocationList-isRevoked} does not include it.
+    function isHeld(uint64 index) external view returns (bool);
+    /// @notice Merkle root over the deadlines of all devices after the newest batch; zero while none has one.
+    function deadlines() external view returns (bytes32);
+    /// @notice The fleet whose attested devices validators have to be; 0 if they need not be attested.
+    function validatorFleet() external view returns (uint64);
+    /// @notice Number of changes of {validatorFleet}.
+    function decisions() external view returns (uint64);
 }

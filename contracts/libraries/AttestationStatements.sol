@@ -5,22 +5,24 @@ pragma solidity ^0.8.37;
 /// @notice As {Statements}, in a file of its own: the code of the contracts of a mesh does not change with it.
 library AttestationStatements {
     bytes32 internal constant ATTESTATION_BATCH = keccak256(
-        "AttestationBatch(uint64 number,bytes32 previousHead,bytes32 root,uint32 records)"
+        "AttestationBatch(uint64 number,bytes32 previousHead,bytes32 root,uint32 records,bytes32 deadlines,uint64 policyBlock)"
     );
-    bytes32 internal constant ATTESTATION_HOLDS = keccak256(
-        "AttestationHolds(uint64 number,uint8 isHeld,bytes32 entriesHash)"
+    bytes32 internal constant ATTESTED_VALIDATORS = keccak256(
+        "AttestedValidators(uint64 fleetId,uint64 decision,uint64 expiry)"
     );
 
     function attestationBatch(
         uint64 number,
         bytes32 previousHead,
         bytes32 root,
-        uint32 records
+        uint32 records,
+        bytes32 deadlines,
+        uint64 policyBlock
     ) internal pure returns (bytes32) {
-        return keccak256(abi.encode(ATTESTATION_BATCH, number, previousHead, root, records));
+        return keccak256(abi.encode(ATTESTATION_BATCH, number, previousHead, root, records, deadlines, policyBlock));
     }
 
-    function attestationHolds(uint64 number, bool isHeld, bytes32 entriesHash) internal pure returns (bytes32) {
-        return keccak256(abi.encode(ATTESTATION_HOLDS, number, isHeld, entriesHash));
+    function attestedValidators(uint64 fleetId, uint64 decision, uint64 expiry) internal pure returns (bytes32) {
+        return keccak256(abi.encode(ATTESTED_VALIDATORS, fleetId, decision, expiry));
     }
 }

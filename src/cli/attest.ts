@@ -11,7 +11,11 @@ import { encodePolicy, policyDigest, RECORD_AGE } from "../attestation/policy.js
 import { formatPolicyFile, parsePolicyFile, policyFor } from "../attestation/policy-file.js";
 import { evidenceFromFiles } from "../attestation/vendor-files.js";
 import { kindName } from "../attestation/words.js";
-import { decodeAttestationRecord, verifyAttestationRecord } from "../certificate/attestation-record.js";
+import {
+  ATTESTATION_REASON,
+  decodeAttestationRecord,
+  verifyAttestationRecord,
+} from "../certificate/attestation-record.js";
 import { equalBytes } from "../crypto/bytes.js";
 import { expectSatisfied } from "../device/attestation.js";
 import { sourceOf } from "../device/evidence/settings.js";
@@ -26,6 +30,7 @@ import { parseCount, parseDuration } from "../runtime/option-values.js";
 import { KEY_TYPE } from "../statements/cose.js";
 import { refused } from "../statements/errors.js";
 import { when } from "../statements/time.js";
+import { registerEnforce } from "./attest/enforce.js";
 import { registerFleetPolicy, registerLog } from "./attest/ledger.js";
 import { withDevice } from "./device/device.js";
 import { withTrustOptions } from "./drl.js";
@@ -73,6 +78,7 @@ export function register(group: Command): void {
     .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
     .action(action(verify));
   registerLog(group);
+  registerEnforce(group);
 
   const policy = group.command("policy").description("write and check appraisal policies");
   policy
@@ -111,12 +117,16 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
   const evidence = await evidenceSettings(options);
   await withDevice(context, { evidence }, async ({ agent }, signal) => {
     const { source } = await agent.evidence();
+    /** Time of the last record with a failure, which counts before a good record of the same time. */
+    let failed = 0;
     /** Returns the seconds until the record has to be renewed. */
     const once = async (): Promise<number> => {
       const record = await agent.attest(source, { signal, ...(policy && { policy }) });
+      if (record.reason !== ATTESTATION_REASON.accepted) failed = record.issued;
       expectSatisfied(record);
       const facts = describeRecord(record);
       context.print(facts, `device ${record.index} until ${when(record.expires)}: ${facts.verdict}`);
+      if (record.issued <= failed) return RETRY_SECONDS;
       return Math.max(RETRY_SECONDS, (record.issued + record.expires) / 2 - nowSeconds());
     };
     if (options.watch !== true) return void (await once());

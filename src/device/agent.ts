@@ -163,6 +163,8 @@ export type AgentEvent =
   | { readonly event: "failed"; readonly error: unknown; readonly nextTry: number };
 
 const DEFAULT_ATTEMPTS = 5;
+/** Refusals after which the machine has itself judged by the policy of its fleet. */
+const TO_BE_JUDGED: ReadonlySet<string> = new Set(["attestation-needed", "on-hold"]);
 /** Seconds between attempts of a long-running agent after an error. */
 const RETRY_SECONDS = 60;
 /**
@@ -233,7 +235,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     try {
       return await obtainCertificate(context, terms);
     } catch (error) {
-      if (!(error instanceof SwarmkeepError) || error.code !== "attestation-needed") throw error;
+      if (!(error instanceof SwarmkeepError) || !TO_BE_JUDGED.has(error.code)) throw error;
       const { obtainAttestedCertificate } = await import("./attested-issuance.js");
       const head = (): Promise<SignedDrlHead> => agent.head(terms.signal);
       const judging = { signer: keystore.identity, evidence: agent.evidence, head };

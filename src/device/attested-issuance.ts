@@ -2,11 +2,17 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { policyDigest } from "../attestation/policy.js";
+import {
+  ATTESTATION_REASON,
+  type AttestationRecord,
+  decodeAttestationRecord,
+} from "../certificate/attestation-record.js";
 import type { SignedDrlHead } from "../certificate/drl.js";
 import { Refusal } from "../certificate/refusal.js";
 import { PATH } from "../protocol/api.js";
 import { seconds } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
+import { refused } from "../statements/errors.js";
 import { expectSatisfied, obtainRecord } from "./attestation.js";
 import type { MachineEvidence } from "./evidence/settings.js";
 import type { DeviceIdentity } from "./identity.js";
@@ -24,16 +30,17 @@ export interface Judging {
   readonly head: () => Promise<SignedDrlHead>;
 }
 
-/** The digest of the policy that members demand; undefined for other errors. */
-function demandedBy(error: unknown): string | undefined {
-  if (!(error instanceof SwarmkeepError) || error.code !== "attestation-needed") return undefined;
+/** The digest of the policy that members demand with this code; undefined for other errors. */
+function demandedBy(error: unknown, code: "attestation-needed" | "on-hold"): string | undefined {
+  if (!(error instanceof SwarmkeepError) || error.code !== code) return undefined;
   const { policy } = error.details;
   return typeof policy === "string" && /^[0-9a-f]{64}$/.test(policy) ? policy : undefined;
 }
 
 /**
- * Repeats a request that members refused with `attestation-needed`.
- * @throws SwarmkeepError `not-attested`, and those of `obtainCertificate` and `obtainRecord`
+ * Repeats a request that members refused with `attestation-needed`. After `on-hold` the machine is only judged: it is released once
+ * the ledger has its good record (docs/protocol.md, section 22.7).
+ * @throws SwarmkeepError `not-attested`, `on-hold`, and those of `obtainCertificate` and `obtainRecord`
  */
 export async function obtainAttestedCertificate(
   context: IssuanceContext,
@@ -41,9 +48,16 @@ export async function obtainAttestedCertificate(
   refusal: SwarmkeepError,
   judging: Judging,
 ): Promise<Uint8Array> {
+  const heldUnder = demandedBy(refusal, "on-hold");
+  if (heldUnder !== undefined) {
+    const last = await lastRecord(context, heldUnder);
+    const isJudged = last?.reason === ATTESTATION_REASON.accepted && last.issued >= (await judging.head()).head.issued;
+    if (!isJudged) await attested(context, options, judging, heldUnder);
+    throw awaitsRelease(context.store.provisioning.index);
+  }
   let error: unknown = refusal;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const policy = demandedBy(error);
+    const policy = demandedBy(error, "attestation-needed");
     if (policy === undefined) break;
     try {
       return await obtainCertificate(context, await attested(context, options, judging, policy));
@@ -52,6 +66,27 @@ export async function obtainAttestedCertificate(
     }
   }
   throw error;
+}
+
+function awaitsRelease(index: number): SwarmkeepError {
+  return refused(
+    "on-hold",
+    `device ${index} satisfies the policy of its fleet again, but the ledger does not have a record of that yet`,
+    "Try again after the next revocation head and batch of records; `swarmkeep device renew --watch` does so.",
+    { index },
+  );
+}
+
+/** Returns the stored record if it is under this policy. A damaged one is ignored, since the next one replaces it. */
+async function lastRecord({ store }: IssuanceContext, digest: string): Promise<AttestationRecord | undefined> {
+  try {
+    const stored = await store.attestation();
+    const record = stored && decodeAttestationRecord(stored);
+    return record && bytesToHex(record.policy) === digest ? record : undefined;
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
+  }
 }
 
 /** Has the machine judged, and returns the request with the record. */
@@ -67,7 +102,11 @@ async function attested(
   const { source, identity: own } = await evidence();
   const certified = own ?? options.certified;
   const subject = { signer, identity: store.provisioning, key: certified.key };
+  const last = await lastRecord(context, digest);
   const record = await obtainRecord(context, { source, policy, head, ...subject, attempts, signal });
+  // On the ledger a failure counts before a good record of the same head: a certificate would be put on hold.
+  const hasFailed = last !== undefined && last.reason !== ATTESTATION_REASON.accepted && last.issued >= record.issued;
+  if (hasFailed && record.reason === ATTESTATION_REASON.accepted) throw awaitsRelease(record.index);
   await store.saveAttestation(record.encoded);
   expectSatisfied(record);
   const longest = record.expires - seconds(clock) - MARGIN_SECONDS;

@@ -246,10 +246,12 @@ const EVENTS: Readonly<Record<string, Tell>> = {
     args["policy"] === "0x"
       ? say`Devices of ${fleet(args)} need not attest any longer`
       : say`The registrar of ${fleet(args)} set its appraisal policy: version ${text(args["version"])}`,
-  HoldsChanged: (args) =>
-    args["isHeld"] === true
-      ? say`The swarm holds ${devices(args["entries"])} because of their attestation`
-      : say`The swarm released ${devices(args["entries"])}, whose attestation is in order`,
+  AttestationHeld: (args) => say`A failed or missing attestation put ${devices(args["entries"])} on hold`,
+  AttestationReleased: (args) => say`The hold for attestation ended for ${devices(args["entries"])}`,
+  ValidatorFleetChanged: (args) =>
+    text(args["fleetId"]) === "0"
+      ? say`Validators need not be attested any longer`
+      : say`Validators have to be attested gateways of ${fleet(args)}`,
   HolderRemoved: (args) => say`${deviceIn(args)} no longer offers to keep shards of ${fleet(args)}`,
 };
 
@@ -314,7 +316,8 @@ const CALLS: Readonly<Record<string, Tell>> = {
   changeRecords: () => say`submitted changed records of keys in custody, which the swarm has signed`,
   append: (args) => say`submitted batch ${text(args["number"])} of attestation records, which the swarm has signed`,
   changePolicy: (args) => say`changed the appraisal policy of ${fleet(args)}`,
-  changeHolds: () => say`submitted changed holds for attestation, which the swarm has signed`,
+  enforce: () => say`enforced the deadlines by which devices have to attest`,
+  requireAttestedValidators: () => say`submitted the swarm's decision whether validators have to be attested`,
   removeHolder: (args) => say`removed ${deviceIn(args)} as a holder of shards of ${fleetIn(args)}`,
 };
 

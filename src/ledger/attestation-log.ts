@@ -37,6 +37,10 @@ export interface LogBatch extends LogHead {
   readonly root: Uint8Array;
   /** Number of its records. */
   readonly records: number;
+  /** Root of all devices' deadlines after it. */
+  readonly deadlines: Uint8Array;
+  /** The block whose policies apply to its records. */
+  readonly policyBlock: number;
 }
 
 /** Reads the newest head at a final block. @throws LedgerError */
@@ -48,12 +52,14 @@ export async function readLogHead({ source, address }: LogPlace, block: Verified
 
 function batchOf({ topics, data, blockNumber }: LedgerLog): LogBatch {
   const args = INTERFACES.attestations.decodeEventLog("RecordsAppended", data, topics);
-  const { number, head, root, records } = args as unknown as Record<string, string | bigint>;
+  const { number, head, root, records, deadlines, policyBlock } = args as unknown as Record<string, string | bigint>;
   return {
     number: Number(number),
     digest: getBytes(head as string),
     root: getBytes(root as string),
     records: Number(records),
+    deadlines: getBytes(deadlines as string),
+    policyBlock: Number(policyBlock),
     blockNumber,
   };
 }

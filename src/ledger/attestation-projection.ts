@@ -1,5 +1,9 @@
-/** The log of attestation records from its events: its newest batches, and fleets' appraisal policies (docs/protocol.md, section 22.4). */
+/**
+ * The log of attestation records from its events: its newest batches, fleets' appraisal policies, and whether validators have to be
+ * attested (docs/protocol.md, section 22.4). Holds are in the revocation bitmap.
+ */
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
+import { History } from "./history.js";
 
 export type LoggedBatch = LedgerEventNamed<"RecordsAppended">["args"] & { readonly blockNumber: number };
 export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];
@@ -8,14 +12,23 @@ export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];
 const REMEMBERED_BATCHES = 5_000;
 
 export class AttestationProjection {
+  /** The fleet whose attested devices validators have to be; 0 if they need not be attested. */
+  validatorFleet = 0n;
   readonly #batches: LoggedBatch[] = [];
   readonly #policies = new Map<bigint, ChangedPolicy>();
+  readonly #changes = new Map<bigint, History<Omit<ChangedPolicy, "policy">>>();
 
   apply(event: Extract<LedgerEvent, { contract: "attestations" }>): void {
     if (event.name === "RecordsAppended") {
       this.#batches.push({ ...event.args, blockNumber: event.blockNumber });
       if (this.#batches.length > REMEMBERED_BATCHES) this.#batches.shift();
-    } else if (event.name === "PolicyChanged") this.#policies.set(event.args.fleetId, event.args);
+    } else if (event.name === "PolicyChanged") {
+      const { policy: _, ...change } = event.args;
+      this.#policies.set(change.fleetId, event.args);
+      const changes = this.#changes.get(change.fleetId) ?? new History();
+      this.#changes.set(change.fleetId, changes);
+      changes.set(event.blockNumber, change);
+    } else if (event.name === "ValidatorFleetChanged") this.validatorFleet = event.args.fleetId;
   }
 
   /** The newest batch; undefined before the first. */
@@ -37,5 +50,21 @@ export class AttestationProjection {
   /** The current policy of any fleet with this SHA-256, in hexadecimal digits. */
   policyWith(digest: string): ChangedPolicy | undefined {
     return [...this.#policies.values()].find((one) => one.digest === digest && one.policy !== "0x");
+  }
+
+  /**
+   * The term of a fleet's policy at the end of `block`, if a record counts in it: the record is under that policy, or under an
+   * earlier one of the term that was replaced after the record's time. Otherwise 0.
+   * @param digest SHA-256 of the record's policy, in hexadecimal digits
+   */
+  termFor(fleetId: bigint, digest: string, issued: number, block: number): bigint {
+    const changes = this.#changes.get(fleetId);
+    const term = changes?.at(block)?.term ?? 0n;
+    for (const { value } of changes?.before(block) ?? []) {
+      if (value.term !== term) break;
+      if (value.digest === digest) return term;
+      if (value.time < issued) break;
+    }
+    return 0n;
   }
 }

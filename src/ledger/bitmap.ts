@@ -1,13 +1,21 @@
 /** The revocation bitmap at any block (docs/protocol.md, section 3.6). */
 import { History } from "./history.js";
 
-/** The two bitmaps of one word, 256 bits each. */
+/** The two bitmaps of one word in the RevocationList, 256 bits each. */
 export interface RevocationWord {
   /** Permanently revoked. */
   readonly revoked: bigint;
   /** Held by the registrar, until released. */
   readonly held: bigint;
 }
+
+/** A word with the holds of the AttestationLog, which registrars cannot change (docs/protocol.md, section 22.7). */
+interface ListedWord extends RevocationWord {
+  readonly unattested: bigint;
+}
+
+const union = ({ revoked, held, unattested }: ListedWord): bigint => revoked | held | unattested;
+const hasDevice = (bits: bigint, index: number): boolean => ((bits >> BigInt(index % WORD_BITS)) & 1n) === 1n;
 
 /** A set bit of the effective word. */
 export interface ListedBit {
@@ -23,10 +31,10 @@ const ENTRY_DIGITS = 72;
 const WORD_DIGITS = 8;
 const WORD_BITS = 256;
 
-const EMPTY: RevocationWord = { revoked: 0n, held: 0n };
+const EMPTY: ListedWord = { revoked: 0n, held: 0n, unattested: 0n };
 
 export class RevocationBitmap {
-  readonly #words = new Map<number, History<RevocationWord>>();
+  readonly #words = new Map<number, History<ListedWord>>();
   /** Changed words in order, to compare two blocks without reading all words. */
   readonly #touched: { readonly block: number; readonly word: number }[] = [];
 
@@ -35,48 +43,62 @@ export class RevocationBitmap {
    * @param entries of an event: 36 bytes each in hex, the word in 4 bytes and the mask in 32
    */
   change(block: number, entries: string, to: (before: RevocationWord, mask: bigint) => RevocationWord): void {
-    for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
-      const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
-      const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);
-      const history = this.#words.get(word) ?? new History<RevocationWord>();
-      this.#words.set(word, history);
-      history.set(block, to(history.latest ?? EMPTY, mask));
-      this.#touched.push({ block, word });
-    }
+    this.#change(block, entries, (before, mask) => ({ ...to(before, mask), unattested: before.unattested }));
   }
 
-  /** Both bitmaps of a word at the end of `block`. */
+  /** Sets or clears holds of the AttestationLog in `block`. @param entries as for `change` */
+  changeUnattested(block: number, entries: string, isHeld: boolean): void {
+    this.#change(block, entries, (before, mask) => ({
+      ...before,
+      unattested: isHeld ? before.unattested | mask : before.unattested & ~mask,
+    }));
+  }
+
+  /** Both bitmaps of the RevocationList at the end of `block`. */
   at(word: number, block: number): RevocationWord {
-    return this.#words.get(word)?.at(block) ?? EMPTY;
+    const { revoked, held } = this.#at(word, block);
+    return { revoked, held };
   }
 
-  /** Whether a device is revoked or held, now or at the end of `block`. */
+  /** Whether a device is revoked, or held by its registrar or because of its attestation, now or at the end of `block`. */
   lists(index: number, block?: number): boolean {
-    const word = Math.floor(index / WORD_BITS);
-    const { revoked, held } = block === undefined ? (this.#words.get(word)?.latest ?? EMPTY) : this.at(word, block);
-    return (((revoked | held) >> BigInt(index % WORD_BITS)) & 1n) === 1n;
+    return hasDevice(union(this.#wordOf(index, block)), index);
+  }
+
+  /** Whether the RevocationList has a device, which is all that the other contracts of a mesh read. */
+  isBarred(index: number, block?: number): boolean {
+    const { revoked, held } = this.#wordOf(index, block);
+    return hasDevice(revoked | held, index);
   }
 
   /** Whether a device is revoked, which is final, and not only held. */
   isRevoked(index: number): boolean {
-    const { revoked } = this.#words.get(Math.floor(index / WORD_BITS))?.latest ?? EMPTY;
-    return ((revoked >> BigInt(index % WORD_BITS)) & 1n) === 1n;
+    return hasDevice(this.#wordOf(index).revoked, index);
   }
 
-  /** The value that heads commit to: revoked | held. */
+  /** Whether a device is held because of its attestation, now or at the end of `block`. */
+  isUnattested(index: number, block?: number): boolean {
+    return hasDevice(this.#wordOf(index, block).unattested, index);
+  }
+
+  /** The devices of a word that are now held because of their attestation, as bits. */
+  unattested(word: number): bigint {
+    return this.#at(word).unattested;
+  }
+
+  /** The value that heads commit to: revocations and both kinds of holds. */
   effective(word: number, block: number): bigint {
-    const { revoked, held } = this.at(word, block);
-    return revoked | held;
+    return union(this.#at(word, block));
   }
 
   /** The set bits of a word at the end of `block`, ascending. */
   listedSince(word: number, block: number): ListedBit[] {
-    const now = this.at(word, block);
-    let open = now.revoked | now.held;
+    const now = this.#at(word, block);
+    let open = union(now);
     const since = new Map<number, number>();
     // Backwards: a bit has been set since the earliest version from which on it is set in all.
     for (const version of this.#words.get(word)?.before(block) ?? []) {
-      open &= version.value.revoked | version.value.held;
+      open &= union(version.value);
       if (open === 0n) break;
       for (const bit of bitsOf(open)) since.set(bit, version.block);
     }
@@ -95,7 +117,7 @@ export class RevocationBitmap {
     let done = this.effective(word, to);
     let isWithin = true;
     for (const { block, value } of this.#words.get(word)?.before(to) ?? []) {
-      const set = value.revoked | value.held;
+      const set = union(value);
       done |= following & ~set;
       following &= set;
       if (isWithin) following |= set & ~done;
@@ -121,6 +143,26 @@ export class RevocationBitmap {
       if (this.effective(touched.word, fromBlock) !== this.effective(touched.word, toBlock)) return true;
     }
     return false;
+  }
+
+  #change(block: number, entries: string, to: (before: ListedWord, mask: bigint) => ListedWord): void {
+    for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
+      const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
+      const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);
+      const history = this.#words.get(word) ?? new History<ListedWord>();
+      this.#words.set(word, history);
+      history.set(block, to(history.latest ?? EMPTY, mask));
+      this.#touched.push({ block, word });
+    }
+  }
+
+  #at(word: number, block?: number): ListedWord {
+    const history = this.#words.get(word);
+    return (block === undefined ? history?.latest : history?.at(block)) ?? EMPTY;
+  }
+
+  #wordOf(index: number, block?: number): ListedWord {
+    return this.#at(Math.floor(index / WORD_BITS), block);
   }
 }
 

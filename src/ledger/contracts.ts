@@ -81,6 +81,9 @@ export const CREATED_NAMES = ["shards", "generations", "recovery", "measurement"
 /** Also the contracts that are deployed beside those of a mesh and outlast its moves. */
 export type AnyContractName = ContractName | "directory" | "attestations";
 
+/** Contracts that accept statements which operators approve. */
+export type AcceptingName = ContractName | "attestations";
+
 /** ABIs, including events and errors. */
 export const INTERFACES: Readonly<Record<AnyContractName, Interface>> = {
   anchor: TrustAnchor__factory.createInterface(),

@@ -135,6 +135,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   MovePending: [
     "The mesh has not moved here yet: use the predecessor's contracts until {IGroupKeys-takeOver} has succeeded here.",
   ],
+  NoAppraisalPolicy: ["Fleet `fleetId` has no appraisal policy: its registrar has to set one first."],
   NoCandidateLeft: ["The grant allows no further candidates for the committee."],
   NoCommittee: ["No committee is in office yet: the first one comes from the key generation."],
   NoDealing: ["`dealer` has no valid dealing: none was accepted, or it was already proved bad."],
@@ -175,6 +176,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   NothingOwed: ["`account` is owed nothing."],
   NothingPaid: ["No wei was sent."],
   NothingStale: ["The weights of these candidates have not changed."],
+  NothingToEnforce: ["The holds of these devices already agree with their deadlines."],
   OfficeStays: [
     "The office reverts only after `until`, and only while head `head` is missing (0: the committee is not in probation).",
   ],
@@ -224,6 +226,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "The draw has room for `capacity` candidates, including former ones, and is full: the mesh must move to new contracts.",
   ],
   TooManyEntries: ["A transaction can have at most `most` words, not `words`: sign and send them in parts."],
+  TooManyProofs: ["One call enforces the deadlines of at most 64 words, not `count`."],
   TransferFailed: ["`account` did not accept the payment of `amount`."],
   UnknownBatch: ["The batch is not registered: copy all five values from its {BatchAppended} event."],
   UnknownFleet: ["There is no fleet with this number."],
@@ -241,6 +244,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   WrongCaller: ["Only `expected` may call this, not `caller`."],
   WrongCeremony: ["Ceremony `given` is not the newest one, which is `newest` (0: there was none)."],
   WrongCommittee: ["These accounts are not the committee of `epoch`, whose hash is `expected`."],
+  WrongDeadlines: ["The deadlines of word `word` do not have the root `root` of the newest batch: request them again."],
   WrongEpoch: ["After epoch `current` comes the next one, not `epoch`."],
   WrongGeneration: [
     "Generation `given` is not the expected one: the current generation is `current` (0: there are no keys yet).",
@@ -251,9 +255,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   WrongHead: ["The batch was signed for another history: the newest head is `expected`, not `previousHead`."],
   WrongMesh: ["The genesis is for another mesh."],
-  WrongNumber: [
-    "The next batch or change of holds has number `expected`, not `number`: another one came first. Read the log again.",
-  ],
+  WrongNumber: ["The next batch has number `expected`, not `number`: another one came first. Read the log again."],
   WrongOwnerSignature: ["The owner did not sign these calls for this payer, deadline and number `nonce`."],
   WrongPhase: [
     "The ceremony is in phase `actual`; this call belongs to phase `expected`.",

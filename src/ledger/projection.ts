@@ -218,6 +218,10 @@ export class Projection {
       case "Released":
         this.#applyRevocation(event);
         return;
+      case "AttestationHeld":
+      case "AttestationReleased":
+        this.bitmap.changeUnattested(block, event.args.entries, event.name === "AttestationHeld");
+        return;
       case "CandidateTaken":
       case "EIP712DomainChanged":
       case "OfficeReverted":
@@ -295,7 +299,7 @@ export class Projection {
     if (state !== "active") return `it was ${state}`;
     if (jailedUntil !== 0n) return "it was in jail";
     const device = deviceOfOperator(operator);
-    if (device !== undefined && this.bitmap.lists(device, block)) return `its device ${device} was revoked or held`;
+    if (device !== undefined && this.bitmap.isBarred(device, block)) return `its device ${device} was revoked or held`;
     const minimumStake = this.genesis?.parameters.minimumStake ?? 1n;
     return 2n * stake < minimumStake ? "it had less than half of the minimum stake" : undefined;
   }

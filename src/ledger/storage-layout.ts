@@ -74,12 +74,11 @@ export const OFFICE_SLOTS = {
 export const ATTESTATION_SLOTS = {
   /** uint64 number, blockNumber and records from bit 0; and the digest. */
   head: [1n, 2n],
-  /** uint64 version and blockNumber from bit 0; and the digest. */
+  /** uint64 version, blockNumber and term from bit 0; and the digest. */
   policy: (fleetId: bigint): readonly [bigint, bigint] => {
     const first = mappingSlot(fleetId, 3n);
     return [first, first + 1n];
   },
   held: (word: number): bigint => mappingSlot(BigInt(word), 4n),
-  /** uint64 from bit 0. */
-  holdChanges: 5n,
+  deadlines: 5n,
 } as const;

@@ -17,17 +17,7 @@ import type { MeshFile } from "../runtime/mesh-file.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { domainSeparator } from "../statements/eip712.js";
 import { refused } from "../statements/errors.js";
-import { type MeshLedger, withLedger } from "./ledger.js";
-
-/** @throws SwarmkeepError `no-attestation-log` */
-export function attestationLogOf({ attestationLog }: MeshFile): string {
-  if (attestationLog !== undefined) return attestationLog;
-  throw new SwarmkeepError("the mesh file names no log of attestation records", {
-    kind: "usage",
-    code: "no-attestation-log",
-    advice: "Get a newer mesh file. The operator of the mesh adds a log with `swarmkeep mesh attestation-log`.",
-  });
-}
+import { type MeshLedger, attestationLogOf, withLedger } from "./ledger.js";
 
 export interface OpenLog extends LogPlace {
   readonly ledger: MeshLedger;

@@ -2,7 +2,13 @@
 import { type BaseWallet, Wallet, getBytes, toBeHex } from "ethers";
 
 import { expectAnchor } from "../ledger/anchor-check.js";
-import { type ContractName, type MeshAddresses, type MeshContracts, contractsAt } from "../ledger/contracts.js";
+import {
+  type AcceptingName,
+  type ContractName,
+  type MeshAddresses,
+  type MeshContracts,
+  contractsAt,
+} from "../ledger/contracts.js";
 import { Endpoint } from "../ledger/endpoint.js";
 import { LedgerError, isPassing } from "../ledger/errors.js";
 import { type Places, placesOf } from "../ledger/places.js";
@@ -29,7 +35,7 @@ export interface MeshLedger {
    */
   separator(contract: ContractName): Uint8Array;
   /** Returns the EIP-712 domain separator of the current contract, for statements that only this contract accepts. */
-  placeSeparator(contract: ContractName): Uint8Array;
+  placeSeparator(contract: AcceptingName): Uint8Array;
   close(): void;
 }
 
@@ -69,13 +75,31 @@ export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
       places,
       release: () => (release ??= releaseOf(addresses.anchor, endpoint.provider)),
       separator: (contract) => separatorOf(places.first.addresses[contract]),
-      placeSeparator: (contract) => separatorOf(addresses[contract]),
+      placeSeparator: (contract) => separatorOf(acceptingAddress({ mesh, addresses }, contract)),
       close: () => endpoint.close(),
     };
   } catch (error) {
     endpoint.close();
     throw error;
   }
+}
+
+/** Returns the address of the current contract that accepts a statement. @throws SwarmkeepError `no-attestation-log` */
+export function acceptingAddress(
+  { mesh, addresses }: Pick<MeshLedger, "mesh" | "addresses">,
+  name: AcceptingName,
+): string {
+  return name === "attestations" ? attestationLogOf(mesh) : addresses[name];
+}
+
+/** @throws SwarmkeepError `no-attestation-log` */
+export function attestationLogOf({ attestationLog }: MeshFile): string {
+  if (attestationLog !== undefined) return attestationLog;
+  throw new SwarmkeepError("the mesh file names no log of attestation records", {
+    kind: "usage",
+    code: "no-attestation-log",
+    advice: "Get a newer mesh file. The operator of the mesh adds a log with `swarmkeep mesh attestation-log`.",
+  });
 }
 
 /** Opens a mesh for the duration of `work`. @throws the errors of `openMeshLedger` */

@@ -37,6 +37,8 @@ export const PATH = {
   /** With the SHA-256 of a fleet's current appraisal policy in hexadecimal digits: the policy. */
   appraisalPolicy: "/v1/attestation/policy",
   attestationLeaves: "/v1/attestation/leaves",
+  /** With a root in hexadecimal digits, and `from`: a page of deadlines (src/protocol/attestation-deadlines.ts). */
+  attestationDeadlines: "/v1/attestation/deadlines",
   preSharedKeys: "/v1/psk",
   enrolmentCodes: "/v1/codes",
   hostNames: "/v1/host-names",
@@ -77,6 +79,8 @@ export const PATH = {
   /** src/protocol/attestation-batches.ts. */
   attestationPending: "/v1/attestation/pending",
   attestationBatch: "/v1/attestation/batch",
+  /** src/protocol/verdict-check.ts. */
+  verdictCheck: "/v1/attestation/check",
   frostCommit: "/v1/frost/commit",
   counters: "/v1/counters",
   frostResult: "/v1/frost/result",

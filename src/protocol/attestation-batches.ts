@@ -39,14 +39,16 @@ export function decodePendingPage(encoded: Uint8Array): PendingPage {
 export interface BatchProposal {
   readonly number: number;
   readonly previousHead: Uint8Array;
+  /** A final block, whose fleets and policies apply to the records. */
+  readonly policyBlock: number;
   /** By ascending leaf. */
   readonly payloads: readonly Uint8Array[];
 }
 
-const readProposal = tuple<BatchProposal>({ number: uint(), previousHead: bytes(32), payloads });
+const readProposal = tuple<BatchProposal>({ number: uint(), previousHead: bytes(32), policyBlock: uint(), payloads });
 
-export function encodeBatchProposal({ number, previousHead, payloads: all }: BatchProposal): Uint8Array {
-  return encodeCbor([number, previousHead, all]);
+export function encodeBatchProposal({ number, previousHead, policyBlock, payloads: all }: BatchProposal): Uint8Array {
+  return encodeCbor([number, previousHead, policyBlock, all]);
 }
 
 /** @throws Refusal `malformed` */

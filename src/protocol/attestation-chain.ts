@@ -20,6 +20,10 @@ export interface LogEntry {
   readonly root: Uint8Array;
   /** Number of leaves. */
   readonly records: number | bigint;
+  /** Root of all devices' deadlines after the batch. */
+  readonly deadlines: Uint8Array;
+  /** The block by whose fleets and policies the records change the deadlines. */
+  readonly policyBlock: number | bigint;
 }
 
 /** The leaf of a record. @param payload what members sign, without their signature */
@@ -33,6 +37,14 @@ export function batchRoot(leaves: readonly Uint8Array[]): Uint8Array {
 }
 
 /** The head of the log after a batch. @param separator EIP-712 domain separator of the AttestationLog */
-export function headAfter(separator: Uint8Array, { number, previousHead, root, records }: LogEntry): Uint8Array {
-  return statementDigest(separator, "AttestationBatch", { number, previousHead, root, records });
+export function headAfter(separator: Uint8Array, batch: LogEntry): Uint8Array {
+  const { number, previousHead, root, records, deadlines, policyBlock } = batch;
+  return statementDigest(separator, "AttestationBatch", {
+    number,
+    previousHead,
+    root,
+    records,
+    deadlines,
+    policyBlock,
+  });
 }

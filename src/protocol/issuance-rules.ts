@@ -11,7 +11,7 @@ import type { Enrolment } from "../certificate/request.js";
 import { isSameKey } from "../certificate/same-key.js";
 import { equalBytes } from "../crypto/bytes.js";
 import { CLOCK_SKEW_SECONDS, JOIN_METHOD } from "../statements/cose.js";
-import { deviceRevoked, refused } from "../statements/errors.js";
+import { type SwarmkeepError, deviceRevoked, refused } from "../statements/errors.js";
 import { scopeContains } from "../statements/scope.js";
 import { when } from "../statements/time.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../statements/x509.js";
@@ -61,6 +61,8 @@ export interface IssuanceLedger extends IssuanceTimes {
   deviceAt(index: number): RegisteredDevice | undefined;
   /** Revoked or held. */
   isRevoked(index: number): boolean;
+  /** Held because of its attestation, and for no other reason. */
+  isUnattested?(index: number): boolean;
 }
 
 /** Identifies one certificate of a device in this mesh: members sign at most one TBS for it. */
@@ -104,7 +106,7 @@ export function issuanceContext(
   return { request: { ...request, expires }, device, ledger, now };
 }
 
-/** Returns a device that may have certificates. @throws SwarmkeepError `unknown-device` or `revoked` */
+/** Returns a device that may have certificates. @throws SwarmkeepError `unknown-device`, `revoked` or `on-hold` */
 export function expectDevice(ledger: IssuanceLedger, index: number): RegisteredDevice {
   const device = ledger.deviceAt(index);
   if (device === undefined) {
@@ -115,8 +117,18 @@ export function expectDevice(ledger: IssuanceLedger, index: number): RegisteredD
       { index },
     );
   }
-  if (ledger.isRevoked(index)) throw deviceRevoked(index);
-  return device;
+  if (!ledger.isRevoked(index)) return device;
+  throw ledger.isUnattested?.(index) === true ? deviceOnHold(index, device.appraisal) : deviceRevoked(index);
+}
+
+/** @param appraisal SHA-256 of the policy by which the device has to be judged, unless its fleet has none any longer */
+export function deviceOnHold(index: number, appraisal: Uint8Array | undefined): SwarmkeepError {
+  return refused(
+    "on-hold",
+    `device ${index} is on hold: it failed an attestation, or missed its deadline`,
+    "Run `swarmkeep device renew --watch` on the approved software: the device is released once a good record is on the ledger.",
+    { index, ...(appraisal && { policy: bytesToHex(appraisal) }) },
+  );
 }
 
 /**

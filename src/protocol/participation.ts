@@ -1,15 +1,15 @@
 /**
  * Tracks whether members perform their duties (docs/protocol.md, section 15.3), as a class from 0 to 15 for each seat.
  * There are several kinds: votes on decided statements, responses to signing requests, the duties of a ceremony on the
- * ledger, and probes. All kinds have the same weight, however often they occur. Memory is bounded: late votes are
- * distinguished from repeated ones only for the last statements.
+ * ledger, probes, and verdicts on evidence. All kinds have the same weight, however often they occur. Memory is bounded:
+ * late votes are distinguished from repeated ones only for the last statements.
  */
 import { CLASSES } from "../statements/classes.js";
 
 /** Number of statements for which votes are stored, the capacity of a vote book. */
 const REMEMBERED_STATEMENTS = 64;
 
-export type Duty = "vote" | "signature" | "ceremony" | "probe";
+export type Duty = "vote" | "signature" | "ceremony" | "probe" | "verdict";
 
 interface Share {
   owed: number;
@@ -65,7 +65,7 @@ export class Participation {
    * without duties.
    */
   classOf(seat: number): number {
-    const parts = (["vote", "signature", "ceremony", "probe"] satisfies Duty[]).flatMap((duty) => {
+    const parts = (["vote", "signature", "ceremony", "probe", "verdict"] satisfies Duty[]).flatMap((duty) => {
       const share = this.#shares.get(`${duty} ${seat}`);
       return share === undefined ? [] : [share.done / share.owed];
     });

@@ -50,8 +50,9 @@ export const STATEMENTS = {
   ShardMapRoot: "uint64 fleetId,uint64 subject,bytes32 mapHash,uint64 expiry",
   ShardDelivery: "uint64 fleetId,bytes32 contentHash,uint64 expiry",
   KeyDirectoryRoot: "bytes32 customer,uint64 version,bytes32 previousRoot,bytes32 root,bytes32 recordsHash",
-  AttestationBatch: "uint64 number,bytes32 previousHead,bytes32 root,uint32 records",
-  AttestationHolds: "uint64 number,uint8 isHeld,bytes32 entriesHash",
+  AttestationBatch:
+    "uint64 number,bytes32 previousHead,bytes32 root,uint32 records,bytes32 deadlines,uint64 policyBlock",
+  AttestedValidators: "uint64 fleetId,uint64 decision,uint64 expiry",
   // For contracts of release 1, instead of RekeyAfter and CommitteeResize.
   Rekey: "uint64 generation,uint64 expiry",
   Resize: "uint8 seats,uint64 expiry",
@@ -73,6 +74,7 @@ const ACCEPTED_BY = {
   CommitteeResize: "rotation",
   Grant: "fleets",
   ShardMapRoot: "shards",
+  AttestedValidators: "attestations",
   Rekey: "generations",
   Resize: "rotation",
 } as const satisfies Partial<Record<StatementName, string>>;

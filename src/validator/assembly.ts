@@ -22,8 +22,10 @@ import type { MeshFile } from "../runtime/mesh-file.js";
 import type { Metrics } from "../runtime/metrics.js";
 import { AcmeService } from "./acme/service.js";
 import { validatorAt } from "./network/caller.js";
+import { isAttestedValidator } from "./attestation/attested-validators.js";
 import type { LogKeeper } from "./attestation/log-keeper.js";
 import { openAttestationLog } from "./attestation/open-log.js";
+import { VerdictChecks } from "./attestation/verdict-checks.js";
 import { CeremonyRunner, TURN_SECONDS } from "./committee/ceremony.js";
 import { EstService } from "./est/service.js";
 import { formerKeys } from "./committee/generations.js";
@@ -213,6 +215,9 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
   });
 
   const officeVoting = () => committeeTerm.speaking?.voting;
+  const isAttested = (candidate: string): boolean =>
+    attestations === undefined ||
+    isAttestedValidator(projection, attestations.deadlines.table, candidate, signingStatus.finalised?.timestamp ?? 0);
   const ceremony = new CeremonyRunner({
     context,
     signingStatus,
@@ -224,6 +229,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     channel,
     record,
     officeVoting,
+    isAttested,
     bls,
     clock,
     log,
@@ -249,6 +255,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     path: folder.file("report.sealed"),
     channel,
     office: () => committeeTerm.office,
+    isAttested,
     turnSeconds,
     metrics: probeMetrics(metrics),
     clock,
@@ -311,6 +318,12 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     maps: new MapProver(reader),
     instanceLease,
     attestations,
+    verdictChecks: new VerdictChecks({
+      office: () => committeeTerm.speaking,
+      everySeconds: () => Number(projection.genesis?.parameters.headSeconds ?? 0n),
+      nowSeconds,
+      log,
+    }),
     repairs,
     probed: new Probed({ context, signingStatus, identity, account }),
     files,

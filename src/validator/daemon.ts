@@ -123,7 +123,7 @@ class Validator implements RunningValidator {
     const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
     const sender = new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas });
     atEnd(() => sender.close());
-    const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places);
+    const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places, mesh.attestationLog);
 
     const metrics = createMetrics();
     const parts = await assemble({

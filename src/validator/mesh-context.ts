@@ -3,9 +3,9 @@
  * members verify keep the domains of the mesh's first contracts; a statement that only one contract accepts has that
  * contract's domain (docs/protocol.md, section 3.9).
  */
-import { getBytes } from "ethers";
+import { ZeroAddress, getBytes } from "ethers";
 
-import { CONTRACT_NAMES, type ContractName, type MeshAddresses } from "../ledger/contracts.js";
+import { type AcceptingName, CONTRACT_NAMES, type ContractName, type MeshAddresses } from "../ledger/contracts.js";
 import { Places } from "../ledger/places.js";
 import { domainSeparator } from "../statements/eip712.js";
 
@@ -19,15 +19,19 @@ export interface MeshContext {
   /** EIP-712 domain separators of the mesh; that of the anchor is also the external_aad of COSE objects. */
   readonly separators: Readonly<Record<ContractName, Uint8Array>>;
   /** Returns the domain separator of a current contract, for statements that only it accepts. */
-  placeSeparator(contract: ContractName): Uint8Array;
+  placeSeparator(contract: AcceptingName): Uint8Array;
 }
 
-/** @param addresses of the first place; `places` if the mesh has moved or may move */
+/**
+ * @param addresses of the first place; `places` if the mesh has moved or may move
+ * @param attestations the log of attestation records; without one, no contract accepts its statements
+ */
 export function meshContext(
   meshId: Uint8Array,
   chainId: bigint,
   addresses: MeshAddresses,
   places = Places.of(addresses),
+  attestations: string = ZeroAddress,
 ): MeshContext {
   const separator = (address: string): Uint8Array =>
     domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
@@ -40,6 +44,6 @@ export function meshContext(
       return places.current.addresses;
     },
     separators: Object.fromEntries(names) as Record<ContractName, Uint8Array>,
-    placeSeparator: (contract) => separator(places.current.addresses[contract]),
+    placeSeparator: (contract) => separator({ ...places.current.addresses, attestations }[contract]),
   };
 }

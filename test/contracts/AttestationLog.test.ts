@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { hexlify, sha256 } from "ethers";
 
-import { append, changeHolds, deployLog, headOf, loggedBatch, signBatch, withLog } from "./attestation-log-fixture.js";
+import { append, deployLog, headOf, loggedBatch, signBatch, withLog } from "./attestation-log-fixture.js";
 import { move, use } from "./move-fixture.js";
 import { DAY, connection, deployMesh, gasOf, officeOf, openMesh, secretOf, word } from "./mesh.js";
 import { release1 } from "./release-1.js";
@@ -24,7 +24,7 @@ describe("AttestationLog", () => {
     const head = hexlify(await headOf(mesh, log, loggedBatch()));
     await expect(append(mesh, log, loggedBatch()))
       .to.emit(log, "RecordsAppended")
-      .withArgs(1n, head, word(1), 3n, 0n);
+      .withArgs(1n, head, word(1), 3n, word(5), 7n, 0n);
     const block = BigInt(await ethers.provider.getBlockNumber());
     expect([...(await log.head())]).to.deep.equal([1n, block, 3n, head]);
 
@@ -32,7 +32,7 @@ describe("AttestationLog", () => {
     const next = hexlify(await headOf(mesh, log, second));
     await expect(append(mesh, log, second))
       .to.emit(log, "RecordsAppended")
-      .withArgs(2n, next, word(2), 2n ** 32n - 1n, block);
+      .withArgs(2n, next, word(2), 2n ** 32n - 1n, word(5), 7n, block);
     expect([...(await log.head())]).to.deep.equal([2n, block + 1n, 2n ** 32n + 2n, next]);
   });
 
@@ -55,12 +55,14 @@ describe("AttestationLog", () => {
       expect(sent, what).to.be.revertedWithCustomError(log, "InvalidSwarmSignature");
     await refused(append(mesh, log, loggedBatch({ root: word(3) }), batch), "another root");
     await refused(append(mesh, log, loggedBatch({ records: 4n }), batch), "another count");
+    await refused(append(mesh, log, loggedBatch({ deadlines: word(6) }), batch), "other deadlines");
+    await refused(append(mesh, log, loggedBatch({ policyBlock: 8n }), batch), "another block");
     await refused(append(mesh, log, batch, loggedBatch({ previousHead: word(9) })), "another history");
     const elsewhere = await signBatch(mesh, await deployLog(mesh), batch);
-    await refused(log.append(1, word(0), word(1), 3, elsewhere), "another log");
+    await refused(log.append(1, word(0), word(1), 3, word(5), 7, elsewhere), "another log");
     const otherMesh = await openMesh(connection, 2n);
     const byOthers = await signBatch(otherMesh, await deployLog(otherMesh), batch);
-    await refused(log.append(1, word(0), word(1), 3, byOthers), "another mesh");
+    await refused(log.append(1, word(0), word(1), 3, word(5), 7, byOthers), "another mesh");
     await append(mesh, log, batch);
   });
 
@@ -78,7 +80,7 @@ describe("AttestationLog", () => {
     expect(await gasOf(append(mesh, log, first))).to.be.lessThan(FIRST_BATCH_CEILING);
     let previousHead = hexlify(await headOf(mesh, log, first));
     for (const [i, records] of [1_024n, 2n ** 32n - 1n].entries()) {
-      const batch = loggedBatch({ number: BigInt(i + 2), previousHead, root, records });
+      const batch = loggedBatch({ number: BigInt(i + 2), previousHead, root, records, deadlines: sha256(word(i)) });
       expect(await gasOf(append(mesh, log, batch))).to.be.lessThan(BATCH_CEILING);
       previousHead = hexlify(await headOf(mesh, log, batch));
     }
@@ -88,14 +90,19 @@ describe("AttestationLog", () => {
     it("belong to a fleet, and change by its registrar", async () => {
       const { mesh, log } = await loadFixture(fixture);
       const own = log.connect(mesh.registrar);
-      expect([...(await log.policyOf(1))]).to.deep.equal([0n, 0n, word(0)]);
+      expect([...(await log.policyOf(1))]).to.deep.equal([0n, 0n, 0n, word(0)]);
+      const time = (await networkHelpers.time.latest()) + 10;
+      await networkHelpers.time.setNextBlockTimestamp(time);
       await expect(own.changePolicy(1, POLICY))
         .to.emit(log, "PolicyChanged")
-        .withArgs(1n, 1n, sha256(POLICY), 0n, POLICY);
+        .withArgs(1n, 1n, 1n, sha256(POLICY), time, 0n, POLICY);
       const block = BigInt(await ethers.provider.getBlockNumber());
-      expect([...(await log.policyOf(1))]).to.deep.equal([1n, block, sha256(POLICY)]);
-      await expect(own.changePolicy(1, "0x")).to.emit(log, "PolicyChanged").withArgs(1n, 2n, word(0), block, "0x");
-      expect([...(await log.policyOf(1))]).to.deep.equal([2n, block + 1n, word(0)]);
+      expect([...(await log.policyOf(1))]).to.deep.equal([1n, block, 1n, sha256(POLICY)]);
+      await networkHelpers.time.setNextBlockTimestamp(time + 10);
+      await expect(own.changePolicy(1, "0x"))
+        .to.emit(log, "PolicyChanged")
+        .withArgs(1n, 2n, 0n, word(0), time + 10, block, "0x");
+      expect([...(await log.policyOf(1))]).to.deep.equal([2n, block + 1n, 0n, word(0)]);
     });
 
     it("are refused from others, for unknown fleets, and beyond their limit", async () => {
@@ -113,40 +120,6 @@ describe("AttestationLog", () => {
         .to.be.revertedWithCustomError(log, "PolicyTooLong")
         .withArgs(65_537n);
       await own.changePolicy(1, new Uint8Array(65_536).fill(255));
-    });
-  });
-
-  describe("holds", () => {
-    const hold = { number: 1n, isHeld: true, words: [0, 7], masks: [6n, 1n << 255n] };
-
-    it("are set and cleared by the swarm, in order", async () => {
-      const { mesh, log } = await loadFixture(fixture);
-      const entries = ethers.solidityPacked(["uint32", "uint256", "uint32", "uint256"], [0, 6n, 7, 1n << 255n]);
-      await expect(changeHolds(mesh, log, hold))
-        .to.emit(log, "HoldsChanged")
-        .withArgs(1n, true, entries);
-      expect(await log.held(7)).to.equal(1n << 255n);
-      await expect(changeHolds(mesh, log, hold))
-        .to.be.revertedWithCustomError(log, "WrongNumber")
-        .withArgs(1n, 2n);
-      await changeHolds(mesh, log, { number: 2n, isHeld: false, words: [0], masks: [4n] });
-      expect([await log.held(0), await log.holdChanges()]).to.deep.equal([2n, 2n]);
-    });
-
-    it("need the swarm's signature over the same devices and direction", async () => {
-      const { mesh, log } = await loadFixture(fixture);
-      for (const rest of [{ isHeld: false }, { masks: [7n, 1n << 255n] }, { words: [1, 7] }]) {
-        await expect(changeHolds(mesh, log, { ...hold, ...rest }, hold)).to.be.revertedWithCustomError(
-          log,
-          "InvalidSwarmSignature",
-        );
-      }
-      await expect(changeHolds(mesh, log, { ...hold, words: [], masks: [] })).to.be.revertedWithCustomError(
-        mesh.revocations.attach(log),
-        "InvalidEntries",
-      );
-      await expect(changeHolds(mesh, log, { ...hold, words: [7, 0] })).to.revert(ethers);
-      expect(await log.holdChanges()).to.equal(0n);
     });
   });
 

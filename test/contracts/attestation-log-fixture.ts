@@ -1,6 +1,8 @@
 /** Statements of the swarm for an AttestationLog. */
-import { getBytes, keccak256, solidityPacked } from "ethers";
+import { getBytes, hexlify } from "ethers";
 
+import { enforceCall } from "../../src/ledger/attestation-holds.js";
+import { DeadlineTable } from "../../src/protocol/attestation-deadlines.js";
 import type { AttestationLog } from "../../typechain-types/index.js";
 import { type Connection, type Mesh, word } from "./mesh.js";
 import { withFleet } from "./shard-map-fixture.js";
@@ -10,18 +12,21 @@ export interface LoggedBatch {
   readonly previousHead: string;
   readonly root: string;
   readonly records: bigint;
+  readonly deadlines: string;
+  readonly policyBlock: bigint;
 }
 
 /** The first batch; `rest` replaces parts of it. */
 export function loggedBatch(rest: Partial<LoggedBatch> = {}): LoggedBatch {
-  return { number: 1n, previousHead: word(0), root: word(1), records: 3n, ...rest };
-}
-
-export interface Holds {
-  readonly number: bigint;
-  readonly isHeld: boolean;
-  readonly words: number[];
-  readonly masks: bigint[];
+  return {
+    number: 1n,
+    previousHead: word(0),
+    root: word(1),
+    records: 3n,
+    deadlines: word(5),
+    policyBlock: 7n,
+    ...rest,
+  };
 }
 
 export async function deployLog(mesh: Mesh): Promise<AttestationLog> {
@@ -34,8 +39,8 @@ export async function withLog(on: Connection): Promise<{ mesh: Mesh; log: Attest
   return { mesh, log: await deployLog(mesh) };
 }
 
-function valuesOf({ previousHead, root, ...rest }: LoggedBatch) {
-  return { ...rest, previousHead: getBytes(previousHead), root: getBytes(root) };
+function valuesOf({ previousHead, root, deadlines, ...rest }: LoggedBatch) {
+  return { ...rest, previousHead: getBytes(previousHead), root: getBytes(root), deadlines: getBytes(deadlines) };
 }
 
 /** The head after a batch. */
@@ -50,16 +55,36 @@ export async function signBatch(signer: Mesh, log: AttestationLog, batch: Logged
 
 /** Sends a batch from an account without a role. */
 export async function append(mesh: Mesh, log: AttestationLog, batch: LoggedBatch, signed = batch) {
-  const { number, previousHead, root, records } = batch;
+  const { number, previousHead, root, records, deadlines, policyBlock } = batch;
   const signature = await signBatch(mesh, log, signed);
-  return log.connect(mesh.stranger).append(number, previousHead, root, records, signature);
+  return log.connect(mesh.stranger).append(number, previousHead, root, records, deadlines, policyBlock, signature);
 }
 
-/** Changes holds from an account without a role. */
-export async function changeHolds(mesh: Mesh, log: AttestationLog, holds: Holds, signed = holds) {
-  const entriesHash = getBytes(keccak256(solidityPacked(["uint32[]", "uint256[]"], [signed.words, signed.masks])));
-  const values = { number: signed.number, isHeld: signed.isHeld ? 1 : 0, entriesHash };
-  const signature = await mesh.swarmSign(log, "AttestationHolds", values);
-  const { number, isHeld, words, masks } = holds;
-  return log.connect(mesh.stranger).changeHolds(number, isHeld, words, masks, signature);
+/** Appends a batch with the root of these deadlines. */
+export async function logDeadlines(mesh: Mesh, log: AttestationLog, { root }: DeadlineTable): Promise<void> {
+  const { number, digest } = await log.head();
+  await append(mesh, log, loggedBatch({ number: number + 1n, previousHead: digest, deadlines: hexlify(root) }));
+}
+
+/** Enforces deadlines from an account without a role. */
+export function enforce(mesh: Mesh, log: AttestationLog, table: DeadlineTable, words = table.words) {
+  return mesh.stranger.sendTransaction({
+    to: log.target,
+    data: enforceCall(
+      table,
+      words.map((word) => ({ word })),
+    ),
+  });
+}
+
+/** A table in which all devices of fleet 1 have a deadline, and the first one of each word has missed it. */
+export function fullTable(words: number, now: number): DeadlineTable {
+  const beats = Array.from({ length: 256 * words }, (_, index) => ({
+    index,
+    fleetId: 1,
+    term: 1,
+    issued: now,
+    deadline: index % 256 === 0 ? now : now + 86_399,
+  }));
+  return new DeadlineTable().after(beats);
 }

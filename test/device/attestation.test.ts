@@ -11,6 +11,7 @@ import { SOFTWARE } from "../../src/attestation/kinds/software.js";
 import {
   ATTESTATION_REASON,
   MAXIMUM_RECORD_LENGTH,
+  decodeAttestationRecord,
   verifyAttestationRecord,
 } from "../../src/certificate/attestation-record.js";
 import {
@@ -78,6 +79,29 @@ describe("attestation of a device", () => {
     mesh.validator(2).misbehaviour = "garbage";
     expect((await next.agent.enrol({ newKey: KEY_TYPE.p256 })).key.type).to.equal(KEY_TYPE.p256);
     await next.agent.close();
+  });
+
+  it("is repeated on hold, and after a failure, until the ledger releases the device", async () => {
+    await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "software", files: [file] });
+    mesh.appraisal = encodePolicy(parsePolicyFile(policy, "policy.json"));
+    const stored = async () => decodeAttestationRecord((await device.store.attestation()) ?? new Uint8Array());
+    const requests = (): number =>
+      mesh.validators.flatMap(({ calls }) => calls).filter((path) => path === "/v1/attestation").length;
+    await writeFile(file, "kernel 2");
+    await expectFailure(device.agent.renew(), "not-attested");
+    await writeFile(file, "kernel 1");
+    await expectFailure(device.agent.renew(), "on-hold");
+    expect((await stored()).reason, "with the head of the failure").to.equal(ATTESTATION_REASON.measurement);
+
+    mesh.unattested = 0b10n;
+    mesh.nextHead();
+    await expectFailure(device.agent.renew(), "on-hold");
+    expect((await stored()).reason, "members judge a device on hold").to.equal(ATTESTATION_REASON.accepted);
+    const before = requests();
+    await expectFailure(device.agent.enrol(), "on-hold");
+    expect(requests(), "once for each head").to.equal(before);
+    mesh.unattested = 0n;
+    expect((await device.agent.renew()).index).to.equal(257);
   });
 
   it("does not replace the pre-shared key that a fleet demands", async () => {

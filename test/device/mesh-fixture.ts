@@ -5,7 +5,7 @@
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, type KeyObject } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
-import { hexlify } from "ethers";
+import { hexlify, solidityPacked } from "ethers";
 
 import { decodeBundle, encodeBundle } from "../../src/certificate/bundle.js";
 import {
@@ -379,6 +379,8 @@ export class TestMesh {
   rootFingerprint = new Uint8Array();
   /** Difference between the ledger's period and the actual one. */
   periodOffset = 0;
+  /** Devices of the second word that the attestation log holds, as bits. */
+  unattested = 0n;
   headNumber = 100;
   /** Seats of all requests in order, with or without a response. */
   readonly asked: number[] = [];
@@ -506,7 +508,7 @@ export class TestMesh {
         : [...this.#batches.values()].find(({ base, count }) => request.index >= base && request.index < base + count);
     const timestamp = Math.floor(this.clock.now() / 1000) + this.periodOffset * PERIOD_SECONDS;
     const ledger = issuanceLedger(this.projection(batch), { number: 1, timestamp });
-    return { ...ledger, isRevoked: (index) => this.revoked.has(index) };
+    return { ...ledger, isRevoked: (index) => this.revoked.has(index) || ledger.isRevoked(index) };
   }
 
   /** Returns the ledger's state with one batch, by default the newest one. */
@@ -528,6 +530,8 @@ export class TestMesh {
     if (this.appraisal !== undefined) {
       const args = { fleetId: 1n, digest: hexlify(sha256(this.appraisal)), policy: hexlify(this.appraisal) };
       projection.apply(ledgerEvent("attestations", "PolicyChanged", args));
+      const entries = solidityPacked(["uint32", "uint256"], [1, this.unattested]);
+      projection.apply(ledgerEvent("attestations", "AttestationHeld", { entries }));
     }
     return projection;
   }
@@ -542,6 +546,12 @@ export class TestMesh {
       blsKey: keys.bls.verificationKeys.get(validator.seat) as Uint8Array,
       ed25519Key: keys.ed25519.verificationKeys.get(validator.seat) as Uint8Array,
     }));
+  }
+
+  /** Continues with a later revocation head. */
+  nextHead(): void {
+    this.headNumber++;
+    this.clock.milliseconds += 1_000;
   }
 
   /** Returns the BLS signature that t members would create. */

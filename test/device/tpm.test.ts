@@ -117,6 +117,7 @@ describe("a machine with a TPM", function () {
       await machine.boot({ ...APPROVED, 4: stage(0xbb) });
       await expectFailure(agent.renew(), "not-attested");
       await machine.boot(APPROVED);
+      mesh.nextHead();
       expect((await agent.renew()).key).to.deep.equal(key);
     });
 
@@ -127,6 +128,7 @@ describe("a machine with a TPM", function () {
       await expectFailure(device.agent.enrol(), "not-attested");
       const authorities = [root, machine.authority].map((one) => Buffer.from(one).toString("base64"));
       await storeEvidenceSettings(join(device.path, "evidence.json"), { ...settingsOf(machine), authorities });
+      mesh.nextHead();
       expect((await device.agent.enrol()).index).to.equal(257);
     });
 

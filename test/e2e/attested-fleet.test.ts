@@ -14,9 +14,6 @@ import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
-/** Seconds. */
-const LIFETIME = 30;
-
 describe("a fleet with an appraisal policy", function () {
   this.timeout(600_000);
   let mesh: LocalMesh;
@@ -46,19 +43,25 @@ describe("a fleet with an appraisal policy", function () {
 
   it("certifies its machine while that is good, and again after a repair", async () => {
     const { agent } = device;
-    await agent.enrol({ lifetimeSeconds: LIFETIME });
+    await agent.enrol();
     const verifier = new OfflineVerifier(agent.trust as NonNullable<typeof agent.trust>);
     const present = (challenge: Uint8Array): Promise<Uint8Array> => agent.prove(challenge);
     expect((await verifier.judge(present)).accepted).to.equal(true);
 
     await machine.boot("changed");
-    await expectFailure(agent.renew({ lifetimeSeconds: LIFETIME }), "not-attested");
-    await eventually("the certificate has expired", async () => {
+    await expectFailure(agent.renew(), "not-attested");
+    await eventually("a revocation head lists the device", async () => {
       const verdict = await verifier.judge(present).catch((error: { code: string }) => error);
-      return "code" in verdict && verdict.code === "expired" ? true : undefined;
+      return "code" in verdict && verdict.code === "revoked" ? true : undefined;
     });
 
+    const enforce = ["attest", "enforce", "--dry-run", "--json", "--mesh", mesh.meshFile];
+    expect(JSON.parse(await succeed(enforce))).to.deep.equal({ toHold: 0, toRelease: 0, transactions: [] });
+
     await machine.boot("good");
+    await expectFailure(agent.renew(), "on-hold");
+    await eventually("the device is released", () => agent.drlProof().catch(() => undefined));
+    expect((await verifier.judge(present)).accepted, "with the same certificate").to.equal(true);
     // A daemon knows from the device's folder how to collect evidence.
     await agent.close();
     expect(await succeed(["device", "renew", "--data", device.path])).to.match(/is certified/);

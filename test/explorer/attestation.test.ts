@@ -19,9 +19,14 @@ import type {
   FleetPolicyLine,
   RecordLine,
 } from "../../src/explorer/views/attestation/view.js";
+import type { DeviceDetail } from "../../src/explorer/views/fleets/view.js";
+import type { RevocationSummary } from "../../src/explorer/views/revocation/view.js";
 import type { HttpListener } from "../../src/net/http-listener.js";
 import { startSideServer } from "../../src/net/side-server.js";
+import { DeadlineTable } from "../../src/protocol/attestation-deadlines.js";
 import { createMetrics } from "../../src/runtime/metrics.js";
+import { enforce, logDeadlines } from "../contracts/attestation-log-fixture.js";
+import { BATCH } from "../contracts/shard-map-fixture.js";
 import { eventually } from "../e2e/waiting.js";
 import { Proxy } from "../ledger/support/proxy.js";
 import { removeScratchFolders } from "../runtime/scratch.js";
@@ -174,6 +179,29 @@ describe("the explorer's attested devices", function () {
     await networkHelpers.mine(20);
     later = 31 * 86_400;
     expect(await untilKnown(2)).to.include({ attested: 0, failed: 1, expired: 1 });
+  });
+
+  it("lists a device while its attestation or its registrar holds it", async () => {
+    const { mesh, log } = world;
+    const own = mesh.revocations.connect(mesh.registrar);
+    const state = async (): Promise<readonly unknown[]> => {
+      await untilIndexed(explorer, mesh.on.ethers.provider);
+      return [(await get<DeviceDetail>("/devices/9")).held, (await get<RevocationSummary>("/revocation")).held];
+    };
+    const heartbeat = { index: 9, fleetId: 1, term: 1 };
+    const enforced = async (issued: number, deadline: number): Promise<void> => {
+      const table = new DeadlineTable().after([{ ...heartbeat, issued, deadline }]);
+      await logDeadlines(mesh, log, table);
+      await enforce(mesh, log, table);
+    };
+    await enforced(1, 1);
+    await own.release(BATCH, [0], [1n << 9n]);
+    expect(await state()).to.deep.equal([true, 1]);
+    await own.hold(BATCH, [0], [1n << 9n]);
+    await enforced(2, 2 ** 32 - 1);
+    expect(await state()).to.deep.equal([true, 1]);
+    await own.release(BATCH, [0], [1n << 9n]);
+    expect(await state()).to.deep.equal([false, 0]);
   });
 });
 

@@ -3,6 +3,13 @@ import * as acme from "../../src/protocol/acme.js";
 import * as attestation from "../../src/protocol/attestation-batches.js";
 import * as api from "../../src/protocol/api.js";
 import { decodeCoapMessage, encodeCoapMessage } from "../../src/protocol/coap.js";
+import {
+  type DeadlineWord,
+  decodeDeadlineWords,
+  encodeDeadlineWords,
+} from "../../src/protocol/attestation-deadlines.js";
+import { type VerdictCheck, decodeVerdictCheck, encodeVerdictCheck } from "../../src/protocol/verdict-check.js";
+import { KEY_TYPE } from "../../src/statements/cose.js";
 import { type EnrolmentCodes, decodeEnrolmentCodes, encodeEnrolmentCodes } from "../../src/protocol/enrolment-codes.js";
 import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../src/protocol/est-request.js";
 import { decodeHostNameRule, encodeHostNameRule } from "../../src/protocol/host-name-rule.js";
@@ -73,9 +80,34 @@ export const protocolTargets: readonly FuzzTarget[] = [
   ),
   target<attestation.BatchProposal>(
     "decodeBatchProposal",
-    [{ number: 3, previousHead: word, payloads: [word, key32] }],
+    [{ number: 3, previousHead: word, policyBlock: 9, payloads: [word, key32] }],
     attestation.encodeBatchProposal,
     attestation.decodeBatchProposal,
+  ),
+  target<readonly DeadlineWord[]>(
+    "decodeDeadlineWords",
+    [[], [{ word: 3, fleetId: 1, term: 2, deadlines: new Uint8Array(1_024), issued: new Uint8Array(1_024) }]],
+    encodeDeadlineWords,
+    (bytes) => decodeDeadlineWords(bytes),
+  ),
+  target<VerdictCheck>(
+    "decodeVerdictCheck",
+    [
+      {
+        index: 257,
+        key: { type: KEY_TYPE.ed25519, bytes: word },
+        kind: 6,
+        evidence,
+        policy: word,
+        head: {
+          head: { number: 1, root: word, words: 2, issued: 3, expires: 4, blockNumber: 5 },
+          bls: partial,
+          ed25519: null,
+        },
+      },
+    ],
+    encodeVerdictCheck,
+    decodeVerdictCheck,
   ),
   target<attestation.BatchAnswer>(
     "decodeBatchAnswer",

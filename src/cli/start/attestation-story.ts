@@ -26,8 +26,6 @@ import { type LocalMesh, type Running, until } from "./local-mesh.js";
 import { ORDER } from "./shard-story.js";
 import type { Workspace } from "./workspace.js";
 
-/** Seconds until the kiosk's certificate expires after the change. */
-const LIFETIME = 10;
 const NAME = "kiosk";
 
 /** Creates the kiosk's machine, which takes a few seconds for the keys of a TPM. */
@@ -63,24 +61,20 @@ export async function tellAttestationStory(
     };
   });
   await progress.step("changed", async () => {
-    // So that one can watch it expire.
-    await untilDone(running, "the kiosk renews", () => agent.renew({ lifetimeSeconds: LIFETIME }));
     await machine.boot("changed");
     await untilDone(running, "the changed kiosk is refused", () => agent.renew(), ["not-attested"]);
-    const { expires = 0 } = (await agent.certificate()) ?? {};
-    await until(running, "the kiosk's certificate expires", 60, async () => expires <= Date.now() / 1_000);
+    await untilDone(running, "a revocation head lists the kiosk", () => agent.drlProof(), ["revoked"]);
     // Without the stored copy it has to ask the holders.
     await rm(local.workspace.folder.file("devices", NAME, "shards.cbor"), { force: true });
-    await untilDone(running, "holders refuse the kiosk", rebuild, ["expired", "too-few-shards"]);
+    await untilDone(running, "holders refuse the kiosk", rebuild, ["on-hold", "too-few-shards"]);
     return {
-      detail: "it boots another boot loader: no renewal, and soon no certificate and no shards",
+      detail: "it boots another boot loader: the ledger puts it on hold, without certificate and shards",
       value: undefined,
     };
   });
   await progress.step("repaired", async () => {
     await machine.boot("good");
-    const { maximumLifetime: lifetimeSeconds } = FLEET_POLICY;
-    await untilDone(running, "the repaired kiosk is certified", () => agent.renew({ lifetimeSeconds }));
+    await untilDone(running, "the repaired kiosk is certified", () => agent.renew());
     await untilDone(running, "the repaired kiosk gets its shards", rebuild);
     return { detail: "it boots the approved one again, and has both back", value: undefined };
   });

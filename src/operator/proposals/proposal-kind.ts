@@ -20,7 +20,7 @@ import {
   statementDigest,
   acceptingContract,
 } from "../../statements/eip712.js";
-import { type MeshLedger, expectSettled } from "../ledger.js";
+import { type MeshLedger, acceptingAddress, expectSettled } from "../ledger.js";
 import { type Validators, gatherSwarmSignature } from "../swarm-signature.js";
 import { ProposalFields, type ProposalPlace, badStatement } from "./proposal-fields.js";
 
@@ -153,9 +153,9 @@ export class ProposalKind<
     options: Options,
     read: (path: string) => Promise<string>,
   ): Promise<Proposal<Name, Fields>> {
-    const { mesh, addresses } = ledger;
+    const { mesh } = ledger;
     const place = { meshId: hexlify(mesh.meshId), chainId: mesh.chainId };
-    const accepting = { [this.#contractName]: getAddress(addresses[this.#contractName]) };
+    const accepting = { [this.#contractName]: getAddress(acceptingAddress(ledger, this.#contractName)) };
     const fields = await this.#definition.propose(ledger, options, read);
     return { ...place, ...accepting, ...fields } as Proposal<Name, Fields>;
   }
@@ -223,7 +223,7 @@ export class ProposalKind<
     const { method, values, action } = call(proposal);
     const signature = signatureStruct(await this.#signature(ledger, validators, this.proposed(proposal)));
     const data = INTERFACES[this.#contractName].encodeFunctionData(method, [...values, signature]);
-    const receipt = await sender.send({ to: ledger.addresses[this.#contractName], data, action });
+    const receipt = await sender.send({ to: acceptingAddress(ledger, this.#contractName), data, action });
     return { receipt, outcome: (await outcome?.(ledger, proposal, receipt)) ?? {} };
   }
 
@@ -233,13 +233,14 @@ export class ProposalKind<
   }
 
   /** Collects the swarm's signature over a proposal for this mesh, 96 bytes. */
-  async #signature({ mesh, addresses }: MeshLedger, validators: Validators, proposed: Proposed): Promise<Uint8Array> {
+  async #signature(ledger: MeshLedger, validators: Validators, proposed: Proposed): Promise<Uint8Array> {
     const { meshId, chainId, contract, request } = proposed;
+    const { mesh } = ledger;
     const contractName = this.#contractName;
     if (
       meshId !== hexlify(mesh.meshId) ||
       chainId !== mesh.chainId ||
-      contract !== getAddress(addresses[contractName])
+      contract !== getAddress(acceptingAddress(ledger, contractName))
     ) {
       throw new SwarmkeepError(
         `the proposal is for mesh ${meshId} on chain ${chainId} with ${contractName} at ${contract}, not for this mesh`,

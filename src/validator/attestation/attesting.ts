@@ -17,10 +17,11 @@ import { expectDevice, expectRegistered } from "../../protocol/issuance-rules.js
 import { COSE_ALG } from "../../statements/cose.js";
 import { deviceRevoked, refused } from "../../statements/errors.js";
 import { formerKeys } from "../committee/generations.js";
-import { type IssuingOptions, isRevoked, issuanceLedger } from "../issuing/issuing.js";
+import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { expectSameChannel } from "../revocation/revoking.js";
 import { notInOffice } from "../signing-status.js";
 import type { PendingRecords } from "./pending-records.js";
+import type { VerdictChecks } from "./verdict-checks.js";
 
 export interface AttestingOptions extends Pick<
   IssuingOptions,
@@ -28,6 +29,7 @@ export interface AttestingOptions extends Pick<
 > {
   /** Records that wait for a batch on the ledger; undefined if the mesh has no log of them. */
   readonly pending: Pick<PendingRecords, "add"> | undefined;
+  readonly verdictChecks?: Pick<VerdictChecks, "check">;
   /** Requests of each device. */
   readonly quota: TokenBuckets;
 }
@@ -56,8 +58,11 @@ export async function coSignAttestation(
   const { subject, head, kind, recordHash, channelBinding } = verifyAttestationRequest(request, trust, now, checks);
   const { index, key, enrolment } = subject;
   expectSameChannel(channelBinding, binding);
+  // A device that is held because of its attestation has to be judged to be released.
+  const isRevoked = (): boolean => projection.bitmap.isBarred(index);
   if (enrolment !== undefined) {
-    expectRegistered(enrolment, expectDevice(issuanceLedger(projection, finalised), index));
+    const ledger = { ...issuanceLedger(projection, finalised), isRevoked };
+    expectRegistered(enrolment, expectDevice(ledger, index));
   }
   expectToken(quota.take(String(index)), `for attestation of device ${index}`);
   const signedHead = { head: head.head, algorithm: COSE_ALG.bls, signature: head.bls };
@@ -66,7 +71,8 @@ export async function coSignAttestation(
 
   const { policy, evidence } = request;
   const activations = { externalAad, generation, groupKey: keys.bls, bls: checks.bls };
-  const payload = recordPayload({ index, key, kind, evidence, policy, head, trust: activations });
+  const appraisal = { index, key, kind, evidence, policy, head, trust: activations };
+  const payload = recordPayload(appraisal);
   if (!equalBytes(sha256(payload), recordHash)) {
     const { reason, detail } = decodeAttestationPayload(payload);
     throw refused(
@@ -80,6 +86,8 @@ export async function coSignAttestation(
   await pending?.add(payload);
   if (signingStatus.inOffice().signer !== signer) throw notInOffice();
   // The proof may be a few blocks old.
-  if (isRevoked(projection, index, signingStatus.expectLedger().number)) throw deviceRevoked(index);
+  signingStatus.expectLedger();
+  if (isRevoked()) throw deviceRevoked(index);
+  void options.verdictChecks?.check(appraisal);
   return signer.partial(attestationToSign(externalAad, payload));
 }

@@ -6,7 +6,12 @@ import { type PartialSignature, assembleSignature } from "../../crypto/threshold
 import type { Bls } from "../../crypto/bls.js";
 import { CryptoError } from "../../crypto/errors.js";
 import { PATH } from "../../protocol/api.js";
-import { type BatchAnswer, decodeBatchAnswer, encodeBatchProposal } from "../../protocol/attestation-batches.js";
+import {
+  type BatchAnswer,
+  type BatchProposal,
+  decodeBatchAnswer,
+  encodeBatchProposal,
+} from "../../protocol/attestation-batches.js";
 import type { Clock } from "../../runtime/clock.js";
 import type { Committee } from "../committee/committee.js";
 import type { Peers } from "../network/peers.js";
@@ -43,12 +48,11 @@ function excluded(answers: readonly SeatAnswer[], needed: number): ReadonlySet<n
 }
 
 /**
- * @param batch number and previous head
  * @param all payloads by ascending leaf
  * @returns undefined if too few members can confirm any of the records, or answer
  */
 export async function signBatch(
-  batch: { readonly number: number; readonly previousHead: Uint8Array },
+  batch: Omit<BatchProposal, "payloads">,
   all: readonly Uint8Array[],
   { committee, signer, peers, bls, clock, signal, messageOf, store }: BatchSigning,
 ): Promise<SignedBatch | undefined> {

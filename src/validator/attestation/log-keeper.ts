@@ -4,10 +4,16 @@
  * batches for the same number, so members sign every correct one and need no agreement.
  */
 import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
-import { getBytes } from "ethers";
+import { ZeroHash, getBytes } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
-import { MAXIMUM_BATCH, attestationLeaf, batchRoot, headAfter } from "../../protocol/attestation-chain.js";
+import {
+  type LogEntry,
+  MAXIMUM_BATCH,
+  attestationLeaf,
+  batchRoot,
+  headAfter,
+} from "../../protocol/attestation-chain.js";
 import { expectAscending } from "../../certificate/reader.js";
 import { malformed } from "../../certificate/refusal.js";
 import { equalBytes } from "../../crypto/bytes.js";
@@ -21,12 +27,14 @@ import type { LedgerSource } from "../../ledger/source.js";
 import { PATH } from "../../protocol/api.js";
 import {
   BATCH_BYTES,
+  type BatchProposal,
   contentWith,
   decodeBatchContent,
   decodeBatchProposal,
   encodeBatchAnswer,
   encodePendingPage,
 } from "../../protocol/attestation-batches.js";
+import type { DeadlineTable } from "../../protocol/attestation-deadlines.js";
 import { placeInTurn } from "../../protocol/turns.js";
 import type { Clock } from "../../runtime/clock.js";
 import type { Logger } from "../../runtime/log.js";
@@ -38,6 +46,9 @@ import type { MeshContext } from "../mesh-context.js";
 import { type FinalisedBlock, type SigningStatus, notInOffice } from "../signing-status.js";
 import type { BatchFiles } from "./batch-files.js";
 import { signBatch } from "./batch-signature.js";
+import type { DeadlineBook } from "./deadline-book.js";
+import { Enforcer } from "./enforcer.js";
+import { heartbeatOf, heartbeatsOf } from "./heartbeats.js";
 import type { PendingRecords } from "./pending-records.js";
 import { type Witnesses, reportedRecords } from "./witnesses.js";
 
@@ -48,6 +59,7 @@ export interface LogKeeperOptions {
   readonly signingStatus: SigningStatus;
   readonly pending: PendingRecords;
   readonly files: BatchFiles;
+  readonly deadlines: DeadlineBook;
   /** Connects to the members whose records may be in no batch yet. */
   readonly witnesses: (office: Office) => readonly Witnesses[];
   readonly source: Pick<LedgerSource, "endpoints">;
@@ -65,6 +77,7 @@ export class LogKeeper {
   readonly #options: LogKeeperOptions;
   readonly #separator: Uint8Array;
   readonly #turns: Turns;
+  readonly #enforcer: Enforcer;
   readonly #stop = new AbortController();
   #committees: { readonly office: Office; readonly witnesses: readonly Witnesses[] } | undefined;
   /** Runs while records are collected from others. */
@@ -79,6 +92,7 @@ export class LogKeeper {
     const { chainId, meshId } = context;
     this.#separator = domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
     this.#turns = new Turns(options.turnSeconds);
+    this.#enforcer = new Enforcer(options);
   }
 
   /** Does what a new finalised block makes due, unless it is still busy. Takes up to seconds, and never rejects. */
@@ -138,13 +152,15 @@ export class LogKeeper {
    * @throws SwarmkeepError `other-head`, and those of `SigningStatus.inOffice`; Refusal `malformed`
    */
   async sign(body: Uint8Array): Promise<Uint8Array> {
-    const { signingStatus, files } = this.#options;
-    const { signer } = signingStatus.inOffice();
+    const { signingStatus, files, deadlines } = this.#options;
+    const { signer, finalised } = signingStatus.inOffice();
     const { payloads, ...batch } = decodeBatchProposal(body);
     const head = this.#head();
-    if (batch.number !== head.number + 1 || !equalBytes(batch.previousHead, head.digest)) {
+    const { table } = deadlines;
+    const isNext = batch.number === head.number + 1 && equalBytes(batch.previousHead, head.digest);
+    if (!isNext || batch.policyBlock > finalised.number || !equalBytes(table.root, head.deadlines)) {
       throw new SwarmkeepError(
-        `batch ${batch.number} does not follow batch ${head.number}, the newest one that is final for this member`,
+        `batch ${batch.number} does not follow what this member has read: batch ${head.number}, and block ${finalised.number}`,
         {
           kind: "refused",
           code: "other-head",
@@ -158,9 +174,13 @@ export class LogKeeper {
     expectAscending(leaves, "batch.payloads");
     const unknown = await this.#unknown(leaves);
     if (unknown.length > 0) return encodeBatchAnswer({ unknown });
+    const outdated = this.#outdated(payloads, batch.policyBlock, finalised.number);
+    if (outdated.length > 0) return encodeBatchAnswer({ unknown: outdated });
     await files.write(batch.number, payloads);
     if (signingStatus.inOffice().signer !== signer) throw notInOffice();
-    return encodeBatchAnswer({ part: signer.partial(this.#messageOf(batch, payloads)) });
+    return encodeBatchAnswer({
+      part: signer.partial(headAfter(this.#separator, this.#entryOf(batch, payloads, table))),
+    });
   }
 
   async #advance(finalised: FinalisedBlock): Promise<void> {
@@ -176,8 +196,31 @@ export class LogKeeper {
     this.#done ??= interval;
     // More records may be waiting.
     if (isFull) this.#done = interval - 1;
+    const table = await this.#newestDeadlines(finalised);
+    if (table === undefined) return;
+    // First, since the next batch replaces the root of its proofs.
+    await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
     if (interval === this.#done) return;
-    if (await this.#propose(finalised, interval)) this.#done = interval;
+    if (await this.#propose(finalised, interval, table)) this.#done = interval;
+  }
+
+  /** Returns the deadlines after the newest batch; undefined if they are not available yet. */
+  async #newestDeadlines(finalised: FinalisedBlock): Promise<DeadlineTable | undefined> {
+    const { signingStatus, deadlines, files, log } = this.#options;
+    const { projection } = signingStatus;
+    const { newest } = projection.attestation;
+    if (newest === undefined || equalBytes(deadlines.table.root, getBytes(newest.deadlines))) return deadlines.table;
+    const root = getBytes(newest.deadlines);
+    const stored = await files.read(Number(newest.number), getBytes(newest.root));
+    const payloads = (stored && contentWith(stored, getBytes(newest.root))) ?? [];
+    const next = deadlines.table.after(heartbeatsOf(projection, payloads, Number(newest.policyBlock)));
+    if (await deadlines.adopt(next, root)) return next;
+    const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
+    if (await deadlines.copy(root, projection.wordCountAt(finalised.number), peers, this.#stop.signal)) {
+      return deadlines.table;
+    }
+    log.debug({ number: Number(newest.number) }, "the deadlines after a batch are not available yet");
+    return undefined;
   }
 
   /**
@@ -228,7 +271,7 @@ export class LogKeeper {
   }
 
   /** @returns whether nothing is left to do in this interval */
-  async #propose(finalised: FinalisedBlock, interval: number): Promise<boolean> {
+  async #propose(finalised: FinalisedBlock, interval: number, table: DeadlineTable): Promise<boolean> {
     const { signingStatus, pending, office, source, address, bls, clock, log, files } = this.#options;
     const { committee, signer } = signingStatus;
     const parts = office();
@@ -237,6 +280,8 @@ export class LogKeeper {
     // The first one in turn also looks for records that only others know, such as those of the previous committee.
     if (turn > 0 && pending.size === 0) return true;
     const head = this.#head();
+    // Another batch became final while the deadlines were enforced.
+    if (!equalBytes(table.root, head.deadlines)) return false;
     if (!this.#turns.hasCome(`${interval}/${head.number}`, turn, finalised.timestamp)) return false;
     const [endpoint] = source.endpoints;
     const newest = await AttestationLog__factory.connect(address, endpoint?.provider).head();
@@ -245,7 +290,7 @@ export class LogKeeper {
     const records = new Map([...pending.payloads(), ...(await this.#reported())]);
     const chosen = [...records].slice(0, MAXIMUM_BATCH).toSorted(([a], [b]) => (a < b ? -1 : 1));
     if (chosen.length === 0) return true;
-    const batch = { number: head.number + 1, previousHead: head.digest };
+    const batch = { number: head.number + 1, previousHead: head.digest, policyBlock: finalised.number };
     const signed = await signBatch(
       batch,
       chosen.map(([, payload]) => payload),
@@ -256,7 +301,7 @@ export class LogKeeper {
         bls,
         clock,
         signal: this.#stop.signal,
-        messageOf: (payloads) => this.#messageOf(batch, payloads),
+        messageOf: (payloads) => headAfter(this.#separator, this.#entryOf(batch, payloads, table)),
         store: (payloads) => files.write(batch.number, payloads),
       },
     );
@@ -267,32 +312,46 @@ export class LogKeeper {
       );
       return true;
     }
-    await this.#send(batch, signed.payloads, signed.signature);
+    await this.#send(this.#entryOf(batch, signed.payloads, table), signed.signature);
     return true;
   }
 
-  async #send(
-    { number, previousHead }: { readonly number: number; readonly previousHead: Uint8Array },
-    payloads: readonly Uint8Array[],
-    signature: Uint8Array,
-  ): Promise<void> {
+  async #send(entry: LogEntry, signature: Uint8Array): Promise<void> {
     const { sender, address, log } = this.#options;
+    const { number, previousHead, root, records, deadlines, policyBlock } = entry;
     const action = "log attestation records";
-    const values = [number, previousHead, rootOf(payloads), payloads.length, signatureStruct(signature)];
+    const values = [number, previousHead, root, records, deadlines, policyBlock, signatureStruct(signature)];
     const data = INTERFACES.attestations.encodeFunctionData("append", values);
     const { transactionHash, gasUsed } = await sender.send({ to: address, data, action, signal: this.#stop.signal });
-    log.info({ action, number, records: payloads.length, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+    log.info({ action, number, records, transactionHash, gasUsed: gasUsed.toString() }, "sent");
   }
 
   /** The newest batch that is final for this member. */
-  #head(): { readonly number: number; readonly digest: Uint8Array } {
-    const { newest } = this.#options.signingStatus.projection.attestation;
-    if (newest === undefined) return { number: 0, digest: new Uint8Array(32) };
-    return { number: Number(newest.number), digest: getBytes(newest.head) };
+  #head(): { readonly number: number; readonly digest: Uint8Array; readonly deadlines: Uint8Array } {
+    const {
+      number = 0n,
+      head = ZeroHash,
+      deadlines = ZeroHash,
+    } = this.#options.signingStatus.projection.attestation.newest ?? {};
+    return { number: Number(number), digest: getBytes(head), deadlines: getBytes(deadlines) };
   }
 
-  #messageOf(batch: { number: number; previousHead: Uint8Array }, payloads: readonly Uint8Array[]): Uint8Array {
-    return headAfter(this.#separator, { ...batch, root: rootOf(payloads), records: payloads.length });
+  /** Returns the statement for a batch that this member signs. @param table the deadlines before it */
+  #entryOf(batch: Omit<BatchProposal, "payloads">, payloads: readonly Uint8Array[], table: DeadlineTable): LogEntry {
+    const { signingStatus, deadlines } = this.#options;
+    const next = table.after(heartbeatsOf(signingStatus.projection, payloads, batch.policyBlock));
+    deadlines.signed(next);
+    return { ...batch, root: batchRoot(payloads.map(attestationLeaf)), records: payloads.length, deadlines: next.root };
+  }
+
+  /**
+   * Returns the positions of records that count differently at the batch's block than now. Prevents: a member that names an old
+   * block, so that a failure is logged without effect.
+   */
+  #outdated(payloads: readonly Uint8Array[], policyBlock: number, block: number): readonly number[] {
+    const { projection } = this.#options.signingStatus;
+    const termAt = (payload: Uint8Array, at: number): number | undefined => heartbeatOf(projection, payload, at)?.term;
+    return payloads.flatMap((one, position) => (termAt(one, policyBlock) === termAt(one, block) ? [] : [position]));
   }
 
   /** Returns the positions of records that neither this member nor more than f others have signed. */
@@ -311,8 +370,4 @@ export class LogKeeper {
     });
     return this.#collecting;
   }
-}
-
-function rootOf(payloads: readonly Uint8Array[]): Uint8Array {
-  return batchRoot(payloads.map(attestationLeaf));
 }

@@ -1,4 +1,5 @@
-/** HTTP routes for the log of attestation records (docs/protocol.md, section 9). Only leaves are public. */
+/** HTTP routes for the log of attestation records (docs/protocol.md, section 9). Only leaves and deadlines are public. */
+import { addressKey } from "../../net/addresses.js";
 import { expectToken } from "../../net/server-errors.js";
 import { TokenBuckets } from "../../net/token-buckets.js";
 import { PATH } from "../../protocol/api.js";
@@ -7,14 +8,30 @@ import { seatOf } from "../committee/committee.js";
 import { type CalledRoute, expectMember, expectValidator } from "../network/caller.js";
 import { indexParameter } from "../../net/parameters.js";
 import type { SigningStatus } from "../signing-status.js";
+import type { DeadlineBook } from "./deadline-book.js";
 import type { LogKeeper } from "./log-keeper.js";
 
 /** Requests of each member to sign a batch: each is stored before it is signed. */
 const BATCHES = { perSecond: 0.2, burst: 20 } as const;
+/** Pages of deadlines for one address: those of two million devices at once. */
+const PAGES = { perSecond: 16, burst: 256 } as const;
 
-export function attestationLogRoutes(keeper: LogKeeper, signingStatus: SigningStatus): CalledRoute[] {
+export function attestationLogRoutes(
+  { keeper, deadlines }: { readonly keeper: LogKeeper; readonly deadlines: DeadlineBook },
+  signingStatus: SigningStatus,
+): CalledRoute[] {
   const batches = new TokenBuckets(BATCHES);
+  const pages = new TokenBuckets(PAGES);
   return [
+    {
+      method: "GET",
+      path: `${PATH.attestationDeadlines}/:root`,
+      handle: ({ parameters: { root = "" }, query, peer }, caller) => {
+        if (caller.kind !== "validator")
+          expectToken(pages.take(addressKey(peer.address)), "for deadlines from this address");
+        return { body: deadlines.page(root, indexParameter(query.get("from") ?? "0")), maximumAge: 3_600 };
+      },
+    },
     {
       method: "GET",
       path: PATH.attestationPending,

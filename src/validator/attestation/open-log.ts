@@ -3,12 +3,13 @@ import type { Office } from "../../ledger/projection.js";
 import type { DataFolder } from "../../runtime/data-folder.js";
 import { openJournal } from "../../runtime/journal.js";
 import { BatchFiles } from "./batch-files.js";
+import { DeadlineBook } from "./deadline-book.js";
 import { LogKeeper, type LogKeeperOptions } from "./log-keeper.js";
 import type { MemberChannel } from "../network/peers.js";
 import { PendingRecords } from "./pending-records.js";
 import { type Witnesses, witnessesOf } from "./witnesses.js";
 
-export interface OpenLogOptions extends Omit<LogKeeperOptions, "pending" | "files" | "witnesses"> {
+export interface OpenLogOptions extends Omit<LogKeeperOptions, "pending" | "files" | "deadlines" | "witnesses"> {
   /** Account of this validator. */
   readonly account: string;
   readonly channel: MemberChannel;
@@ -23,9 +24,10 @@ export async function openAttestationLog({ folder, account, channel, atEnd, ...o
   atEnd(() => journal.close());
   const pending = await PendingRecords.open(journal);
   const files = await BatchFiles.open(await folder.folder("attestation-batches"));
+  const deadlines = await DeadlineBook.open(folder.file("attestation-deadlines.cbor"), options.log);
   const { projection } = options.signingStatus;
   const witnesses = (office: Office): readonly Witnesses[] => witnessesOf(projection, office, account, channel);
-  const keeper = new LogKeeper({ ...options, pending, files, witnesses });
+  const keeper = new LogKeeper({ ...options, pending, files, deadlines, witnesses });
   atEnd(() => keeper.close());
-  return { pending, keeper };
+  return { pending, keeper, deadlines };
 }

@@ -11,6 +11,7 @@ import type { PartialAnswer } from "../../protocol/api.js";
 import { deviceOfOperator, deviceOperator } from "../../statements/device-operator.js";
 import { statementDigest } from "../../statements/eip712.js";
 import { deviceRevoked, refused } from "../../statements/errors.js";
+import { expectValidatorFleet } from "../attestation/attested-validators.js";
 import { formerKeys } from "./generations.js";
 import { type IssuingOptions, isRevoked } from "../issuing/issuing.js";
 import { expectExpiry, expectSameChannel } from "../revocation/revoking.js";
@@ -40,6 +41,7 @@ export async function coSignCandidacy(
   const { account, expiry, channelBinding, device } = verifyCandidacy(body, trust, now, checks);
   expectSameChannel(channelBinding, binding);
   expectExpiry("admission", expiry, now);
+  expectValidatorFleet(projection, device.index);
   expectAllowed(projection, device.index, getAddress(hexlify(account)), finalised.timestamp);
   await prover.prove(device.index, finalised);
   if (signingStatus.inOffice().signer !== signer) throw notInOffice();

@@ -22,6 +22,7 @@ import type { Logger } from "../../runtime/log.js";
 import type { Sealer } from "../../runtime/sealed-file.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import type { TlsIdentity } from "../../net/tls-identity.js";
+import { type IsAttested, mayTakeStep } from "../attestation/attested-validators.js";
 import { Activating, type ActivationCall, type ActivationEffect, type SuccessionVote } from "./activation.js";
 import { CeremonyArchive, type Replayed } from "./ceremony-archive.js";
 import { callOf } from "./ceremony-calls.js";
@@ -51,6 +52,7 @@ export interface CeremonyOptions {
   readonly record: VoteRecord;
   /** Votes of the committee in office, if this member is in it. */
   readonly officeVoting: () => Voting | undefined;
+  readonly isAttested: IsAttested;
   readonly bls: Bls;
   readonly clock: Clock;
   readonly log: Logger;
@@ -120,7 +122,12 @@ export class CeremonyRunner {
     // move.
     const isMoving = this.#options.context.places.next !== undefined;
     const due = isMoving ? effects.filter(({ name }) => name !== "accept") : effects;
-    for (const effect of due) this.#carryOut(effect, running, finalised);
+    for (const effect of due) {
+      const isPermitted =
+        view.kind !== "resharing" ||
+        mayTakeStep(effect.name, this.calls.address, view.seated, this.#options.isAttested);
+      if (isPermitted) this.#carryOut(effect, running, finalised);
+    }
   }
 
   /** Erases shares that no committee needs, only after the next committee has proven that it can sign. */

@@ -41,12 +41,18 @@ export function issuanceLedger(projection: Projection, block: { number: number; 
     headLifetimeSeconds: Number(parameters?.headLifetimeSeconds ?? 0n),
     deviceAt: (index) => registeredDevice(projection, index),
     isRevoked: (index) => isRevoked(projection, index, block.number),
+    isUnattested: (index) => isUnattested(projection, index, block.number),
   };
 }
 
 /** Returns whether a device is revoked or held at a block. */
 export function isRevoked(projection: Projection, index: number, block: number): boolean {
   return projection.bitmap.lists(index, block);
+}
+
+/** Returns whether a device is held because of its attestation at a block, and for no other reason. */
+export function isUnattested({ bitmap }: Projection, index: number, block: number): boolean {
+  return bitmap.isUnattested(index, block) && !bitmap.isBarred(index, block);
 }
 
 /** Returns a device on the ledger; undefined for an index without a batch. */

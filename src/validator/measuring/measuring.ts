@@ -35,6 +35,7 @@ import type { Sealer } from "../../runtime/sealed-file.js";
 import { packClasses } from "../../statements/classes.js";
 import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
 import { SwarmkeepError } from "../../statements/errors.js";
+import type { IsAttested } from "../attestation/attested-validators.js";
 import { countCeremony } from "./duties.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { InOfficeParts } from "../committee/office.js";
@@ -58,6 +59,8 @@ export interface MeasuringOptions {
   readonly channel: MemberChannel;
   /** Parts that run while this member is in office. */
   readonly office: () => Pick<InOfficeParts, "participation"> | undefined;
+  /** Candidates that are not attested get the lowest classes. */
+  readonly isAttested: IsAttested;
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
   readonly metrics: ProbeMetrics;
@@ -231,20 +234,24 @@ export class MeasuringRunner {
    * early, or new candidates changed the sample: then it probes once before it commits.
    */
   async #makeReport({ office, seat, probing, participation }: Term): Promise<Report | undefined> {
-    const { sealer, path, log } = this.#options;
+    const { signingStatus, isAttested, sealer, path, log } = this.#options;
     const sample = this.#sample(office);
     if (!probing.hasProbed(sample)) {
       probing.hurry(sample);
       return undefined;
     }
     const qualities = qualitiesOf(probing.measures);
-    const seats = office.committee.map((_, i) => i + 1);
+    const members = signingStatus.projection.members();
     const report: Report = {
       epoch: Number(office.epoch),
       sample,
       // Reports on oneself do not count: this member's own class stays 0.
-      qualities: ranksOf(sample).map((rank) => qualities.get(rank) ?? 0),
-      participation: seats.map((one) => (one === seat ? 0 : participation.classOf(one))),
+      qualities: ranksOf(sample).map((rank) =>
+        isAttested(members[rank]?.account ?? "") ? (qualities.get(rank) ?? 0) : 0,
+      ),
+      participation: office.committee.map((one, i) =>
+        i + 1 === seat || !isAttested(one) ? 0 : participation.classOf(i + 1),
+      ),
       salt: Uint8Array.from(randomBytes(32)),
     };
     await sealer.write(path, PURPOSE, encodeReport(report));

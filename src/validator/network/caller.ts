@@ -24,9 +24,10 @@ import { equalBytes } from "../../crypto/bytes.js";
 import type { Member } from "../../ledger/projection.js";
 import type { GroupKeys } from "../../crypto/outcome.js";
 import type { Exchange, Peer, Route } from "../../net/server.js";
+import { deviceOnHold } from "../../protocol/issuance-rules.js";
 import { indexOfIdentity } from "../../protocol/pre-shared-key.js";
 import { SwarmkeepError, deviceRevoked } from "../../statements/errors.js";
-import { isRevoked } from "../issuing/issuing.js";
+import { isRevoked, isUnattested, registeredDevice } from "../issuing/issuing.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
 import { formerKeys } from "../committee/generations.js";
@@ -86,7 +87,7 @@ export function routesWithCaller(
  * Identifies a caller. A client without a certificate, or with a key that is not registered, is anonymous. A
  * certificate issued to a device or member must be valid.
  * @throws Refusal for a certificate that is expired, of another generation or not signed by the swarm; SwarmkeepError
- * `revoked`, `not-a-validator`, or `ledger-away` until this validator has keys to verify one
+ * `revoked`, `on-hold`, `not-a-validator`, or `ledger-away` until this validator has keys to verify one
  */
 export function callerOf(
   options: CallerOptions,
@@ -186,10 +187,11 @@ function byMemberCertificate(options: CallerOptions, shown: MemberCertificate): 
 function byDeviceCertificate(options: CallerOptions, shown: DeviceCertificate): Caller {
   const { signatures, ledger, nowSeconds } = options;
   const { index, scope } = trusted(shown, trustOf(options), nowSeconds(), verifiedOnce(signatures));
-  if (!isRevoked(ledger.projection, index, ledger.finalised?.number ?? 0)) {
-    return { kind: "device", index, by: "certificate", scope };
-  }
-  throw deviceRevoked(index);
+  const { projection } = ledger;
+  const block = ledger.finalised?.number ?? 0;
+  if (!isRevoked(projection, index, block)) return { kind: "device", index, by: "certificate", scope };
+  if (!isUnattested(projection, index, block)) throw deviceRevoked(index);
+  throw deviceOnHold(index, registeredDevice(projection, index)?.appraisal);
 }
 
 function hasPin({ contact }: Member, pin: string): boolean {

@@ -32,9 +32,11 @@ import { SwarmkeepError, refused } from "../../statements/errors.js";
 import { MAXIMUM_ACTIVATION_REQUEST } from "../../attestation/tpm/activation.js";
 import { ACTIVATION_QUOTA, tpmActivation } from "../attestation/activating.js";
 import { ATTESTATION_QUOTA, coSignAttestation } from "../attestation/attesting.js";
+import type { DeadlineBook } from "../attestation/deadline-book.js";
 import type { LogKeeper } from "../attestation/log-keeper.js";
 import { attestationLogRoutes } from "../attestation/log-routes.js";
 import type { PendingRecords } from "../attestation/pending-records.js";
+import { type VerdictChecks, verdictCheckRoute } from "../attestation/verdict-checks.js";
 import { currentBundle } from "../issuing/bundle.js";
 import { coSignCandidacy } from "../committee/candidacy.js";
 import {
@@ -89,7 +91,9 @@ export interface RouteOptions {
   readonly probed: Probed;
   readonly instanceLease: InstanceLease;
   /** Undefined if the mesh has no log of attestation records. */
-  readonly attestations: { readonly pending: PendingRecords; readonly keeper: LogKeeper } | undefined;
+  readonly attestations:
+    { readonly pending: PendingRecords; readonly keeper: LogKeeper; readonly deadlines: DeadlineBook } | undefined;
+  readonly verdictChecks: VerdictChecks;
   readonly repairs: RepairHelper;
   readonly files: X509Files;
   /** Messages that this member signs with the Ed25519 group key on others' request. */
@@ -269,14 +273,20 @@ function apiRoutes(options: RouteOptions, calling: CallerOptions): CalledRoute[]
       handle: async ({ body, peer }) => ({
         body: encodePartialAnswer(
           await coSignAttestation(
-            { ...issuing, pending: options.attestations?.pending, quota: attestations },
+            {
+              ...issuing,
+              pending: options.attestations?.pending,
+              quota: attestations,
+              verdictChecks: options.verdictChecks,
+            },
             body,
             peer.channelBinding,
           ),
         ),
       }),
     },
-    ...(options.attestations === undefined ? [] : attestationLogRoutes(options.attestations.keeper, signingStatus)),
+    ...(options.attestations === undefined ? [] : attestationLogRoutes(options.attestations, signingStatus)),
+    verdictCheckRoute(issuing),
     {
       method: "GET",
       path: `${PATH.appraisalPolicy}/:digest`,

@@ -41,7 +41,7 @@ describe("contracts beside those of a mesh", function () {
       expect(await KeyDirectory__factory.connect(keyDirectory, ethers.provider).anchor()).to.equal(anchor);
       const attestationLog = await addCompanion(operator, "attestationLog");
       const log = AttestationLog__factory.connect(attestationLog, ethers.provider);
-      expect([await log.anchor(), await log.holdChanges()]).to.deep.equal([anchor, 0n]);
+      expect([await log.anchor(), await log.decisions()]).to.deep.equal([anchor, 0n]);
       expect(await operator.meshFile()).to.deep.equal({ ...file, keyDirectory, attestationLog });
       const sent = await ethers.provider.getTransactionCount(operator.address);
       expect(await addCompanion(operator, "attestationLog")).to.equal(attestationLog);

@@ -77,7 +77,12 @@ describe("the log of attestation records", function () {
     for (let i = 0; i < 4; i++) await world.interval();
     await expectLogged(records, [2, 3, 4]);
     const { number, digest } = await world.log.head();
-    const proposal = { number: Number(number) + 1, previousHead: getBytes(digest), payloads: [invented] };
+    const proposal = {
+      number: Number(number) + 1,
+      previousHead: getBytes(digest),
+      policyBlock: 1,
+      payloads: [invented],
+    };
     const answer = decodeBatchAnswer(await world.member(2).keeper.sign(encodeBatchProposal(proposal)));
     expect(answer).to.deep.equal({ unknown: [0] });
   });
@@ -173,10 +178,10 @@ describe("the log of attestation records", function () {
     const record = await world.attest([1, 2, 3]);
     const other = await world.attest([1, 2, 3]);
     const previousHead = new Uint8Array(32);
-    const sign = (proposal: Parameters<typeof encodeBatchProposal>[0]) =>
+    const sign = (proposal: Omit<Parameters<typeof encodeBatchProposal>[0], "policyBlock">) =>
       world
         .member(1)
-        .keeper.sign(encodeBatchProposal(proposal))
+        .keeper.sign(encodeBatchProposal({ ...proposal, policyBlock: 1 }))
         .then(
           () => "signed",
           (error: { code: string }) => error.code,

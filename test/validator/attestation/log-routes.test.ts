@@ -16,7 +16,7 @@ describe("routes of the attestation log", () => {
     const keeper = { sign: async () => Uint8Array.of((signed += 1)) } as unknown as LogKeeper;
     const committee = { accounts: new Map([[3, MEMBER]]) };
     const status = { inOffice: () => ({ committee }) } as unknown as SigningStatus;
-    const route = attestationLogRoutes(keeper, status).find(
+    const route = attestationLogRoutes({ keeper, deadlines: undefined as never }, status).find(
       ({ method, path }) => method === "POST" && path === PATH.attestationBatch,
     );
     const ask = async (caller: object): Promise<unknown> =>

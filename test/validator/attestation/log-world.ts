@@ -27,6 +27,7 @@ import { KEY_TYPE } from "../../../src/statements/cose.js";
 import { SwarmkeepError } from "../../../src/statements/errors.js";
 import { quorumOf } from "../../../src/statements/quorum.js";
 import { BatchFiles } from "../../../src/validator/attestation/batch-files.js";
+import { DeadlineBook } from "../../../src/validator/attestation/deadline-book.js";
 import { LogKeeper } from "../../../src/validator/attestation/log-keeper.js";
 import { PendingRecords } from "../../../src/validator/attestation/pending-records.js";
 import type { Witnesses } from "../../../src/validator/attestation/witnesses.js";
@@ -59,6 +60,7 @@ export class LogMember {
   readonly status = new SigningStatus(this.projection);
   pending!: PendingRecords;
   files!: BatchFiles;
+  deadlines!: DeadlineBook;
   keeper!: LogKeeper;
   /** Members with different values cannot reach each other. */
   side = 0;
@@ -75,6 +77,10 @@ export class LogMember {
     this.#folder = folder;
   }
 
+  get deadlinesPath(): string {
+    return join(this.#folder, "deadlines.cbor");
+  }
+
   /** Opens the files, as after a start of the process. */
   async start(): Promise<void> {
     const { world, seat } = { world: this.#world, seat: this.seat };
@@ -83,6 +89,7 @@ export class LogMember {
     const batches = join(this.#folder, "batches");
     await makeFolder(batches);
     this.files = await BatchFiles.open(batches);
+    this.deadlines = await DeadlineBook.open(this.deadlinesPath, silentLogger);
     const share = encodeScalar(shareOf(seat));
     const signer = {
       seat,
@@ -103,6 +110,7 @@ export class LogMember {
       signingStatus: this.status,
       pending: this.pending,
       files: this.files,
+      deadlines: this.deadlines,
       witnesses: (): readonly Witnesses[] => [{ peers, f: QUORUM.f }],
       source: world.source,
       sender: { send: (call: Call) => world.send(call) } as never,
@@ -123,7 +131,8 @@ export class LogMember {
 
   async answer(path: string, body?: Uint8Array): Promise<Uint8Array> {
     if (body !== undefined) return this.keeper.sign(body);
-    const [, from] = /\?from=(\d+)$/.exec(path) ?? [];
+    const [, root, from] = /([0-9a-f]{64})?\?from=(\d+)$/.exec(path) ?? [];
+    if (root !== undefined) return this.deadlines.page(root, Number(from));
     if (from !== undefined) return this.keeper.pendingPage(Number(from));
     return this.keeper.content(Number(path.slice(PATH.attestationBatch.length + 1)));
   }
@@ -235,7 +244,7 @@ export class LogWorld {
     const addresses = Object.fromEntries(
       contracts.map((name) => [name, String(mesh[name as "anchor"].target)]),
     ) as Record<string, string>;
-    const followed = [mesh.anchor, mesh.groupKeys, mesh.fleets].map(({ target }) => String(target));
+    const followed = [mesh.anchor, mesh.groupKeys, mesh.fleets, mesh.revocations].map(({ target }) => String(target));
     const none = { generations: "0x", recovery: "0x", measurement: "0x", reputation: "0x", rewards: "0x" };
     const decode = eventDecoder({ ...addresses, ...none, attestations: this.address } as never);
     await Promise.all(

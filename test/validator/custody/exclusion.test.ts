@@ -10,14 +10,15 @@ describe("a custodian that the ledger excludes", () => {
   const member = (changes: Partial<Member> = {}): boolean => {
     const contact = { tlsPin: hexlify(pin).toUpperCase().replace("0X", "0x") } as Member["contact"];
     const one = { account: "", operator: `0x${"99".repeat(20)}`, jailedUntil: 0n, contact, ...changes } as Member;
-    const bitmap = { isRevoked: (index: number) => index === 7 } as never;
+    const bitmap = { isRevoked: (index: number) => index === 7, isUnattested: (index: number) => index === 9 } as never;
     return isExcluded({ members: () => [one], bitmap }, pin);
   };
 
-  it("is a validator in jail or on a revoked device, and nobody else", () => {
+  it("is a validator in jail or on a device that is revoked or has lost its attestation, and nobody else", () => {
     expect(member()).to.equal(false);
     expect(member({ jailedUntil: 5n })).to.equal(true);
     expect(member({ operator: deviceOperator(7) })).to.equal(true);
+    expect(member({ operator: deviceOperator(9) })).to.equal(true);
     expect(member({ operator: deviceOperator(8) })).to.equal(false);
     expect(member({ contact: undefined, jailedUntil: 5n })).to.equal(false);
   });

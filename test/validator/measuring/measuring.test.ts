@@ -51,6 +51,8 @@ describe("a member's part in a round of measurements", () => {
   let path: string;
   let channel: MemberChannel;
   let sent: Sent[];
+  let participation: Participation;
+  let unattested: string | undefined;
   let probed: () => void;
   const runners: MeasuringRunner[] = [];
 
@@ -87,7 +89,8 @@ describe("a member's part in a round of measurements", () => {
       sealer,
       path,
       channel,
-      office: () => ({ participation: new Participation([2, 3, 4]) }),
+      office: () => ({ participation }),
+      isAttested: (account) => account !== unattested,
       turnSeconds: 3,
       metrics: probeMetrics(createMetrics(false)),
       clock,
@@ -137,6 +140,8 @@ describe("a member's part in a round of measurements", () => {
     signingStatus = new SigningStatus(projection);
     clock = new FakeClock(1000 * START);
     sent = [];
+    participation = new Participation([2, 3, 4]);
+    unattested = undefined;
     const parameters = { epochSeconds: BigInt(EPOCH_SECONDS), phaseSeconds: 8n, probesPerEpoch: 1n, rewardBps: 100n };
     apply("anchor", "GenesisAccepted", { meshId: hexlify(context.meshId), parameters });
     for (const [i, account] of MEMBERS.entries()) {
@@ -149,6 +154,15 @@ describe("a member's part in a round of measurements", () => {
   });
   afterEach(() => {
     for (const running of runners.splice(0)) running.close();
+  });
+
+  it("gives no class to a member that has to be attested and is not", async () => {
+    unattested = MEMBERS[2];
+    for (const seat of [2, 3]) participation.count("verdict", seat, true);
+    await (await measured()).advance(at(HALF + 4));
+    const report = decodeReport(await sealer.read(path, "measurement report"));
+    // Half of their duties: none of them responds to probes.
+    expect(report.participation).to.deep.equal([0, 8, 0, 0]);
   });
 
   it("stores its report before it commits to it, and reveals the same one after a restart", async () => {

@@ -311,7 +311,10 @@ function Device({ index }: { index: string }): JSX.Element {
       <Loaded of={detail} what="the device">
         {(device) => {
           const revocation = device.changes.find(({ kind }) => kind === "revoked");
-          const hold = device.changes.findLast(({ kind }) => kind === "held");
+          const hold = device.changes.findLast(
+            ({ kind, reason }, i, all) =>
+              kind === "held" && !all.slice(i).some((one) => one.kind === "released" && !one.reason === !reason),
+          );
           return (
             <>
               <Card title="Revocation">
@@ -322,8 +325,9 @@ function Device({ index }: { index: string }): JSX.Element {
                   </p>
                 ) : device.held && hold !== undefined ? (
                   <p class="answer warning">
-                    <Badge tone="warning">held</Badge> Held by its registrar since <Time at={hold.source.time} />; it is
-                    refused until it is released. <Ordered change={hold} />
+                    <Badge tone="warning">held</Badge> Held{" "}
+                    {hold.reason === "" ? "by its registrar" : "because of its attestation"} since{" "}
+                    <Time at={hold.source.time} />; it is refused until it is released. <Ordered change={hold} />
                   </p>
                 ) : (
                   <p class="answer good">

@@ -37,7 +37,9 @@ function deviceOf({ database }: ViewContext, index: number): DeviceDetail | unde
   const fleet = database.get<FleetRow>("SELECT * FROM fleets WHERE fleetId = ?", batch.fleetId) as FleetRow;
   const changes = changesOfDevice(database, index);
   const { position: word, bit } = drlPosition(index);
-  const lastHold = changes.findLast(({ kind }) => kind !== "revoked");
+  // Only holds because of attestation have a reason; they are independent of the registrar's.
+  const isHeld = (hasReason: boolean): boolean =>
+    changes.findLast(({ kind, reason }) => kind !== "revoked" && (reason !== "") === hasReason)?.kind === "held";
   return {
     index,
     fleet: fleetLine(fleet),
@@ -45,7 +47,7 @@ function deviceOf({ database }: ViewContext, index: number): DeviceDetail | unde
     word,
     bit,
     revoked: changes.some(({ kind }) => kind === "revoked"),
-    held: lastHold?.kind === "held",
+    held: isHeld(false) || isHeld(true),
     changes,
   };
 }

@@ -22,7 +22,7 @@ CREATE TABLE IF NOT EXISTS drlMasks (
 CREATE INDEX IF NOT EXISTS drlMasksByWord ON drlMasks (word, id);
 CREATE TABLE IF NOT EXISTS drlWords (
   word INTEGER NOT NULL, id INTEGER NOT NULL, block INTEGER NOT NULL, until INTEGER, revoked BLOB NOT NULL, held BLOB NOT NULL,
-  revokedBits INTEGER NOT NULL, heldBits INTEGER NOT NULL, PRIMARY KEY (word, id)
+  revokedBits INTEGER NOT NULL, heldBits INTEGER NOT NULL, unattested BLOB NOT NULL, PRIMARY KEY (word, id)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS drlWordsNow ON drlWords (word, revokedBits, heldBits) WHERE until IS NULL;
 `;
@@ -31,7 +31,10 @@ const KINDS: Readonly<Record<string, ChangeLine["kind"]>> = {
   Revoked: "revoked",
   Held: "held",
   Released: "released",
+  AttestationHeld: "held",
+  AttestationReleased: "released",
 };
+const ATTESTATION_REASONS = { held: "attestation failed or overdue", released: "attestation in order" } as const;
 const EMPTY = new Uint8Array(32);
 
 /** A change with one transaction. */
@@ -46,31 +49,37 @@ export interface ChangeRow extends Source {
 interface WordRow {
   readonly revoked: Uint8Array;
   readonly held: Uint8Array;
+  /** Holds of the attestation log, which are independent of the registrar's. */
+  readonly unattested: Uint8Array;
 }
 
 export function applyToList(database: Database, event: IndexedEvent): void {
-  const kind = event.contract === "revocations" ? KINDS[event.name] : undefined;
+  const isOfAttestation = event.contract === "attestations";
+  const kind = isOfAttestation || event.contract === "revocations" ? KINDS[event.name] : undefined;
   if (kind === undefined) return;
   const { id, args, block, time, hash } = event;
-  const reason = kind === "revoked" ? reasonName(args["reason"]) : "";
+  const reason = kind === "revoked" ? reasonName(args["reason"]) : isOfAttestation ? ATTESTATION_REASONS[kind] : "";
   const entries = [...entriesOf(rawEntries(event))];
   const devices = entries.reduce((sum, { mask }) => sum + bitsOf(mask), 0);
   database.run("INSERT INTO drlChanges VALUES (?, ?, ?, ?, ?, ?, ?)", id, kind, reason, devices, block, time, hash);
   for (const { word, mask } of entries) {
     database.run("INSERT INTO drlMasks VALUES (?, ?, ?)", id, word, mask);
-    const before = database.get<WordRow>("SELECT revoked, held FROM drlWords WHERE word = ? AND until IS NULL", word);
+    const before = database.get<WordRow>(
+      "SELECT revoked, held, unattested FROM drlWords WHERE word = ? AND until IS NULL",
+      word,
+    );
     const combine = (bytes: Uint8Array, bit: (old: number, byte: number) => number): Uint8Array =>
       bytes.map((old, i) => bit(old, mask[i] ?? 0));
-    const [revokedBefore, heldBefore] = [before?.revoked ?? EMPTY, before?.held ?? EMPTY];
-    const revoked = kind === "revoked" ? combine(revokedBefore, (old, byte) => old | byte) : revokedBefore;
-    const held =
-      kind === "revoked"
-        ? heldBefore
-        : combine(heldBefore, (old, byte) => (kind === "held" ? old | byte : old & ~byte));
-    const heldOnly = held.map((byte, i) => byte & ~(revoked[i] ?? 0));
+    const after = (name: keyof WordRow): Uint8Array => {
+      const bytes = before?.[name] ?? EMPTY;
+      if (name !== (kind === "revoked" ? kind : isOfAttestation ? "unattested" : "held")) return bytes;
+      return combine(bytes, (old, byte) => (kind === "released" ? old & ~byte : old | byte));
+    };
+    const [revoked, held, unattested] = [after("revoked"), after("held"), after("unattested")];
+    const heldOnly = held.map((byte, i) => (byte | (unattested[i] ?? 0)) & ~(revoked[i] ?? 0));
     database.run("UPDATE drlWords SET until = ? WHERE word = ? AND until IS NULL", block, word);
     database.run(
-      "INSERT INTO drlWords VALUES (?, ?, ?, NULL, ?, ?, ?, ?)",
+      "INSERT INTO drlWords VALUES (?, ?, ?, NULL, ?, ?, ?, ?, ?)",
       word,
       id,
       block,
@@ -78,6 +87,7 @@ export function applyToList(database: Database, event: IndexedEvent): void {
       held,
       bitsOf(revoked),
       bitsOf(heldOnly),
+      unattested,
     );
   }
 }
@@ -135,11 +145,11 @@ export function changesOfDevice(database: Database, index: number): DeviceDetail
 export function isListed(database: Database, index: number, block: number = Number.MAX_SAFE_INTEGER): boolean {
   const word = drlPosition(index).position;
   const row = database.get<WordRow>(
-    "SELECT revoked, held FROM drlWords WHERE word = ? AND block <= ? ORDER BY id DESC LIMIT 1",
+    "SELECT revoked, held, unattested FROM drlWords WHERE word = ? AND block <= ? ORDER BY id DESC LIMIT 1",
     word,
     block,
   );
-  return row !== undefined && [row.revoked, row.held].some((mask) => isIn({ word, mask }, index));
+  return row !== undefined && [row.revoked, row.held, row.unattested].some((mask) => isIn({ word, mask }, index));
 }
 
 /** Effective words (revoked or held) at the end of `block`; all others are zero. */
@@ -148,11 +158,13 @@ export function* wordsAt(
   block: number,
 ): Generator<{ readonly word: number; readonly value: Uint8Array }> {
   const rows = database.all<WordRow & { word: number }>(
-    "SELECT word, revoked, held FROM drlWords WHERE block <= ? AND (until IS NULL OR until > ?) ORDER BY word, id",
+    "SELECT word, revoked, held, unattested FROM drlWords WHERE block <= ? AND (until IS NULL OR until > ?) ORDER BY word, id",
     block,
     block,
   );
-  for (const { word, revoked, held } of rows) yield { word, value: revoked.map((byte, i) => byte | (held[i] ?? 0)) };
+  for (const { word, revoked, held, unattested } of rows) {
+    yield { word, value: revoked.map((byte, i) => byte | (held[i] ?? 0) | (unattested[i] ?? 0)) };
+  }
 }
 
 /** Numbers of refused devices: of the whole list, or of a fleet, whose batches begin with words of their own. */

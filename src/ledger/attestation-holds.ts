@@ -1,0 +1,52 @@
+/** Compares devices' deadlines with their holds on the ledger, and builds the call that corrects these (docs/protocol.md, section 22.7). */
+import { bytesToNumberBE, chunks } from "../crypto/bytes.js";
+import { type DeadlineTable, type DeadlineWord, passedIn } from "../protocol/attestation-deadlines.js";
+import { INTERFACES } from "./contracts.js";
+import { LedgerError } from "./errors.js";
+
+/** Words in one transaction: at most 3 million gas. */
+export const ENFORCED_AT_ONCE = 32;
+
+/** The state of an AttestationLog. */
+export interface HoldState {
+  /** The devices of a word that are on hold, as bits. */
+  held(word: number): bigint;
+  /** The term of a fleet's policy; 0 if it has none. */
+  termOf(fleetId: number): number;
+}
+
+/** A word whose holds differ from its deadlines. */
+export interface DueWord {
+  readonly word: DeadlineWord;
+  /** Devices as bits. */
+  readonly toHold: bigint;
+  readonly toRelease: bigint;
+}
+
+/**
+ * Returns the words that `enforce` would change. Those with releases come first: a good machine waits for its release, whereas a
+ * failed one gets no certificates even without a hold.
+ * @param time seconds since 1970
+ */
+export function dueWords(table: DeadlineTable, state: HoldState, time: number): readonly DueWord[] {
+  const due = table.words.flatMap((word): DueWord[] => {
+    const wanted = state.termOf(word.fleetId) === word.term ? passedIn(word, time) : 0n;
+    const held = state.held(word.word);
+    return wanted === held ? [] : [{ word, toHold: wanted & ~held, toRelease: held & ~wanted }];
+  });
+  return due.toSorted((a, b) => Number(b.toRelease !== 0n) - Number(a.toRelease !== 0n));
+}
+
+/** Returns the data of a call of `enforce`. */
+export function enforceCall(table: DeadlineTable, due: readonly Pick<DueWord, "word">[]): string {
+  const proofs = due.map(({ word }) => {
+    const proof = table.proofOf(word);
+    return { ...proof, deadlines: chunks(proof.deadlines, 32).map((element) => bytesToNumberBE(element)) };
+  });
+  return INTERFACES.attestations.encodeFunctionData("enforce", [proofs]);
+}
+
+/** Whether the ledger refused a call of `enforce` with one of these errors of the contract. */
+export function isRefusedWith(error: unknown, ...names: readonly ("NothingToEnforce" | "WrongDeadlines")[]): boolean {
+  return error instanceof LedgerError && names.some((name) => name === error.details["error"]);
+}

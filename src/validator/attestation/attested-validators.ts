@@ -1,0 +1,51 @@
+/**
+ * Rules for meshes whose validators have to be attested (docs/protocol.md, section 22.8). Members apply them, since the contracts
+ * that draw committees do not read the log of attestation records.
+ */
+import type { Projection } from "../../ledger/projection.js";
+import type { DeadlineTable } from "../../protocol/attestation-deadlines.js";
+import { deviceOfOperator } from "../../statements/device-operator.js";
+import { refused } from "../../statements/errors.js";
+import { quorumOf } from "../../statements/quorum.js";
+
+/** Whether a candidate is attested, or need not be. */
+export type IsAttested = (account: string) => boolean;
+
+/** @param time seconds since 1970 */
+export function isAttestedValidator(
+  projection: Pick<Projection, "attestation" | "member">,
+  table: DeadlineTable,
+  account: string,
+  time: number,
+): boolean {
+  const { validatorFleet } = projection.attestation;
+  const policy = projection.attestation.policyOf(validatorFleet);
+  if (policy === undefined) return true;
+  const device = deviceOfOperator(projection.member(account)?.operator ?? "");
+  if (device === undefined) return false;
+  return table.deadlineOf(device, { fleetId: Number(validatorFleet), term: Number(policy.term) }) > time;
+}
+
+/**
+ * Whether this validator takes a step in a handover. It declines a seat unless it is attested, and does not activate a committee
+ * in which more than f members accepted one without being attested.
+ * @param seated accounts of the next committee
+ */
+export function mayTakeStep(step: string, own: string, seated: readonly string[], isAttested: IsAttested): boolean {
+  if (step === "accept") return isAttested(own);
+  if (step !== "sign-activation") return true;
+  return seated.filter((account) => !isAttested(account)).length <= quorumOf(seated.length).f;
+}
+
+/** Checks a gateway that asks to become a candidate. Its certificate shows that it is attested. @throws SwarmkeepError `other-fleet` */
+export function expectValidatorFleet(projection: Pick<Projection, "attestation" | "batchOf">, index: number): void {
+  const { validatorFleet } = projection.attestation;
+  if (projection.attestation.policyOf(validatorFleet) === undefined) return;
+  if (projection.batchOf(BigInt(index))?.fleetId === validatorFleet) return;
+  throw refused(
+    "other-fleet",
+    `validators of this mesh have to be attested devices of fleet ${validatorFleet}, which device ${index} is not in`,
+    "Ask the registrar of that fleet to provision this machine.",
+    { index, fleetId: Number(validatorFleet) },
+  );
+}
