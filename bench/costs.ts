@@ -4,6 +4,8 @@
 import { writeFileSync } from "node:fs";
 
 import { PUBLIC_PARAMETERS } from "../src/operator/mesh/parameters.js";
+import { MAXIMUM_BATCH } from "../src/protocol/attestation-chain.js";
+import { attestationBytes } from "./attestation-costs.js";
 import type { GasRow } from "./figure.js";
 
 export const COSTS = new URL("../docs/costs.md", import.meta.url);
@@ -95,12 +97,13 @@ ${table(
     }),
   ),
 )}
+${attestationSection(gas, headsPerDay)}
 ## Deployment
 
     gas = deployment + genesis + n x registerValidator + keyGeneration
 
-The transactions of all members together; stakes are not counted, since they come back. Genesis is that of seven.
 The transactions of all members. Stakes are not included, since they are returned. The genesis is that of seven validators.
+
 ${table(
   ["validators", "gas", ...prices()],
   COMMITTEES.map((n) => [String(n), grouped(founding(n)), ...inDollars(founding(n))]),
@@ -114,6 +117,41 @@ path for each seat, and paths share words if there are few candidates. Measured 
 
 ![Gas over the number of drawn seats](images/growth-seats.svg)
 `;
+}
+
+/** Assumed prices on layer 2 in gwei: of a unit of gas, and of a byte of data on layer 1. */
+const LAYER_2 = { gas: 0.01, byte: 1 } as const;
+/** Assumed devices with a record each day, and holds or releases a day for each thousand of them. */
+const ATTESTING = { devices: [1_000, 100_000, 1_000_000], changesPerThousand: 1 } as const;
+
+function attestationSection(gas: (operation: string) => number, headsPerDay: number): string {
+  const bytes = attestationBytes();
+  const rows = ATTESTING.devices.map((devices) => {
+    const batches = Math.max(headsPerDay, Math.ceil(devices / MAXIMUM_BATCH));
+    const changes = (devices * ATTESTING.changesPerThousand) / 1_000;
+    const total = batches * gas("attestSingle") + changes * gas("attestEnforceOf1M");
+    const data = batches * bytes.batch + changes * bytes.hold;
+    const onLayer2 = (total * LAYER_2.gas + data * LAYER_2.byte) * GWEI * ETHER_PRICE;
+    return [
+      ...[devices, batches, changes, total, data].map(grouped),
+      dollars(total * GWEI * ETHER_PRICE),
+      dollars(onLayer2),
+    ];
+  });
+  return `## Attestation
+
+    gas per day     = batches x attestSingle + holds and releases x attestEnforceOf1M
+    cost on layer 2 = (gas x its gas price + bytes x price of a byte on layer 1) x 10^-9 x price of ether
+
+A batch costs ${grouped(gas("attestSingle"))} gas and has ${bytes.batch} bytes, for 1 to ${grouped(MAXIMUM_BATCH)} records. There is one in each interval of heads that has
+records, and more if they are full. A hold or release costs at most ${grouped(gas("attestEnforceOf1M"))} gas and ${grouped(bytes.hold)} bytes among a million devices, for up to 256
+neighbouring ones together. The table assumes one record a day for each device, and ${ATTESTING.changesPerThousand} hold or release for each thousand.
+
+A rollup charges for execution, and for the bytes that it publishes on layer 1: one unit of blob gas each (EIP-4844), before compression. The table
+assumes ${LAYER_2.gas} gwei for its gas and ${LAYER_2.byte} gwei for blob gas. These costs are computed, not measured on a rollup, which has to offer the precompiles
+of EIP-2537.
+
+${table(["devices", "batches", "holds, releases", "gas a day", "bytes a day", "layer 1 at 1 gwei", "layer 2"], rows)}`;
 }
 
 export function writeCosts(rows: readonly GasRow[]): void {

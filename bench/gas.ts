@@ -1,6 +1,6 @@
 /** Figures on the ledger, in the order of docs/figures.md. */
 import type { GasFigure } from "./figure.js";
-import { attestBatch1024PerRecord, attestSingle } from "./gas/attestation.js";
+import { attestBatch1024PerRecord, attestEnforceOf1M, attestSingle } from "./gas/attestation.js";
 import { custodyAccountCall } from "./gas/custodyAccountCall.js";
 import { dealing32 } from "./gas/dealing32.js";
 import { deployment } from "./gas/deployment.js";
@@ -42,6 +42,7 @@ export const GAS: readonly GasFigure[] = [
   anchorLogs8,
   attestSingle,
   attestBatch1024PerRecord,
+  attestEnforceOf1M,
   registerValidator,
   genesis7,
   revoke1,

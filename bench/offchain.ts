@@ -2,6 +2,7 @@
 import type { OffchainFigure } from "./figure.js";
 import { agentResidentMegabytes } from "./offchain/agentResidentMegabytes.js";
 import { attestationCatchUpSeconds, attestationRecordBytes } from "./offchain/attestationLog.js";
+import { verdictFigures } from "./offchain/attestationVerdicts.js";
 import { certificateBytes } from "./offchain/certificateBytes.js";
 import { chosenOverRandomCustodians } from "./offchain/chosenOverRandomCustodians.js";
 import { crlBytes1M1pct, crlMilliseconds1M1pct } from "./offchain/crl1M1pct.js";
@@ -77,6 +78,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...gcmSivOverBareGcm,
   attestationRecordBytes,
   attestationCatchUpSeconds,
+  ...verdictFigures,
   explorerIndexOverGetLogs,
   explorerBlocksPerSecond,
   explorerEventsPerSecond,
