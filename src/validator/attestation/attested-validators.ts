@@ -29,12 +29,17 @@ export function isAttestedValidator(
 /**
  * Whether this validator takes a step in a handover. It declines a seat unless it is attested, and does not activate a committee
  * in which more than f members accepted one without being attested.
- * @param seated accounts of the next committee
+ * @param next seats of the next committee, and the accounts in those that are taken
  */
-export function mayTakeStep(step: string, own: string, seated: readonly string[], isAttested: IsAttested): boolean {
+export function mayTakeStep(
+  step: string,
+  own: string,
+  next: { readonly n: number; readonly seated: readonly string[] },
+  isAttested: IsAttested,
+): boolean {
   if (step === "accept") return isAttested(own);
   if (step !== "sign-activation") return true;
-  return seated.filter((account) => !isAttested(account)).length <= quorumOf(seated.length).f;
+  return next.seated.filter((account) => !isAttested(account)).length <= quorumOf(next.n).f;
 }
 
 /** Checks a gateway that asks to become a candidate. Its certificate shows that it is attested. @throws SwarmkeepError `other-fleet` */

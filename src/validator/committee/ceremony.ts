@@ -124,8 +124,7 @@ export class CeremonyRunner {
     const due = isMoving ? effects.filter(({ name }) => name !== "accept") : effects;
     for (const effect of due) {
       const isPermitted =
-        view.kind !== "resharing" ||
-        mayTakeStep(effect.name, this.calls.address, view.seated, this.#options.isAttested);
+        view.kind !== "resharing" || mayTakeStep(effect.name, this.calls.address, view, this.#options.isAttested);
       if (isPermitted) this.#carryOut(effect, running, finalised);
     }
   }

@@ -57,10 +57,12 @@ describe("validators that have to be attested", () => {
 
   it("decline a seat without a record, and activate no committee with more than f others", () => {
     const isAttested = (account: string): boolean => account === "good";
-    const may = (step: string, own: string, ...seated: string[]): boolean => mayTakeStep(step, own, seated, isAttested);
+    const may = (step: string, own: string, ...seated: string[]): boolean =>
+      mayTakeStep(step, own, { n: 4, seated }, isAttested);
     expect([may("accept", "good"), may("accept", "bad")]).to.deep.equal([true, false]);
     expect(may("deal", "bad"), "a member in office still hands over").to.equal(true);
     expect(may("sign-activation", "good", "good", "good", "good", "bad")).to.equal(true);
+    expect(may("sign-activation", "good", "good", "good", "good"), "with an empty seat").to.equal(true);
     expect(may("sign-activation", "good", "good", "good", "bad", "bad")).to.equal(false);
   });
 });
