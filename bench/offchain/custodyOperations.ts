@@ -168,8 +168,7 @@ export const custodyOperations: readonly OffchainFigure[] = SIZES.flatMap((size)
         ...common,
         operation: floorName(operation, size, isDelayed),
         unit: `x two bare requests to the slowest of the ${threshold} nearest: ${by}, ${where}`,
-        // 14 proofs of derivation are verified in JavaScript, which takes longer.
-        goal: isDelayed && !(operation === "Derive" && threshold > 3) ? 1.3 : undefined,
+        goal: isDelayed ? 1.3 : undefined,
         measure: () => measure(size, isDelayed),
       };
       const rate: OffchainFigure = {

@@ -3,17 +3,17 @@
  * the blinded input with its share and proves it; the results of t holders are interpolated to that of an ordinary key.
  *
  * Shares are scalars of edwards25519, whose prime-order subgroup has the order of ristretto255, so that its verification keys serve
- * here too. All operations are those of @noble/curves.
+ * here too. Inputs are blinded and finalised by @noble/curves.
  */
-import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
-import { ed25519, ristretto255, ristretto255_oprf } from "@noble/curves/ed25519.js";
+import { ristretto255, ristretto255_oprf } from "@noble/curves/ed25519.js";
 
 import { TAG } from "../statements/tags.js";
-import { type Randomness, equalBytes } from "./bytes.js";
+import { type Randomness, bytesToNumberLE, equalBytes } from "./bytes.js";
 import { edwards } from "./edwards.js";
 import { CryptoError } from "./errors.js";
-import { decodeScalar, ed, encodeScalar } from "./group.js";
+import { decodeScalar, ed, modulo } from "./group.js";
 import { lagrangeAtZero } from "./lagrange.js";
+import { combineElements, decodeElement, isProven, multiplyAndProve } from "./ristretto-proof.js";
 
 const { Point } = ristretto255;
 const { voprf, oprf } = ristretto255_oprf;
@@ -54,17 +54,6 @@ export function expectElement(element: Uint8Array): void {
   decodeElement(element);
 }
 
-function decodeElement(element: Uint8Array): InstanceType<typeof Point> {
-  let point: InstanceType<typeof Point> | undefined;
-  try {
-    point = Point.fromBytes(element);
-  } catch {
-    // Reported below.
-  }
-  if (point !== undefined && !point.is0()) return point;
-  throw new CryptoError("point", "the blinded input is not an element of ristretto255");
-}
-
 /**
  * Evaluates a blinded input with one share.
  * @param share 32 bytes, big-endian. @param verificationKey share * B on edwards25519, 32 bytes
@@ -76,30 +65,24 @@ export function evaluateByShare(
   element: Uint8Array,
   random: Randomness,
 ): PartialEvaluation {
-  expectElement(element);
-  const secret = encodeScalar(decodeScalar(ed, share)).reverse();
-  try {
-    // Also depends on share and element, so that a broken random source alone does not reveal the share.
-    const nonce = (length = 32): Uint8Array => edwards().hash(NONCE, random(32), share, element).subarray(0, length);
-    const { evaluated, proof } = voprf.blindEvaluate(secret, ristrettoKey(verificationKey), element, nonce);
-    return { element: evaluated, proof };
-  } finally {
-    secret.fill(0);
-  }
+  const given = decodeElement(element);
+  // Also depends on share and element, so that a broken random source alone does not reveal the share.
+  const nonce = modulo(bytesToNumberLE(edwards().hash(NONCE, random(32), share, element)), ed.order);
+  return multiplyAndProve(decodeScalar(ed, share), verificationKey, given, nonce);
 }
 
 /** Whether a part is right. @param verificationKey share * B on edwards25519, 32 bytes */
 export function verifyEvaluation(
   verificationKey: Uint8Array,
-  { input, blind, element }: BlindedInput,
+  { element }: Pick<BlindedInput, "element">,
   partial: PartialEvaluation,
 ): boolean {
+  if (!edwards().isValid(verificationKey)) return false;
   try {
-    // Verifies the proof first. The output would be that of the share alone, and is of no use.
-    voprf.finalize(input, blind, partial.element, element, ristrettoKey(verificationKey), partial.proof).fill(0);
-    return true;
-  } catch {
-    return false;
+    return isProven(verificationKey, decodeElement(element), decodeElement(partial.element), partial.proof);
+  } catch (error) {
+    if (error instanceof CryptoError) return false;
+    throw error;
   }
 }
 
@@ -122,10 +105,8 @@ export function combineEvaluations(
   { input, blind }: BlindedInput,
   partials: ReadonlyMap<number, PartialEvaluation>,
 ): Uint8Array {
-  const lambdas = lagrangeAtZero([...partials.keys()], ed25519.Point.Fn.ORDER);
+  const lambdas = lagrangeAtZero([...partials.keys()], ed.order);
   const points = [...partials.values()].map(({ element }) => decodeElement(element));
-  // Four times as fast as separate multiplications.
-  const sum = mulAddUnsafe(Point, points, lambdas);
   // The modes of RFC 9497 differ in the hash to the group, not in this step.
-  return oprf.finalize(input, blind, sum.toBytes());
+  return oprf.finalize(input, blind, combineElements(points, lambdas));
 }

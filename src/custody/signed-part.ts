@@ -158,16 +158,11 @@ function isRight(record: KeyRecord, { seat, input, request, part }: PartProof, {
   }
   if (record.plan.kind === "prf") {
     const partial = decoded(decodeEvaluateAnswer, part);
-    // The proof of the part concerns neither the client's input nor its blind.
-    const blinded = { input: new Uint8Array(), blind: ONE, element: input };
-    return partial !== undefined && verifyEvaluation(verificationKey, blinded, partial);
+    return partial !== undefined && verifyEvaluation(verificationKey, { element: input }, partial);
   }
   const signature = decoded(decodePartialAnswer, part);
   return signature !== undefined && verifyPartial(bls, blsKey(record), input, { seat, signature });
 }
-
-/** The scalar 1, little-endian. */
-const ONE = Uint8Array.from({ length: 32 }, (_, i) => (i === 0 ? 1 : 0));
 
 /** Undefined for a part that cannot be read, which is wrong too. */
 function decoded<T>(decode: (encoded: Uint8Array) => T, part: Uint8Array): T | undefined {
