@@ -12,7 +12,7 @@ import { TAG } from "../statements/tags.js";
 import { type Randomness, bytesToNumberLE, concatBytes, equalBytes, expectLength, toBytes } from "./bytes.js";
 import { edwards } from "./edwards.js";
 import { CryptoError } from "./errors.js";
-import { decodeScalar, ed, modulo } from "./group.js";
+import { decodeScalar, ed, modulo, randomScalar } from "./group.js";
 import { lagrangeAtZero } from "./lagrange.js";
 
 const { Fp } = ed25519.Point;
@@ -96,6 +96,22 @@ export function combineSecret(partials: ReadonlyMap<number, PartialSecret>): Uin
   const sum = combine([], points, lambdas);
   // The sum of wrong parts can be the identity, which has no u-coordinate.
   return equalBytes(sum, IDENTITY) ? undefined : montgomeryCoordinate(sum);
+}
+
+/**
+ * Hides a peer's point from those that multiply it, who otherwise learn the shared secret once they have t parts.
+ * @returns an X25519 public key to use in its place, and the function that turns the secret of that key into the peer's
+ */
+export function blindPeer(
+  peer: Uint8Array,
+  random: Randomness,
+): { readonly blinded: Uint8Array; readonly unblind: (secret: Uint8Array) => Uint8Array } {
+  const { multiply } = edwards();
+  const blind = randomScalar(ed, random);
+  return {
+    blinded: montgomeryCoordinate(multiply(peer, blind)),
+    unblind: (secret) => montgomeryCoordinate(multiply(edwardsPoint(secret), ed25519.Point.Fn.inv(blind))),
+  };
 }
 
 function challengeOf(points: readonly Uint8Array[]): bigint {

@@ -58,3 +58,20 @@ export async function decryptWithShares<T>(
     for (const holder of wrong) shares.leaveOut(holder, wrongPart(holder));
   }
 }
+
+/** The verified parts of `threshold` shares, by seat, for a coordinator that has nothing to decrypt. */
+export function collectSecrets(
+  record: KeyRecord,
+  publicKey: Uint8Array,
+  rounds: PartRounds<PartialSecret>,
+): Promise<ReadonlyMap<number, PartialSecret>> {
+  const peer = peerPoint(publicKey);
+  return new ShareParts<PartialSecret>(record, {
+    ...rounds,
+    async perform(holder, session) {
+      const part = await rounds.perform(holder, session);
+      if (verifyPartialSecret(verificationKeyOf(record, holder.seat), peer, part)) return part;
+      throw wrongPart(holder);
+    },
+  }).collect();
+}

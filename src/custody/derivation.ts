@@ -8,6 +8,7 @@ import { type Randomness, concatBytes } from "../crypto/bytes.js";
 import { edwards } from "../crypto/edwards.js";
 import { CryptoError } from "../crypto/errors.js";
 import {
+  type BlindedInput,
   type PartialEvaluation,
   belongTo,
   blindInput,
@@ -90,20 +91,36 @@ export interface EvaluationRounds extends Omit<PartRounds<PartialEvaluation>, "b
 export async function evaluateWithShares(
   record: KeyRecord,
   input: Uint8Array,
-  { random, begin, perform, ...rounds }: EvaluationRounds,
+  { random, ...rounds }: EvaluationRounds,
 ): Promise<Uint8Array> {
   expectKind(record.plan, "prf");
   const blinded = blindInput(input, random);
-  const shares = new ShareParts<PartialEvaluation>(record, {
+  return outputOf(record, blinded, await collectEvaluations(record, blinded.element, rounds));
+}
+
+/** The verified parts of `threshold` shares for a blinded input, by seat. */
+export function collectEvaluations(
+  record: KeyRecord,
+  element: Uint8Array,
+  { begin, perform, ...rounds }: Omit<EvaluationRounds, "random">,
+): Promise<ReadonlyMap<number, PartialEvaluation>> {
+  return new ShareParts<PartialEvaluation>(record, {
     ...rounds,
-    begin: (holder, signal) => begin(holder, blinded.element, signal),
+    begin: (holder, signal) => begin(holder, element, signal),
     async perform(holder, session) {
       const part = await perform(holder, session);
-      if (verifyEvaluation(verificationKeyOf(record, holder.seat), blinded, part)) return part;
+      if (verifyEvaluation(verificationKeyOf(record, holder.seat), { element }, part)) return part;
       throw wrongPart(holder);
     },
-  });
-  const parts = await shares.collect();
+  }).collect();
+}
+
+/** Combines verified parts, and erases the blind. @throws SwarmkeepError `custody-record` */
+export function outputOf(
+  record: KeyRecord,
+  blinded: BlindedInput,
+  parts: ReadonlyMap<number, PartialEvaluation>,
+): Uint8Array {
   const keys = new Map([...parts.keys()].map((seat) => [seat, verificationKeyOf(record, seat)]));
   if (!belongTo(record.keys.ed25519, keys)) throw forgedRecord();
   const output = combineEvaluations(blinded, parts);

@@ -16,7 +16,7 @@ export const OPERATION = { any: 1, sshLogin: 2, sshSignature: 3 } as const;
 export type Operation = (typeof OPERATION)[keyof typeof OPERATION];
 
 export interface KeyPolicy {
-  /** Pins of the TLS keys of clients that may use the key. */
+  /** Clients, devices and accounts that may use the key (`users.ts`). */
   readonly users: readonly Uint8Array[];
   readonly operations: readonly Operation[];
   /** Signatures a day (UTC) in which one share takes part; 0 for no limit. */
@@ -94,21 +94,24 @@ export function approvalProblem(policy: KeyPolicy, kind: string): string | undef
 }
 
 export interface RequestedOperation {
-  /** Pin of the client's TLS key in the handshake. */
   readonly user: Uint8Array;
   readonly message: Uint8Array;
   readonly nowSeconds: number;
 }
 
+/** @throws SwarmkeepError `custody-user` */
+export function expectUser({ users }: KeyPolicy, user: Uint8Array): void {
+  if (users.some((one) => equalBytes(one, user))) return;
+  throw new SwarmkeepError("this client may not use the key", {
+    kind: "refused",
+    code: "custody-user",
+    advice: "Use a client that the key's policy names: `swarmkeep keys identify` prints the user of this one.",
+  });
+}
+
 /** @throws SwarmkeepError `custody-user`, `custody-operation`, `custody-expired`, `custody-hours` */
 export function expectAllowed(policy: KeyPolicy, { user, message, nowSeconds }: RequestedOperation): void {
-  if (!policy.users.some((pin) => equalBytes(pin, user))) {
-    throw new SwarmkeepError("this client may not use the key", {
-      kind: "refused",
-      code: "custody-user",
-      advice: "Use a client that the key's policy names.",
-    });
-  }
+  expectUser(policy, user);
   if (policy.expires !== 0 && nowSeconds > policy.expires) {
     throw new SwarmkeepError(`the key expired at ${when(policy.expires)}`, {
       kind: "refused",

@@ -70,6 +70,10 @@ export const PATH = {
   custodyRecord: "/v1/custody/record",
   custodyApprove: "/v1/custody/approve",
   custodyAudit: "/v1/custody/audit",
+  /** Requests in the name of others (src/custody/order.ts). */
+  custodyGranted: "/v1/custody/granted",
+  custodyCoordinate: "/v1/custody/coordinate",
+  custodyOrdered: "/v1/custody/ordered",
   /** Answered by members in office (src/custody/directory.ts). */
   custodyDirectory: "/v1/custody/directory",
   /** Also answered by members in office (src/custody/audit-anchor.ts). */

@@ -57,6 +57,9 @@ export const TAG = {
   custodyAuditHead: "swarmkeep/custody-audit-head/v1",
   custodyAnchor: "swarmkeep/custody-anchor/v1",
   custodyBeacon: "swarmkeep/custody-beacon/v1",
+  /** A client's order to a coordinator, and the order in which custodians coordinate. */
+  custodyOrder: "swarmkeep/custody-order/v1",
+  custodyTurn: "swarmkeep/custody-turn/v1",
   /** Proof of a custodian's part of an X25519 secret, and the proof's nonce. */
   sharedSecretProof: "swarmkeep/shared-secret-proof/v1",
   sharedSecretNonce: "swarmkeep/shared-secret-nonce/v1",

@@ -366,7 +366,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     reach,
     est,
     acme,
-    routes: [...routes, ...(custodian === undefined ? [] : custodyRoutes(custodian))],
+    routes: [...routes, ...(custodian === undefined ? [] : custodyRoutes(custodian, calling))],
     memberOf,
   };
 }

@@ -8,6 +8,17 @@ import {
   signHead,
 } from "../../src/custody/audit.js";
 import {
+  decodeCoordinateRequest,
+  decodeEnvelope,
+  decodeOrder,
+  decodeOrderResult,
+  encodeCoordinateRequest,
+  encodeEnvelope,
+  encodeOrder,
+  encodeOrderResult,
+} from "../../src/custody/order.js";
+import { decodeGrant, encodeGrant } from "../../src/custody/users.js";
+import {
   changeOfAnchors,
   decodeAnchorUpdate,
   decodeAnchors,
@@ -205,6 +216,20 @@ const beacon: TrustBeacon = {
 /** Every signature is valid, so that changed contents are read too. */
 const reader = { signatures: { verifyP256: () => true, verifyEd25519: () => true }, nowSeconds: beacon.time };
 
+const grant = encodeGrant({ until: 1_800_000_000, signature: new Uint8Array(65).fill(3) });
+const order = encodeOrder({
+  keyId: plan.keyId,
+  record: digest,
+  input: digest,
+  coordinator: digest,
+  attempts: 2,
+  time: 1_800_000_000,
+  nonce: plan.nonce,
+  certificate: digest,
+  grant,
+  signature: new Uint8Array(64).fill(4),
+});
+
 export const custodyTargets: readonly FuzzTarget[] = [
   fuzzTarget("decodeAnchorUpdate", [encodeAnchorUpdate(anchorUpdate)], decodeAnchorUpdate, encodeAnchorUpdate),
   fuzzTarget(
@@ -368,6 +393,26 @@ export const custodyTargets: readonly FuzzTarget[] = [
     [null, subject].map((one) => encodeApproveRequest({ keyId: plan.keyId, record: digest, subject: one })),
     decodeApproveRequest,
     encodeApproveRequest,
+  ),
+  fuzzTarget("decodeGrant", [grant], decodeGrant, encodeGrant),
+  fuzzTarget("decodeOrder", [order, encodeOrder({ ...decodeOrder(order), grant: null })], decodeOrder, encodeOrder),
+  fuzzTarget(
+    "decodeCoordinateRequest",
+    [encodeCoordinateRequest({ order, input: digest })],
+    decodeCoordinateRequest,
+    encodeCoordinateRequest,
+  ),
+  fuzzTarget(
+    "decodeEnvelope",
+    [encodeEnvelope({ authority: grant, path: "/v1/custody/status", body: digest })],
+    decodeEnvelope,
+    encodeEnvelope,
+  ),
+  fuzzTarget(
+    "decodeOrderResult",
+    [encodeOrderResult([{ seat: 2, part: digest }])],
+    decodeOrderResult,
+    encodeOrderResult,
   ),
   fuzzTarget("decodeStatusRequest", [encodeStatusRequest(plan.keyId)], decodeStatusRequest, encodeStatusRequest),
   fuzzTarget(

@@ -1,8 +1,8 @@
 /** `keys approve`: operations that a key's policy permits only with the approval of other users. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
 import type { OperationRequest } from "../../custody/operation-approval.js";
+import { describeUser } from "../../custody/users.js";
 import { MAXIMUM_FILE_BYTES } from "../../operator/custody/age-files.js";
 import { approveOperation, digestsOf, requestedOperations, requestsFor } from "../../operator/custody/approvals.js";
 import { storedRecord } from "../../operator/custody/custody-keys.js";
@@ -29,7 +29,7 @@ export function registerApprove(group: Command): void {
             const lines = requests.map(lineOf);
             return context.print({ name, requests: requests.map(describeRequest) }, lines.join("\n") || "no requests");
           }
-          const approved = requestsFor(requests, digests, access.folder.identity.pin);
+          const approved = requestsFor(requests, digests, access.custodians.user);
           for (const one of approved) await approveOperation(access, record, one);
           context.print(
             { name, approved: approved.map(describeRequest) },
@@ -43,14 +43,14 @@ export function registerApprove(group: Command): void {
 function describeRequest({ action, user, digest, asked, approvals }: OperationRequest) {
   return {
     action,
-    user: hexlify(user),
+    user: describeUser(user),
     sha256: digest,
     asked: when(asked),
-    approvals: approvals.map((one) => hexlify(one.user)),
+    approvals: approvals.map((one) => describeUser(one.user)),
   };
 }
 
 function lineOf({ action, user, digest, asked, approvals }: OperationRequest): string {
   const sha256 = Buffer.from(digest).toString("hex");
-  return `${when(asked)}  ${action.padEnd(7)}  by ${hexlify(user).slice(0, 18)}  ${approvals.length} approvals  ${sha256}`;
+  return `${when(asked)}  ${action.padEnd(7)}  by ${describeUser(user).slice(0, 18)}  ${approvals.length} approvals  ${sha256}`;
 }

@@ -1,7 +1,7 @@
 /** `keys audit`: who did what with a key, and when, by the logs of its custodians. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { describeUser } from "../../custody/users.js";
 import { anchorLogs, expectLedger } from "../../operator/custody/anchoring.js";
 import { type KeyAudit, auditKey } from "../../operator/custody/audit.js";
 import { storedRecord } from "../../operator/custody/custody-keys.js";
@@ -38,7 +38,7 @@ export function registerAudit(group: Command): void {
                 time: when(time),
                 action,
                 version,
-                user: hexlify(user),
+                user: describeUser(user),
                 sha256: digest,
                 refusal: refusal === "" ? undefined : refusal,
                 custodians: custodians.map(({ endpoint }) => endpoint),
@@ -64,7 +64,7 @@ function linesOf(events: KeyAudit["events"], custodians: number): string[] {
     action,
     refusal === "" ? "done" : refusal,
     `${by.length} of ${custodians}`,
-    hexlify(user).slice(0, 18),
+    describeUser(user).slice(0, 18),
     digest === null ? "" : Buffer.from(digest).toString("hex"),
   ]);
   return alignColumns([["time", "action", "result", "recorded by", "client", "SHA-256 of the content"], ...rows]);

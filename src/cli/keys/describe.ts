@@ -10,6 +10,7 @@ import { describeHours } from "../../custody/hours.js";
 import { type KeyPolicy, OPERATION } from "../../custody/policy.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { SSH_ED25519, sshPublicKey } from "../../custody/ssh-format.js";
+import { describeUser } from "../../custody/users.js";
 import { ed25519Key } from "../../runtime/device-signatures.js";
 import { when } from "../../statements/time.js";
 import type { CommandContext, Printable } from "../shared/command.js";
@@ -64,7 +65,7 @@ function sshLine(name: string, publicKey: Uint8Array): string {
 export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Printable } {
   const names = Object.entries(OPERATIONS).filter(([, operation]) => policy.operations.includes(operation));
   return {
-    users: policy.users.map((pin) => hexlify(pin)),
+    users: policy.users.map(describeUser),
     allow: names.map(([name]) => name),
     daily: policy.dailyLimit === 0 ? undefined : policy.dailyLimit,
     expires: policy.expires === 0 ? undefined : when(policy.expires),

@@ -15,6 +15,7 @@ import {
   storedRecord,
 } from "../../operator/custody/custody-keys.js";
 import { newKeyFor } from "../../operator/custody/choosing.js";
+import { changeClientSettings } from "../../operator/custody/client-settings.js";
 import { addRecord, exportedRecord } from "../../operator/custody/exported-keys.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../operator/custody/key-folder.js";
 import { fundLocally } from "../../operator/dev-account.js";
@@ -33,6 +34,7 @@ import { registerApprove } from "./approve.js";
 import { registerAudit } from "./audit.js";
 import { registerDerive } from "./derive.js";
 import { choiceNote, registerExplain } from "./explain.js";
+import { registerIdentify } from "./identify.js";
 import { registerImport } from "./import.js";
 import {
   type MandateOptions,
@@ -48,6 +50,12 @@ import {
 import { registerUse } from "./use.js";
 
 const KINDS = { ed25519: "ed25519", x25519: "x25519", prf: "prf", bls: "bls" } as const;
+const COORDINATORS = { client: "client", custodian: "custodian" } as const;
+
+interface InitOptions {
+  readonly mesh?: string;
+  readonly coordinator?: string;
+}
 
 interface RotateOptions extends PolicyOptions, MandateOptions {
   readonly without?: readonly string[];
@@ -61,15 +69,18 @@ export function register(group: Command): void {
     .command("init")
     .description("create this client's own key, by which custodians know it; a second run keeps it")
     .option("--mesh <file>", "mesh file of the ledger that lists the versions of keys")
+    .option("--coordinator <party>", "who coordinates operations: this `client` (default), or a `custodian` in turn")
     .addOption(fastKeystore())
     .action(
-      action<KeystoreOptions & { readonly mesh?: string }>(async (context, options) => {
+      action<KeystoreOptions & InitOptions>(async (context, options) => {
+        const coordinator = options.coordinator && choose(COORDINATORS, options.coordinator, "--coordinator");
         const mesh = options.mesh === undefined ? undefined : await readMeshFile(options.mesh);
         const path = context.dataFolder(KEYS_ROLE);
         const passphrase = await context.passphrase(path);
         const folder = await openDataFolder(path, KEYS_ROLE);
         try {
           const { pin, account } = await initialiseKeys(folder, passphrase, keystoreCost(options), mesh);
+          if (coordinator) await changeClientSettings(folder.path, { coordinator });
           const isFunded = mesh !== undefined && account !== undefined && (await fundLocally(mesh, account));
           context.print(
             { folder: folder.path, pin: hexlify(pin), account },
@@ -192,8 +203,8 @@ export function register(group: Command): void {
       .option("--custodian <pin@host:port...>", "new custodians, which another user of the key has to approve")
       .option("--threshold <n>", "a higher threshold")
       .option(
-        "--user <pin...>",
-        "the other clients that may use the key from now on; this and the following need an approval too",
+        "--user <user...>",
+        "the others that may use the key from now on; this and the following need an approval too",
       )
       .option("--allow <operation...>", "what the key may sign from now on")
       .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit")
@@ -250,6 +261,7 @@ export function register(group: Command): void {
         });
       }),
     );
+  registerIdentify(group);
   registerExplain(group);
   registerUse(group);
   registerAudit(group);

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { parseHours } from "../../custody/hours.js";
 import { REFRESH, SILENCE } from "../../custody/mandate.js";
 import { DELETION_DELAY, MAXIMUM_USERS, type Operation } from "../../custody/policy.js";
+import { parseUser } from "../../custody/users.js";
 import { parseCandidates } from "../../operator/custody/candidates.js";
 import type { KeySettings } from "../../operator/custody/new-key.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -78,7 +79,7 @@ export function withNewKeyOptions(command: Command): Command {
     )
     .option("--attested <digest...>", "appraisal policies (`attest policy check`): trust machines that satisfy one")
     .option("--threshold <n>", "shares that an operation needs (default: more than half)")
-    .option("--user <pin...>", "other clients that may use the key")
+    .option("--user <user...>", "others that may use the key: pins of clients, device:<index>, account:<address>")
     .option("--allow <operation...>", `what the key may sign: ${Object.keys(OPERATIONS).join(", ")}`, ["any"])
     .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit", "0")
     .option("--lifetime <duration>", "time after which the key does nothing (default: no end)")
@@ -123,7 +124,7 @@ export function parsePolicy({
   deletionApprovals,
 }: PolicyOptions): PolicySettings {
   return {
-    ...(user && { users: user.map((pin) => parseHex(pin, "--user", 32)) }),
+    ...(user && { users: user.map(parseUser) }),
     ...(allow && { operations: [...new Set(allow.map((text): Operation => choose(OPERATIONS, text, "--allow")))] }),
     ...(daily !== undefined && { dailyLimit: parseCount(daily, "--daily", 1_000_000_000) }),
     ...(deletionDelay !== undefined && {

@@ -16,7 +16,7 @@ export async function openAccess(path: string, passphrase: string): Promise<Open
   const folder = await openKeys(path, passphrase);
   const { identity, ledger, directories } = folder;
   const trust = new TrustBook(folder.trust, identity.pin);
-  const custodians = new CustodianClient(identity, trust);
+  const custodians = new CustodianClient(identity, trust, undefined, folder.settings);
   const close = (): Promise<void> => {
     custodians.close();
     return trust.save();

@@ -1,6 +1,4 @@
 /** Requests to custodians: operations with keys, and each of the requests that manage them. */
-import { randomBytes } from "node:crypto";
-
 import { decodeCbor } from "../../certificate/cbor.js";
 import { uint } from "../../certificate/reader.js";
 import { AUDIT_ANSWER_BYTES, KEPT_ENTRIES, decodeAuditAnswer, encodeAuditRequest } from "../../custody/audit.js";
@@ -11,10 +9,7 @@ import {
   decodeBeaconAnswer,
   encodeBeaconRequest,
 } from "../../custody/beacon.js";
-import { signBlsWithShares } from "../../custody/bls-signing.js";
 import type { Coordination } from "../../custody/ceremony.js";
-import { decryptWithShares, peerPoint } from "../../custody/decryption.js";
-import { evaluateWithShares } from "../../custody/derivation.js";
 import type { Target } from "../../custody/mandate.js";
 import {
   type ApprovalSubject,
@@ -23,40 +18,31 @@ import {
   decodeOperationRequests,
   encodeApproveRequest,
 } from "../../custody/operation-approval.js";
-import { type KeyPlan, encodePlan, positionOf, seatsOf } from "../../custody/plan.js";
+import { type KeyPlan, encodePlan, expectKind, positionOf } from "../../custody/plan.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../../custody/record.js";
 import {
   type CustodyStatus,
-  decodeCommitAnswer,
+  STATUS_ANSWER_BYTES,
   decodeCustodyStatus,
-  decodeEvaluateAnswer,
-  decodeMultiplyAnswer,
-  decodePartialAnswer,
-  decodeSession,
-  decodeSignAnswer,
-  encodeBeginRequest,
-  encodeBlindedRequest,
   encodeChangeRequest,
-  encodeCommitRequest,
   encodeDeleteRequest,
   encodeFinishRequest,
   encodeRunRequest,
-  encodeSession,
-  encodeSignRequest,
   encodeStatusRequest,
 } from "../../custody/requests.js";
-import { type PartProof, culpritOfPart, encodeReport } from "../../custody/signed-part.js";
-import { signWithShares } from "../../custody/signing.js";
+import { type PartProof, encodeReport } from "../../custody/signed-part.js";
 import { type CompleteRecord, decodeComplete, encodeComplete, encodeRecordRequest } from "../../custody/succession.js";
 import type { Client, ClientOptions } from "../../net/client.js";
 import type { TlsIdentity } from "../../net/tls-identity.js";
 import { PATH } from "../../protocol/api.js";
-import { blstBls } from "../../runtime/blst.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
+import { type ClientSettings, userOf } from "./client-settings.js";
 import { CustodianConnections } from "./custodian-connections.js";
 import { findSuccessor } from "./following.js";
-import { PART_MILLISECONDS, type ShareRounds, prepareRounds } from "./share-rounds.js";
+import { Operations } from "./operations.js";
+import { Ordering } from "./ordering.js";
+import { PART_MILLISECONDS } from "./share-rounds.js";
 import type { TrustBook } from "./trust-book.js";
 
 /** Dealing takes seconds of work where custodians hold many shares. */
@@ -66,6 +52,8 @@ const RUN_ANSWER_BYTES = 100_000;
 const OUTDATED = new Set(["custody-version", "custody-too-few"]);
 
 export class CustodianClient {
+  /** How policies name this client. */
+  readonly user: Uint8Array;
   /** Observations of custodians; without them, custodians are asked in the order of their plans. */
   readonly trust: TrustBook | undefined;
   /** Called when an operation has found the successor of a record. */
@@ -73,10 +61,22 @@ export class CustodianClient {
   /** By the digest of the record that the caller has. */
   readonly #successors = new Map<string, KeyRecord>();
   readonly #connections: CustodianConnections;
+  readonly #operations: Operations;
+  /** Undefined if this client coordinates its operations. */
+  readonly #ordering: Ordering | undefined;
 
-  /** @param connect replaces the connection to a custodian, for tests */
-  constructor(identity: TlsIdentity, trust?: TrustBook, connect?: (options: ClientOptions) => Client) {
-    this.#connections = new CustodianConnections(identity, connect);
+  /** @param connect replaces the connection to a custodian, for tests. @throws SwarmkeepError as `userOf` */
+  constructor(
+    identity: TlsIdentity,
+    trust?: TrustBook,
+    connect?: (options: ClientOptions) => Client,
+    settings: ClientSettings = {},
+  ) {
+    const user = userOf(identity, settings);
+    this.#connections = new CustodianConnections(user, connect);
+    this.#operations = new Operations(this.#connections, trust);
+    this.#ordering = settings.coordinator === "custodian" ? new Ordering(this.#connections, user) : undefined;
+    this.user = user.id;
     this.trust = trust;
   }
 
@@ -117,19 +117,10 @@ export class CustodianClient {
 
   /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */
   sign(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#operate(record, message.length, signal, (newest, { shareOf, begin, perform, given }) =>
-      signWithShares(newest, message, {
-        signatures: nativeSignatures,
-        commit: async (holder, abort) => {
-          const body = encodeCommitRequest({ ...shareOf(holder), message });
-          const answer = await begin(holder, PATH.custodyCommit, body, message, abort);
-          return { ...decodeCommitAnswer(answer), seat: holder.seat };
-        },
-        share: async (holder, session, { commitments }) =>
-          decodeSignAnswer(await perform(holder, PATH.custodySign, encodeSignRequest({ session, commitments }))),
-        ...given,
-      }),
-    );
+    return this.#withNewest(record, (newest) => {
+      expectKind(newest.plan, "ed25519");
+      return (this.#ordering ?? this.#operations).sign(newest, message, signal);
+    });
   }
 
   /**
@@ -142,67 +133,28 @@ export class CustodianClient {
     open: (secret: Uint8Array) => T | undefined | Promise<T | undefined>,
     signal?: AbortSignal,
   ): Promise<T | undefined> {
-    return this.#operate(record, publicKey.length, signal, (newest, { shareOf, begin, perform, given }) =>
-      decryptWithShares(newest, publicKey, {
-        open,
-        begin: async (holder, abort) => {
-          const body = encodeBeginRequest({ ...shareOf(holder), publicKey });
-          return decodeSession(await begin(holder, PATH.custodyBegin, body, peerPoint(publicKey), abort));
-        },
-        perform: async (holder, session) =>
-          decodeMultiplyAnswer(await perform(holder, PATH.custodyMultiply, encodeSession(session))),
-        ...given,
-      }),
-    );
+    return this.#withNewest(record, (newest) => {
+      // Other users could not recognise a blinded key, and so not approve it.
+      const ordering = (newest.plan.policy.approvals ?? 0) === 0 ? this.#ordering : undefined;
+      return (ordering ?? this.#operations).decrypt(newest, publicKey, open, signal);
+    });
   }
 
   /** Returns the signature of a `bls` key over `message`, 96 bytes, verified. @throws SwarmkeepError as `signBlsWithShares` */
   signBls(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#operate(record, message.length, signal, (newest, { shareOf, begin, perform, given }) =>
-      signBlsWithShares(newest, message, {
-        bls: blstBls,
-        begin: async (holder, abort) => {
-          const body = encodeCommitRequest({ ...shareOf(holder), message });
-          return decodeSession(await begin(holder, PATH.custodyMessage, body, message, abort));
-        },
-        perform: async (holder, session) =>
-          decodePartialAnswer(await perform(holder, PATH.custodyPartial, encodeSession(session))),
-        ...given,
-      }),
-    );
+    return this.#withNewest(record, (newest) => {
+      expectKind(newest.plan, "bls");
+      return this.#ordering?.sign(newest, message, signal) ?? this.#operations.signBls(newest, message, signal);
+    });
   }
 
   /** Returns the output of a `prf` key for an input, 64 bytes. @throws SwarmkeepError as `evaluateWithShares` */
   evaluate(record: KeyRecord, input: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#operate(record, input.length, signal, (newest, { shareOf, begin, perform, given }) =>
-      evaluateWithShares(newest, input, {
-        random: (length) => new Uint8Array(randomBytes(length)),
-        begin: async (holder, element, abort) => {
-          const body = encodeBlindedRequest({ ...shareOf(holder), element });
-          return decodeSession(await begin(holder, PATH.custodyBlinded, body, element, abort));
-        },
-        perform: async (holder, session) =>
-          decodeEvaluateAnswer(await perform(holder, PATH.custodyEvaluate, encodeSession(session))),
-        ...given,
-      }),
-    );
+    return this.#withNewest(record, (newest) => (this.#ordering ?? this.#operations).evaluate(newest, input, signal));
   }
 
-  /**
-   * Carries out an operation, with the newest version of the key if custodians have erased the known one.
-   * @param bytes that each custodian is sent. @param signal of the whole operation
-   */
-  async #operate<T>(
-    known: KeyRecord,
-    bytes: number,
-    signal: AbortSignal | undefined,
-    work: (record: KeyRecord, rounds: ShareRounds) => Promise<T>,
-  ): Promise<T> {
-    const attempt = async (record: KeyRecord): Promise<T> => {
-      const onLeftOut = (proof: PartProof): void => this.#accuse(record, proof);
-      const options = { connections: this.#connections, trust: this.trust, bytes, signal, onLeftOut };
-      return work(record, await prepareRounds(record, options));
-    };
+  /** Carries out an operation, with the newest version of the key if custodians have erased the known one. */
+  async #withNewest<T>(known: KeyRecord, attempt: (record: KeyRecord) => Promise<T>): Promise<T> {
     const name = Buffer.from(recordDigest(known)).toString("hex");
     const newest = this.#successors.get(name) ?? known;
     try {
@@ -214,17 +166,6 @@ export class CustodianClient {
       this.#successors.set(name, next.record);
       this.onSuccessor?.(known, next);
       return attempt(next.record);
-    }
-  }
-
-  /** Reports a part to all other custodians in the background if it is wrong: the operation goes on without the dishonest one. */
-  #accuse(record: KeyRecord, proof: PartProof): void {
-    const { plan } = record;
-    if (plan.mandate === undefined) return;
-    if (culpritOfPart(record, proof, { signatures: nativeSignatures, bls: blstBls }) === undefined) return;
-    for (const [i, target] of plan.custodians.entries()) {
-      // Those that cannot be reached get the proof from the others.
-      if (!seatsOf(plan)[i]?.includes(proof.seat)) this.report(target, plan.keyId, proof).catch(() => undefined);
     }
   }
 
@@ -242,6 +183,7 @@ export class CustodianClient {
       await this.#connections.post(target, PATH.custodyStatus, {
         body: encodeStatusRequest(keyId),
         timeoutMilliseconds,
+        maximumAnswerBytes: STATUS_ANSWER_BYTES,
       }),
     );
   }

@@ -2,10 +2,12 @@
 import { type Client, type ClientOptions, createClient } from "../../net/client.js";
 import { parseEndpoint } from "../../net/endpoint.js";
 import { RemoteError } from "../../net/error-body.js";
-import type { TlsIdentity } from "../../net/tls-identity.js";
 import type { Target } from "../../custody/mandate.js";
+import { encodeEnvelope } from "../../custody/order.js";
+import { PATH } from "../../protocol/api.js";
 import { systemClock } from "../../runtime/clock.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
+import type { ClientUser } from "./client-settings.js";
 
 const TOO_MANY_REQUESTS = 429;
 
@@ -16,16 +18,18 @@ export interface CustodianRequest {
   readonly maximumAnswerBytes?: number;
 }
 
+export type Connections = Pick<CustodianConnections, "post" | "postPatiently">;
+
 export class CustodianConnections {
   readonly #connect: (options: ClientOptions) => Client;
   readonly #clients = new Map<string, Client>();
   readonly #end = new AbortController();
-  readonly #credentials: { readonly key: TlsIdentity["key"]; readonly chain: readonly Uint8Array[] };
+  readonly #user: ClientUser;
 
   /** @param connect replaces the connection to a custodian, for tests */
-  constructor({ key, certificate }: TlsIdentity, connect: (options: ClientOptions) => Client = createClient) {
+  constructor(user: ClientUser, connect: (options: ClientOptions) => Client = createClient) {
     this.#connect = connect;
-    this.#credentials = { key, chain: [certificate] };
+    this.#user = user;
   }
 
   /** Ends all requests, also those in progress. */
@@ -64,21 +68,28 @@ export class CustodianConnections {
     const name = `${endpoint} ${Buffer.from(pin).toString("hex")}`;
     let client = this.#clients.get(name);
     if (client === undefined) {
-      const credentials = this.#credentials;
       client = this.#connect({
         endpoint: parseEndpoint(endpoint),
         trust: { kind: "pin", pin },
-        credentials: () => credentials,
+        credentials: () => this.#user.credentials(),
       });
       this.#clients.set(name, client);
     }
     try {
       // Without a listener on the common signal for each request.
       const signal = AbortSignal.any([...(request.signal === undefined ? [] : [request.signal]), this.#end.signal]);
-      return (await client.request({ method: "POST", path, ...request, signal })).body;
+      return (await client.request({ method: "POST", ...request, ...this.#inNameOfUser(path, request.body), signal }))
+        .body;
     } catch (error) {
       throw refusalOf(endpoint, error);
     }
+  }
+
+  /** Adds the grant of an account. An order has it already. */
+  #inNameOfUser(path: string, body: Uint8Array): { readonly path: string; readonly body: Uint8Array } {
+    const { grant } = this.#user;
+    if (grant === undefined || path === PATH.custodyCoordinate) return { path, body };
+    return { path: PATH.custodyGranted, body: encodeEnvelope({ authority: grant, path, body }) };
   }
 }
 

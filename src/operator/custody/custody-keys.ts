@@ -20,6 +20,7 @@ import {
 } from "../../custody/plan.js";
 import { type KeyPolicy, otherUsers } from "../../custody/policy.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
+import { describeUser } from "../../custody/users.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import type { CustodianClient } from "./custodian-client.js";
@@ -66,6 +67,14 @@ export function keyExists(name: string): SwarmkeepError {
 /** The plan of version 1. @throws SwarmkeepError as `checkPlan` */
 export function firstPlan(access: KeyAccess, key: NewKey & Pick<KeyPlan, "imported">): KeyPlan {
   const { mandate, ...shared } = key;
+  const { user } = access.custodians;
+  if (!equalBytes(user, access.folder.identity.pin)) {
+    throw new SwarmkeepError(`this client acts as ${describeUser(user)}, which can use keys but not create them`, {
+      kind: "usage",
+      code: "client-is-user",
+      advice: "Create the key with another client, and name this user there with --user.",
+    });
+  }
   const plan: KeyPlan = {
     keyId: new Uint8Array(randomBytes(16)),
     version: 1,

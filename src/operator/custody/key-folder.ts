@@ -5,6 +5,7 @@
  * kdf.json          salt of the sealing key
  * tls.sealed        the client's TLS key, whose pin custodians know
  * keys/<name>.cbor  the record of a key, and what is left to do for it
+ * client.json       the device or account as which it uses keys, and who coordinates (client-settings.ts)
  * mesh.json         the mesh whose ledger lists the records, if there is one
  * account.sealed    the account that pays for changes of that list
  * directories/      what was read of the list, for each customer
@@ -33,6 +34,7 @@ import { SwarmkeepError, systemCode } from "../../runtime/errors.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../runtime/mesh-file.js";
 import { type KdfCost, type Sealer, openSealer } from "../../runtime/sealed-file.js";
 import { MAXIMUM_COMMITTEE } from "../../statements/quorum.js";
+import { type ClientSettings, readClientSettings } from "./client-settings.js";
 
 export const KEYS_ROLE = "keys";
 const FILE = {
@@ -176,7 +178,7 @@ export async function openKeys(path: string, passphrase: string): Promise<KeyFol
   try {
     const pkcs8 = await sealer.read(join(path, FILE.tls), TLS_PURPOSE);
     const identity = await tlsIdentity(pkcs8).finally(() => pkcs8.fill(0));
-    return new KeyFolder(path, identity, await readLedger(path, sealer));
+    return new KeyFolder(path, identity, await readLedger(path, sealer), await readClientSettings(path));
   } finally {
     sealer.wipe();
   }
@@ -196,6 +198,7 @@ export class KeyFolder {
   readonly path: string;
   readonly identity: TlsIdentity;
   readonly ledger: KeyLedger | undefined;
+  readonly settings: ClientSettings;
   /** Compares a record with the ledger before it is used; set if there is a mesh. */
   expectListed: ((record: KeyRecord) => Promise<void>) | undefined;
   /** Asks custodians for the version after a record, and stores it. */
@@ -203,10 +206,11 @@ export class KeyFolder {
   /** The last change of this process. */
   #changes: Promise<unknown> = Promise.resolve();
 
-  constructor(path: string, identity: TlsIdentity, ledger?: KeyLedger) {
+  constructor(path: string, identity: TlsIdentity, ledger?: KeyLedger, settings: ClientSettings = {}) {
     this.path = path;
     this.identity = identity;
     this.ledger = ledger;
+    this.settings = settings;
   }
 
   /** For what was read of directories. */

@@ -4,7 +4,7 @@ import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { selectCustodians } from "../../custody/selection.js";
 import type { ShareHolder } from "../../custody/share-holders.js";
 import { type PartProof, decodeSignedPart } from "../../custody/signed-part.js";
-import type { CustodianConnections } from "./custodian-connections.js";
+import type { Connections } from "./custodian-connections.js";
 import { PartWatch } from "./part-watch.js";
 import type { TrustBook } from "./trust-book.js";
 
@@ -12,7 +12,7 @@ import type { TrustBook } from "./trust-book.js";
 export const PART_MILLISECONDS = 5_000;
 
 export interface RoundsOptions {
-  readonly connections: CustodianConnections;
+  readonly connections: Connections;
   readonly trust: TrustBook | undefined;
   /** Bytes that each custodian is sent. */
   readonly bytes: number;

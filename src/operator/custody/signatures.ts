@@ -3,11 +3,16 @@ import { expectKind } from "../../custody/plan.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { blstBls } from "../../runtime/blst.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
-import type { CustodianClient } from "./custodian-client.js";
+
+/** The methods of `CustodianClient` that sign. */
+type Signing = Record<
+  "sign" | "signBls",
+  (record: KeyRecord, message: Uint8Array, signal?: AbortSignal) => Promise<Uint8Array>
+>;
 
 /** 64 bytes by an Ed25519 key (RFC 8032), 96 by a BLS key. @throws SwarmkeepError as `signWithShares` */
 export function signMessage(
-  custodians: CustodianClient,
+  custodians: Signing,
   record: KeyRecord,
   message: Uint8Array,
   signal?: AbortSignal,

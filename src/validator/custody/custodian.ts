@@ -58,10 +58,11 @@ import {
 } from "./key-versions.js";
 import { type Mandates, notPermitted, stranger } from "./mandates.js";
 import { approvedUse } from "./operation-approvals.js";
+import { Orders, type OrdersOptions } from "./orders.js";
 import { ShareOperations } from "./share-operations.js";
 import { type KeptKey, type ShareVault, hex, versionOf } from "./share-vault.js";
 
-export interface CustodianOptions {
+export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
@@ -86,6 +87,7 @@ const MAXIMUM_KEYS = 10_000;
 export class Custodian {
   readonly operations: ShareOperations;
   readonly beacons: Beacons;
+  readonly orders: Orders;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
   /** When keys are to be deleted, by id. */
@@ -98,6 +100,7 @@ export class Custodian {
     this.#signer = messageSigner(options.identity);
     this.operations = new ShareOperations({ ...options, signer: this.#signer });
     this.beacons = new Beacons({ ...options, signer: this.#signer });
+    this.orders = new Orders({ ...options, operations: this.operations });
   }
 
   static async open(options: CustodianOptions): Promise<Custodian> {
@@ -151,12 +154,12 @@ export class Custodian {
       }
       const { state, answer, keep } =
         run === undefined
-          ? firstStep(plan, step, () => joinRun(plan, this.#now(), tools))
+          ? firstStep(plan, step, () => joinRun(plan, this.nowSeconds(), tools))
           : step === STEP.join
             ? repeatedJoin(run)
             : takeStep(run, step as Step, messages, tools);
       if (keep !== undefined) {
-        await vault.keep(id, withVersion(kept, { ...keep, stored: this.#now() }, isOfCustomer));
+        await vault.keep(id, withVersion(kept, { ...keep, stored: this.nowSeconds() }, isOfCustomer));
         await this.#record("store-shares", user, plan, recordDigest(keep.record));
       }
       if (state !== run) await vault.keepRun(state);
@@ -313,7 +316,7 @@ export class Custodian {
         await vault.keep(id, { ...kept, changes });
         await this.#record("request-change", user, plan, sha256(requested.plan));
       }
-      return acceptedFrom(requested, plan, this.#now());
+      return acceptedFrom(requested, plan, this.nowSeconds());
     });
   }
 
@@ -335,10 +338,10 @@ export class Custodian {
       const use = approvedUse(
         { record },
         { seat: 0, action: "delete", user, digest: recordDigest(record) },
-        this.#now(),
+        this.nowSeconds(),
       );
       if (!cancel && use !== undefined) await vault.approvals.spend(id, use);
-      const deletion = cancel ? 0 : this.#now() + record.plan.policy.deletionDelay;
+      const deletion = cancel ? 0 : this.nowSeconds() + record.plan.policy.deletionDelay;
       await vault.keep(id, { ...kept, deletion });
       if (cancel) this.#deletions.delete(id);
       else this.#deletions.set(id, deletion);
@@ -358,10 +361,10 @@ export class Custodian {
       if (kept === undefined || held === undefined || !isUser(kept, user)) throw versionUnknown();
       if (subject !== null) {
         if (!isUser(kept, subject.user) || !equalBytes(subject.record, record)) throw versionUnknown();
-        await vault.approvals.approve(id, subject, user, this.#now());
+        await vault.approvals.approve(id, subject, user, this.nowSeconds());
         await this.#record("approve", user, held.record.plan, subject.digest);
       }
-      return vault.approvals.open(id, record, this.#now());
+      return vault.approvals.open(id, record, this.nowSeconds());
     });
   }
 
@@ -379,39 +382,39 @@ export class Custodian {
   async deleteDue(): Promise<string[]> {
     const { vault } = this.#options;
     this.operations.dropExpired();
-    const due = [...this.#deletions].filter(([, deletion]) => deletion <= this.#now()).map(([id]) => id);
+    const due = [...this.#deletions].filter(([, deletion]) => deletion <= this.nowSeconds()).map(([id]) => id);
     for (const id of due) {
       await vault.inTurn(id, async () => {
         // Cancelled in the meantime.
-        if ((this.#deletions.get(id) ?? Infinity) > this.#now()) return;
+        if ((this.#deletions.get(id) ?? Infinity) > this.nowSeconds()) return;
         await vault.erase(id);
         this.#deletions.delete(id);
       });
     }
-    if (this.#now() >= this.#nextCleaning) {
-      this.#nextCleaning = this.#now() + CLEANING_SECONDS;
+    if (this.nowSeconds() >= this.#nextCleaning) {
+      this.#nextCleaning = this.nowSeconds() + CLEANING_SECONDS;
       await vault.audit.eraseRetired(await vault.keys());
     }
     return due;
   }
 
-  #now(): number {
+  nowSeconds(): number {
     return Math.floor(this.#options.nowMilliseconds() / 1_000);
   }
 
   #record(action: AuditedAction, user: Uint8Array, plan: KeyPlan, digest: Uint8Array | null = null): Promise<void> {
-    const entry = { time: this.#now(), action, version: plan.version, user, digest, refusal: "", seats: [] };
+    const entry = { time: this.nowSeconds(), action, version: plan.version, user, digest, refusal: "", seats: [] };
     return this.#options.vault.audit.record(hex(plan.keyId), entry);
   }
 
   #approvalTimes({ record }: HeldKey): ApprovalTimes {
-    return { nowSeconds: this.#now(), delay: record.plan.policy.deletionDelay };
+    return { nowSeconds: this.nowSeconds(), delay: record.plan.policy.deletionDelay };
   }
 
   /** Erases runs that were given up. @param isNew whether the run is for one more key. @throws SwarmkeepError `custody-full` */
   async #makeRoom(isNew: boolean): Promise<void> {
     const { vault } = this.#options;
-    await vault.eraseRuns("", (run) => isUnfinished(run) && run.started + RUN_SECONDS < this.#now());
+    await vault.eraseRuns("", (run) => isUnfinished(run) && run.started + RUN_SECONDS < this.nowSeconds());
     const open = (await vault.runs()).filter(isUnfinished).length;
     if (open < MAXIMUM_RUNS && (!isNew || (await vault.keys()).length < MAXIMUM_KEYS)) return;
     throw new SwarmkeepError(`this custodian takes no more than ${MAXIMUM_KEYS} keys, and ${MAXIMUM_RUNS} at once`, {

@@ -1,94 +1,78 @@
-/** HTTP routes of a custodian (docs/protocol.md, section 21.5). Clients are known by the key that they show in the handshake. */
-import { createHash } from "node:crypto";
-
+/** HTTP routes of a custodian (docs/protocol.md, section 21.5). Clients are known by what they show in the handshake. */
 import { encodeCbor } from "../../certificate/cbor.js";
-import { subjectPublicKeyInfo } from "../../certificate/public-key-info.js";
-import { decodeX509Certificate } from "../../certificate/x509.js";
+import { malformed } from "../../certificate/refusal.js";
 import { encodeAuditAnswer } from "../../custody/audit.js";
 import { encodeOperationRequests } from "../../custody/operation-approval.js";
-import {
-  COMMIT_BODY_BYTES,
-  RUN_BODY_BYTES,
-  encodeCommitAnswer,
-  encodeCustodyStatus,
-  encodeSession,
-} from "../../custody/requests.js";
+import { ENVELOPE_BYTES, decodeEnvelope, encodeOrderResult } from "../../custody/order.js";
+import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../../custody/requests.js";
 import { RECORD_REQUEST_BYTES, encodeComplete } from "../../custody/succession.js";
-import { REPORT_BYTES, encodeSignedPart } from "../../custody/signed-part.js";
-import type { Peer, Route } from "../../net/server.js";
+import { REPORT_BYTES } from "../../custody/signed-part.js";
+import type { Route } from "../../net/server.js";
 import { PATH } from "../../protocol/api.js";
-import { SwarmkeepError } from "../../statements/errors.js";
+import type { CallerOptions } from "../network/caller.js";
+import { grantingAccount, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
+import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 
-export function custodyRoutes(custodian: Custodian): Route[] {
-  const { operations } = custodian;
-  const route = (
-    path: string,
-    answer: (body: Uint8Array, user: Uint8Array) => Promise<Uint8Array>,
-    bodyBytes?: number,
-  ): Route => ({
-    method: "POST",
-    path,
-    ...(bodyBytes === undefined ? {} : { bodyBytes }),
-    handle: async ({ body, peer }) => ({ body: await answer(body, userAt(peer)) }),
-  });
+type Answer = OperationHandler["answer"];
+
+/** Requests that exceed the server's usual limit. */
+const BODY_BYTES: Readonly<Record<string, number>> = {
+  [PATH.custodyRun]: RUN_BODY_BYTES,
+  [PATH.custodyFinish]: RUN_BODY_BYTES,
+  [PATH.custodyCommit]: COMMIT_BODY_BYTES,
+  [PATH.custodyMessage]: COMMIT_BODY_BYTES,
+  [PATH.custodyReport]: REPORT_BYTES,
+  [PATH.custodyRecord]: RECORD_REQUEST_BYTES,
+  [PATH.custodyGranted]: ENVELOPE_BYTES,
+  [PATH.custodyOrdered]: ENVELOPE_BYTES,
+  [PATH.custodyCoordinate]: ENVELOPE_BYTES,
+};
+
+/** @param calling verifies the certificates of devices */
+export function custodyRoutes(custodian: Custodian, calling?: CallerOptions): Route[] {
+  const identify = identifier(calling);
+  const ofUsers = requestsOfUsers(custodian);
+  const answers = new Map<string, Answer>([
+    ...ofUsers,
+    [PATH.custodyRun, (body, user) => custodian.run(body, user)],
+    [PATH.custodyFinish, (body, user) => custodian.finish(body, user).then(() => encodeCbor(null))],
+    [PATH.custodyOrdered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
+    [
+      PATH.custodyGranted,
+      (encoded, client) => {
+        const { authority, path, body } = decodeEnvelope(encoded);
+        const answer = ofUsers.get(path);
+        if (answer === undefined) throw malformed("envelope.path", "is not a request that an account can make");
+        return answer(body, grantingAccount(authority, client, custodian.nowSeconds()));
+      },
+    ],
+  ]);
+  const route = (path: string, handle: Route["handle"]): Route => {
+    const bodyBytes = BODY_BYTES[path];
+    return { method: "POST", path, ...(bodyBytes === undefined ? {} : { bodyBytes }), handle };
+  };
   return [
-    route(PATH.custodyRun, (body, user) => custodian.run(body, user), RUN_BODY_BYTES),
-    route(
-      PATH.custodyFinish,
-      async (body, user) => {
-        await custodian.finish(body, user);
-        return encodeCbor(null);
-      },
-      RUN_BODY_BYTES,
+    ...[...answers].map(([path, answer]) =>
+      route(path, async ({ body, peer }) => ({ body: await answer(body, identify(peer.certificate)) })),
     ),
-    route(
-      PATH.custodyCommit,
-      async (body, user) => encodeCommitAnswer(await operations.commit(body, user)),
-      COMMIT_BODY_BYTES,
-    ),
-    route(PATH.custodySign, async (body, user) => encodeSignedPart(await operations.sign(body, user))),
-    route(PATH.custodyBegin, async (body, user) => encodeSession(await operations.begin(body, user))),
-    route(PATH.custodyMultiply, async (body, user) => encodeSignedPart(await operations.multiply(body, user))),
-    route(PATH.custodyBlinded, async (body, user) => encodeSession(await operations.beginEvaluation(body, user))),
-    route(PATH.custodyEvaluate, async (body, user) => encodeSignedPart(await operations.evaluate(body, user))),
-    route(
-      PATH.custodyMessage,
-      async (body, user) => encodeSession(await operations.beginBls(body, user)),
-      COMMIT_BODY_BYTES,
-    ),
-    route(PATH.custodyPartial, async (body, user) => encodeSignedPart(await operations.signBls(body, user))),
-    route(
-      PATH.custodyReport,
-      async (body) => {
-        await custodian.report(body);
-        return encodeCbor(null);
-      },
-      REPORT_BYTES,
-    ),
-    route(
-      PATH.custodyRecord,
-      async (body, user) => encodeComplete(await custodian.newestRecord(body, user)),
-      RECORD_REQUEST_BYTES,
-    ),
-    route(PATH.custodyBeacon, (body, user) => custodian.beacons.answer(body, user)),
-    route(PATH.custodyStatus, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))),
-    route(PATH.custodyChange, async (body, user) => encodeCbor(await custodian.change(body, user))),
-    route(PATH.custodyApprove, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))),
-    route(PATH.custodyAudit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))),
-    route(PATH.custodyDelete, async (body, user) => encodeCbor(await custodian.delete(body, user))),
+    route(PATH.custodyCoordinate, async ({ body, peer, signal }) => ({
+      body: encodeOrderResult(await custodian.orders.coordinate(body, peer.certificate, identify, signal)),
+    })),
   ];
 }
 
-/** The pin of the client's key. @throws SwarmkeepError `client-key-needed`; Refusal for a certificate that cannot be read */
-function userAt({ certificate }: Peer): Uint8Array {
-  if (certificate === undefined) {
-    throw new SwarmkeepError("a custodian answers clients that show a key in the handshake", {
-      kind: "refused",
-      code: "client-key-needed",
-      advice: "Connect with a client certificate; a self-signed one will do.",
-    });
-  }
-  const { key } = decodeX509Certificate(certificate, "client");
-  return Uint8Array.from(createHash("sha256").update(subjectPublicKeyInfo(key)).digest());
+/** Requests that any user of a key can make, by their paths. */
+function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
+  return new Map<string, Answer>([
+    ...[...operationHandlers(custodian.operations)].map(([path, { answer }]) => [path, answer] as const),
+    [PATH.custodyReport, (body) => custodian.report(body).then(() => encodeCbor(null))],
+    [PATH.custodyRecord, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
+    [PATH.custodyBeacon, (body, user) => custodian.beacons.answer(body, user)],
+    [PATH.custodyStatus, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
+    [PATH.custodyChange, async (body, user) => encodeCbor(await custodian.change(body, user))],
+    [PATH.custodyApprove, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
+    [PATH.custodyAudit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],
+    [PATH.custodyDelete, async (body, user) => encodeCbor(await custodian.delete(body, user))],
+  ]);
 }

@@ -85,6 +85,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     customers: settings.customers ?? [],
     signatures: nativeSignatures,
     nowMilliseconds: () => clock.now(),
+    trust,
     about: {
       ...(region === undefined ? {} : { region }),
       ...(attestation === undefined ? {} : { attestation }),
@@ -102,6 +103,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
   const ended = caretaker.run(end.signal);
   atEnd(async () => {
     end.abort(new Error("the custodian stops"));
+    custodian.orders.close();
     await ended;
     await trust.save();
   });

@@ -124,7 +124,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       identity,
       routes: [
         ...routesWithCaller([status, ...holderRoutes(holding, calling)], calling),
-        ...(custodian === undefined ? [] : custodyRoutes(custodian)),
+        ...(custodian === undefined ? [] : custodyRoutes(custodian, calling)),
       ],
       log,
     });

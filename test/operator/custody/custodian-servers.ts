@@ -20,6 +20,7 @@ import { Mandates } from "../../../src/validator/custody/mandates.js";
 import type { HeldKey } from "../../../src/custody/run.js";
 import { RepairFiles } from "../../../src/validator/custody/repair-files.js";
 import { ShareVault } from "../../../src/validator/custody/share-vault.js";
+import type { CallerOptions } from "../../../src/validator/network/caller.js";
 import { flip } from "../../crypto/ceremony-fixture.js";
 
 export const PASSPHRASE = "correct horse";
@@ -45,6 +46,8 @@ export class CustodianServer {
   custodian: Custodian | undefined;
   /** Looks after its keys when a test calls it. */
   caretaker: Caretaker | undefined;
+  /** Verifies certificates of devices from its next start on. */
+  calling: CallerOptions | undefined;
   /** Called when it has the proof of a lie; a process looks after its keys then. */
   onAccused: (() => void) | undefined;
 
@@ -95,6 +98,7 @@ export class CustodianServer {
     const trust = new TrustBook(folder.file("trust.cbor"), this.identity.pin);
     this.custodian = await Custodian.open({
       about: { observations: () => trust.observations() },
+      trust,
       vault,
       mandates,
       onAccused: () => this.onAccused?.(),
@@ -106,7 +110,7 @@ export class CustodianServer {
     const { custodian, identity } = this;
     const clock = { ...systemClock, now: () => this.#clock.now() };
     this.caretaker = new Caretaker({ custodian, vault, mandates, identity, clock, log: silentLogger, trust });
-    const routes = custodyRoutes(this.custodian);
+    const routes = custodyRoutes(this.custodian, this.calling);
     const server = await startServer({
       port: this.#port,
       identity: this.identity,
@@ -164,6 +168,7 @@ export class CustodianServer {
   async stop(): Promise<void> {
     const running = this.#running;
     this.#running = undefined;
+    this.custodian?.orders.close();
     await running?.server.close(0);
     running?.vault.wipe();
     await running?.folder.close();
@@ -184,7 +189,12 @@ export async function openKeysClient(
   passphrase: string,
 ): Promise<KeyAccess & { readonly pin: string; close(): void }> {
   const folder: KeyFolder = await openKeys(path, passphrase);
-  const custodians = new CustodianClient(folder.identity, new TrustBook(folder.trust, folder.identity.pin));
+  const custodians = new CustodianClient(
+    folder.identity,
+    new TrustBook(folder.trust, folder.identity.pin),
+    undefined,
+    folder.settings,
+  );
   const pin = Buffer.from(folder.identity.pin).toString("hex");
   return { folder, custodians, pin, close: () => custodians.close() };
 }
