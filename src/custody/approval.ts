@@ -1,12 +1,13 @@
 /**
  * Approval of a change that gives shares to new custodians or replaces the policy. The customer alone cannot make it: each old
- * custodian accepts it only after another user of the key has requested the same change, or after the delay of the policy, during
+ * custodian accepts it only after other users of the key have requested the same change, or after the delay of the policy, during
  * which every user can cancel it.
  */
 import { equalBytes } from "../crypto/bytes.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { when } from "../statements/time.js";
 import { type KeyPlan, encodePlan } from "./plan.js";
+import type { KeyPolicy } from "./policy.js";
 
 /** A requested change, as a custodian stores it. */
 export interface RequestedChange {
@@ -22,6 +23,13 @@ export interface ApprovalTimes {
   readonly nowSeconds: number;
   /** Seconds in which a change can be cancelled, by the policy in force: the next one could have a shorter delay. */
   readonly delay: number;
+  /** Other users whose approval replaces the delay, by the policy in force. */
+  readonly approvals: number;
+}
+
+/** With fewer approvals than operations and deletions take, a change of the policy would be a way around these. */
+export function changeApprovals({ approvals = 0, deletionApprovals = 0 }: KeyPolicy): number {
+  return Math.max(1, approvals, deletionApprovals);
 }
 
 function withoutNonce(plan: KeyPlan): Uint8Array {
@@ -56,29 +64,30 @@ export function requestedChange(known: readonly RequestedChange[], plan: KeyPlan
 }
 
 /** When the customer may carry out the change, in seconds since 1970; 0 if it may now. */
-export function acceptedFrom(change: RequestedChange, { customer }: KeyPlan, nowSeconds: number): number {
-  const isApproved = change.users.some((user) => !equalBytes(user, customer));
+export function acceptedFrom(
+  change: RequestedChange,
+  { customer }: KeyPlan,
+  { nowSeconds, approvals }: ApprovalTimes,
+): number {
+  const isApproved = change.users.filter((user) => !equalBytes(user, customer)).length >= approvals;
   return isApproved || nowSeconds >= change.due ? 0 : change.due;
 }
 
 /** @throws SwarmkeepError `custody-approval` unless this change was requested, and approved or due */
-export function expectApproved(
-  known: readonly RequestedChange[],
-  plan: KeyPlan,
-  { nowSeconds, delay }: ApprovalTimes,
-): void {
+export function expectApproved(known: readonly RequestedChange[], plan: KeyPlan, times: ApprovalTimes): void {
   const change = requestedChange(known, plan);
-  const from = change ? acceptedFrom(change, plan, nowSeconds) : nowSeconds + delay;
-  if (from !== 0) throw awaitingApproval(from);
+  const from = change ? acceptedFrom(change, plan, times) : times.nowSeconds + times.delay;
+  if (from !== 0) throw awaitingApproval(from, times.approvals);
 }
 
 /** @param from seconds since 1970 */
-export function awaitingApproval(from: number): SwarmkeepError {
-  return new SwarmkeepError(`custodians accept this change from ${when(from)} on, or once another user approves`, {
+export function awaitingApproval(from: number, approvals: number): SwarmkeepError {
+  const others = approvals === 1 ? "another user approves" : `${approvals} other users approve`;
+  return new SwarmkeepError(`custodians accept this change from ${when(from)} on, or once ${others}`, {
     kind: "refused",
     code: "custody-approval",
     advice:
-      "Have another user of the key run the same command, or wait; then run it again. `swarmkeep keys rotate NAME --cancel` cancels the change.",
+      "Have other users of the key run the same command, or wait; then run it again. `swarmkeep keys rotate NAME --cancel` cancels the change.",
     details: { from },
   });
 }

@@ -3,7 +3,7 @@
  * the customer alone decides it, and every custodian checks it.
  */
 import type { CborValue } from "../certificate/cbor.js";
-import { type Reader, boolean, bytes, list, text, tuple, uint } from "../certificate/reader.js";
+import { type Reader, boolean, bytes, extendedTuple, list, text, tuple, uint } from "../certificate/reader.js";
 import { MAXIMUM_COMMITTEE } from "../statements/quorum.js";
 
 /** Where a custodian is, and its pin. */
@@ -12,6 +12,8 @@ export interface Target {
   readonly pin: Uint8Array;
   /** `host:port`. */
   readonly endpoint: string;
+  /** Index of a gateway on the ledger, if the customer has named it: under a mandate, the custodian is replaced once that is revoked. */
+  readonly device?: number;
 }
 
 export interface Mandate {
@@ -33,15 +35,29 @@ export const readEndpoint: Reader<string> = text("an endpoint of 3 to 255 printa
   /^[!-~]{3,255}$/.test(endpoint),
 );
 
+export const readDevice: Reader<number> = uint(0xffff_ffff);
+
+/** The last item of a custodian in a plan, which is omitted if there is none. */
+export function deviceValue({ device }: Target): readonly number[] {
+  return device === undefined ? [] : [device];
+}
+
 export const readMandate = tuple<Mandate>({
-  standby: list(tuple<Target>({ pin: bytes(32), endpoint: readEndpoint }), 0, MAXIMUM_COMMITTEE),
+  standby: list(
+    extendedTuple<Omit<Target, "device">, { device: number }>(
+      { pin: bytes(32), endpoint: readEndpoint },
+      { device: readDevice },
+    ),
+    0,
+    MAXIMUM_COMMITTEE,
+  ),
   silence: uint(SILENCE.maximum),
   refresh: uint(REFRESH.maximum),
   isListed: boolean,
 });
 
 export function mandateValue({ standby, silence, refresh, isListed }: Mandate): CborValue {
-  return [standby.map(({ pin, endpoint }) => [pin, endpoint]), silence, refresh, isListed];
+  return [standby.map((one) => [one.pin, one.endpoint, ...deviceValue(one)]), silence, refresh, isListed];
 }
 
 /** What is wrong with the times of a mandate; undefined if nothing is. */

@@ -7,11 +7,20 @@ import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../certificate/cbor.js";
 import { type Reader, bytes, extendedTuple, list, nullable, oneOf, tuple, uint } from "../certificate/reader.js";
-import { concatBytes, equalBytes } from "../crypto/bytes.js";
+import { type Randomness, bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../crypto/bytes.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../statements/quorum.js";
 import { TAG } from "../statements/tags.js";
-import { type Mandate, type Target, mandateValue, problemOfMandate, readEndpoint, readMandate } from "./mandate.js";
+import {
+  type Mandate,
+  type Target,
+  deviceValue,
+  mandateValue,
+  problemOfMandate,
+  readDevice,
+  readEndpoint,
+  readMandate,
+} from "./mandate.js";
 import { DELETION_DELAY, type KeyPolicy, OPERATION, approvalProblem, policyValue, readPolicy } from "./policy.js";
 
 /** `ed25519` and `bls` keys sign, `x25519` keys decrypt, `prf` keys derive other keys. A key never has two uses. */
@@ -27,7 +36,7 @@ export interface KeyPlan {
   readonly keyId: Uint8Array;
   /** Counts from 1. */
   readonly version: number;
-  /** 16 random bytes: the same plan tried again is another run. */
+  /** 16 bytes: the same plan tried again is another run. Also orders versions with the same number (`supersedes`). */
   readonly nonce: Uint8Array;
   /** Digest of the record whose shares are replaced; null for a new key. */
   readonly previous: Uint8Array | null;
@@ -63,7 +72,10 @@ const FIELDS: { readonly [K in keyof PlanFields]: Reader<PlanFields[K]> } = {
   customer: bytes(32),
   threshold: uint(MAXIMUM_COMMITTEE),
   custodians: list(
-    tuple<Custodian>({ pin: bytes(32), endpoint: readEndpoint, shares: uint(MAXIMUM_COMMITTEE) }),
+    extendedTuple<Omit<Custodian, "device">, { device: number }>(
+      { pin: bytes(32), endpoint: readEndpoint, shares: uint(MAXIMUM_COMMITTEE) },
+      { device: readDevice },
+    ),
     1,
     MAXIMUM_COMMITTEE,
   ),
@@ -92,7 +104,7 @@ const readPlan: Reader<DecodedPlan> = (value, field) => {
 
 export function encodePlan(plan: KeyPlan): Uint8Array {
   const { kind, keyId, version, nonce, previous, customer, threshold, custodians, policy, mandate, imported } = plan;
-  const rows = custodians.map(({ pin, endpoint, shares }) => [pin, endpoint, shares]);
+  const rows = custodians.map((one) => [one.pin, one.endpoint, one.shares, ...deviceValue(one)]);
   const fields = [keyId, version, nonce, previous, customer, threshold, rows, policyValue(policy)];
   const mandated = mandate === undefined ? null : mandateValue(mandate);
   if (imported !== undefined) return encodeCbor([...fields, KIND_NUMBER[kind], mandated, imported]);
@@ -120,6 +132,32 @@ export function kindOfNumber(number: number): KeyKind {
 /** Names the plan in every message of its run, 32 bytes. */
 export function planId(plan: KeyPlan): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyPlan), encodePlan(plan)));
+}
+
+/** Set in the first byte of a nonce by the customer, and by nobody else. */
+const OF_CUSTOMER = 0x80;
+
+/** A nonce with which the customer's plan follows all earlier plans of the same version. @param milliseconds since 1970 */
+export function customerNonce(milliseconds: number, random: Randomness): Uint8Array {
+  return concatBytes(Uint8Array.of(OF_CUSTOMER), toBytes(milliseconds, 6), random(9));
+}
+
+/** A nonce for a plan that a custodian proposes under the mandate. */
+export function custodianNonce(random: Randomness): Uint8Array {
+  return concatBytes(Uint8Array.of(0), random(15));
+}
+
+export function hasCustomerNonce({ nonce }: KeyPlan): boolean {
+  return ((nonce[0] as number) & OF_CUSTOMER) !== 0;
+}
+
+/**
+ * Whether a version replaces another one once it is complete: it has a higher number, or the same number and is the customer's later one.
+ * All custodians agree on this order, so that the last complete version is erased by none, whatever each of them is told.
+ */
+export function supersedes(plan: KeyPlan, other: KeyPlan): boolean {
+  if (plan.version !== other.version) return plan.version > other.version;
+  return hasCustomerNonce(plan) && bytesToNumberBE(plan.nonce) > bytesToNumberBE(other.nonce);
 }
 
 /** Whether the plan makes custodians the holders of a key that its customer has: only the customer deals. */
@@ -249,13 +287,16 @@ export function checkSuccessor(next: KeyPlan, before: KeyPlan, digest: Uint8Arra
 }
 
 /**
- * Whether a resharing gives a custodian more shares than it has, or changes the policy or the mandate, which needs an approval
- * (`approval.ts`). Otherwise a thief of the customer's client could move the key to its own machines, or use it beyond its policy.
+ * Whether a resharing gives a custodian more shares, another address or another device, or changes the policy or the mandate, which needs an approval
+ * (`approval.ts`). Otherwise a thief of the customer's client could move the key to its own machines, use it beyond its
+ * policy, or hide its custodians from other users.
  */
 export function needsApproval(next: KeyPlan, before: KeyPlan): boolean {
   const terms = ({ policy, mandate }: KeyPlan): Uint8Array =>
     encodeCbor([policyValue(policy), mandate === undefined ? null : mandateValue(mandate)]);
-  return (
-    !equalBytes(terms(next), terms(before)) || next.custodians.some(({ pin, shares }) => shares > sharesIn(before, pin))
-  );
+  const isAsBefore = ({ pin, endpoint, device, shares }: Custodian): boolean => {
+    const was = before.custodians[positionOf(before, pin) ?? -1];
+    return was !== undefined && shares <= was.shares && endpoint === was.endpoint && device === was.device;
+  };
+  return !equalBytes(terms(next), terms(before)) || !next.custodians.every(isAsBefore);
 }

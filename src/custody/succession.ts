@@ -9,7 +9,7 @@ import { equalBytes } from "../crypto/bytes.js";
 import { MAXIMUM_COMMITTEE } from "../statements/quorum.js";
 import { checkReceipts } from "./ceremony.js";
 import type { Mandate, Target } from "./mandate.js";
-import { type KeyPlan, encodePlan, positionOf } from "./plan.js";
+import { type KeyPlan, encodePlan, positionOf, supersedes } from "./plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
 
 /** A record and the receipts of all its custodians, which show that it is complete (docs/protocol.md, section 21.3). */
@@ -84,7 +84,7 @@ export function mandatedPlan(
     version: version + 1,
     nonce,
     previous: recordDigest(before),
-    custodians: custodians.map((one, i) => ({ ...one, ...replaced.get(i) })),
+    custodians: custodians.map((one, i) => ({ ...(replaced.get(i) ?? one), shares: one.shares })),
     mandate: {
       ...mandate,
       standby: mandate.standby.filter(({ pin }) => !used.some((one) => equalBytes(one.pin, pin))),
@@ -145,7 +145,7 @@ export function isSuccessor(
     equalBytes(record.keys.bls, known.keys.bls);
   const staying = before.custodians.filter(({ pin }) => positionOf(next, pin) !== undefined);
   const shares = staying.reduce((sum, one) => sum + one.shares, 0);
-  if (!isSameKey || next.version <= before.version || shares < before.threshold) return false;
+  if (!isSameKey || !supersedes(next, before) || shares < before.threshold) return false;
   checkReceipts(record, receipts, signatures);
   return true;
 }

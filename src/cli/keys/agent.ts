@@ -75,9 +75,7 @@ function sshAgent({ folder, custodians }: KeyAccess, path: string, log: Logger):
   return startSshAgent({
     path,
     keys: async () => {
-      const keys = await Promise.all(
-        (await folder.names()).map(async (name) => ({ name, record: (await folder.find(name))?.record })),
-      );
+      const keys = await folder.all();
       return keys.flatMap(({ name, record }) =>
         record?.plan.kind === "ed25519" ? [{ name, publicKey: record.keys.ed25519 }] : [],
       );

@@ -11,9 +11,10 @@ import { type KeyPolicy, OPERATION } from "../../custody/policy.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { SSH_ED25519, sshPublicKey } from "../../custody/ssh-format.js";
 import { describeUser } from "../../custody/users.js";
+import { custodianText } from "../../operator/custody/new-key.js";
 import { ed25519Key } from "../../runtime/device-signatures.js";
 import { when } from "../../statements/time.js";
-import type { CommandContext, Printable } from "../shared/command.js";
+import { type CommandContext, type Printable, describe } from "../shared/command.js";
 
 /** Values of `--allow`. */
 export const OPERATIONS = {
@@ -79,7 +80,7 @@ export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Pri
 export function describeMandate({ mandate }: KeyPlan): { readonly [key: string]: Printable } | undefined {
   return (
     mandate && {
-      standby: mandate.standby.map(({ pin, endpoint }) => `${hexlify(pin)}@${endpoint}`),
+      standby: mandate.standby.map(custodianText),
       silence: mandate.silence,
       refresh: mandate.refresh === 0 ? undefined : mandate.refresh,
     }
@@ -92,5 +93,21 @@ export function printKey(
   record: KeyRecord,
   more: { readonly [key: string]: Printable } = {},
 ): void {
-  context.print({ name, ...describeKey(name, record), ...more });
+  const fields = { name, ...describeKey(name, record), ...more };
+  context.print(fields, describe(forPeople(fields)));
+}
+
+/** Omits empty lists, gives durations their unit, and begins a PEM block on a line of its own. */
+function forPeople(value: Printable, name = ""): Printable {
+  if (name === "pem") return `\n${String(value).trimEnd()}`;
+  if (typeof value === "number" && ["deletionDelay", "silence", "refresh"].includes(name)) return durationText(value);
+  if (Array.isArray(value)) return value.length === 0 ? undefined : value.map((item: Printable) => forPeople(item));
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, forPeople(field, key)]));
+}
+
+/** As options take it. */
+function durationText(seconds: number): string {
+  if (seconds % 86_400 === 0) return `${seconds / 86_400}d`;
+  return seconds % 3_600 === 0 ? `${seconds / 3_600}h` : `${seconds}s`;
 }

@@ -3,7 +3,7 @@ import { realpath } from "node:fs/promises";
 
 import type { Command } from "commander";
 
-import { newKeyFor } from "../../operator/custody/choosing.js";
+import { withCustodians } from "../../operator/custody/choosing.js";
 import { importKey } from "../../operator/custody/import/import-key.js";
 import { MAXIMUM_KEY_FILE_BYTES, readKeyFile } from "../../operator/custody/import/key-file.js";
 import { COPIES_ELSEWHERE, findCopies } from "../../operator/custody/import/other-copies.js";
@@ -44,7 +44,7 @@ export function registerImport(group: Command): void {
       );
       try {
         await changing(context, async (access) => {
-          const record = await importKey(access, name, await newKeyFor(access, name, settings), secret);
+          const record = await withCustodians(access, name, settings, (key) => importKey(access, name, key, secret));
           const copies = file === STANDARD_INPUT ? [] : await copiesOf(file, isDeleted);
           printKey(context, name, record, { tried: true, otherCopies: [...copies, ...COPIES_ELSEWHERE] });
         });

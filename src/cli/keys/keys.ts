@@ -14,12 +14,12 @@ import {
   rotateKey,
   storedRecord,
 } from "../../operator/custody/custody-keys.js";
-import { newKeyFor } from "../../operator/custody/choosing.js";
+import { withCustodians } from "../../operator/custody/choosing.js";
 import { changeClientSettings } from "../../operator/custody/client-settings.js";
 import { addRecord, exportedRecord } from "../../operator/custody/exported-keys.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../operator/custody/key-folder.js";
 import { fundLocally } from "../../operator/dev-account.js";
-import { mandateParts, parseCustodian } from "../../operator/custody/new-key.js";
+import { custodianText, mandateParts, parseCustodian } from "../../operator/custody/new-key.js";
 import { PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
 import { openDataFolder } from "../../runtime/data-folder.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -32,6 +32,7 @@ import { changing, using } from "./access.js";
 import { registerAgent } from "./agent.js";
 import { registerApprove } from "./approve.js";
 import { registerAudit } from "./audit.js";
+import { registerCustodians } from "./custodians.js";
 import { registerDerive } from "./derive.js";
 import { choiceNote, registerExplain } from "./explain.js";
 import { registerIdentify } from "./identify.js";
@@ -111,7 +112,7 @@ export function register(group: Command): void {
       checkedName(name);
       const settings = { kind: choose<KeyKind>(KINDS, options.kind, "--kind"), ...(await parseNewKey(options)) };
       await changing(context, async (access) => {
-        const record = await createKey(access, name, await newKeyFor(access, name, settings));
+        const record = await withCustodians(access, name, settings, (key) => createKey(access, name, key));
         const isChosen = typeof settings.custodians === "number";
         printKey(context, name, record, await choiceNote(access.folder, name, isChosen));
       });
@@ -125,21 +126,22 @@ export function register(group: Command): void {
     .action(
       action(async (context) => {
         await using(context, async ({ folder }) => {
-          const keys = await Promise.all(
-            (await folder.names()).map(async (name) => ({ name, record: (await folder.read(name)).record })),
-          );
+          const keys = await folder.all();
           context.print(
             {
-              keys: keys.map(({ name, record }) => ({
+              keys: keys.map(({ name, record, damaged }) => ({
                 name,
+                damaged,
                 ...(record === undefined ? {} : describeKey(name, record)),
               })),
             },
             keys.length === 0
               ? "no keys"
               : keys
-                  .map(({ name, record }) =>
-                    record === undefined ? `${name}  not finished` : publicLine(name, record),
+                  .map(({ name, record, damaged }) =>
+                    record === undefined
+                      ? `${name}  ${damaged ? "damaged" : "not finished"}`
+                      : publicLine(name, record),
                   )
                   .join("\n"),
           );
@@ -162,14 +164,15 @@ export function register(group: Command): void {
             directory: await access.directory?.reader.listingOf(record),
             policy: describePolicy(record.plan.policy),
             mandate: describeMandate(record.plan),
-            custodians: custodians.map(({ pin, endpoint, shares, state, deletion, changes }) => ({
+            custodians: custodians.map(({ pin, endpoint, device, shares, state, deletion, changes }) => ({
               pin: hexlify(pin),
               endpoint,
+              device,
               shares,
               state,
               deletion: deletion === 0 ? undefined : when(deletion),
               changes: changes.map(({ plan, due }) => ({
-                custodians: plan.custodians.map((one) => `${hexlify(one.pin)}@${one.endpoint},${one.shares}`),
+                custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
                 policy: describePolicy(plan.policy),
                 from: when(due),
               })),
@@ -261,6 +264,7 @@ export function register(group: Command): void {
         });
       }),
     );
+  registerCustodians(group);
   registerIdentify(group);
   registerExplain(group);
   registerUse(group);

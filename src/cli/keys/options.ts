@@ -46,7 +46,7 @@ export function withRules(command: Command): Command {
     .option("--approvals <n>", "other users that have to approve each operation (`keys approve`)")
     .option("--deletion-approvals <n>", "other users that have to approve a deletion (default: one, if there is one)")
     .option("--standby <pin@host:port...>", "custodians that take the place of dishonest, revoked or silent ones")
-    .option("--silence <duration>", "time without an answer after which a custodian is replaced (default: 1d)")
+    .option("--silence <duration>", "time without an answer after which a custodian is replaced, from 1h (default: 1d)")
     .option("--refresh <duration>", "how often custodians replace all shares by themselves; 0 for never");
 }
 
@@ -59,11 +59,27 @@ export function parseMandate({ standby, silence, refresh }: MandateOptions): Man
   };
 }
 
-export interface NewKeyOptions extends PolicyOptions, MandateOptions {
-  readonly custodian?: readonly string[];
-  readonly custodians?: string;
+export interface CandidateOptions {
   readonly candidates?: string;
   readonly attested?: readonly string[];
+}
+
+/** @throws SwarmkeepError `bad-candidate`, `bad-hex` */
+export async function parseCandidateOptions({
+  candidates,
+  attested,
+}: CandidateOptions): Promise<Pick<KeySettings, "candidates" | "policies">> {
+  return {
+    ...(candidates !== undefined && {
+      candidates: parseCandidates(await readInput(candidates, MAXIMUM_CANDIDATES_BYTES), candidates),
+    }),
+    ...(attested && { policies: attested.map((digest) => parseHex(digest, "--attested", 32)) }),
+  };
+}
+
+export interface NewKeyOptions extends PolicyOptions, MandateOptions, CandidateOptions {
+  readonly custodian?: readonly string[];
+  readonly custodians?: string;
   readonly threshold?: string;
   readonly lifetime?: string;
 }
@@ -89,15 +105,12 @@ export function withNewKeyOptions(command: Command): Command {
 
 /** @throws SwarmkeepError `which-custodians`, `bad-candidate`, and those of the other options */
 export async function parseNewKey(options: NewKeyOptions): Promise<Omit<KeySettings, "kind">> {
-  const { custodian, custodians, candidates, attested } = options;
+  const { custodian, custodians } = options;
   if ((custodian === undefined) === (custodians === undefined)) throw noCustodians();
   const lifetime = options.lifetime === undefined ? 0 : parseDuration(options.lifetime, "--lifetime");
   return {
     custodians: custodian ?? parseCount(custodians as string, "--custodians", MAXIMUM_COMMITTEE, 3),
-    ...(candidates !== undefined && {
-      candidates: parseCandidates(await readInput(candidates, MAXIMUM_CANDIDATES_BYTES), candidates),
-    }),
-    ...(attested && { policies: attested.map((digest) => parseHex(digest, "--attested", 32)) }),
+    ...(await parseCandidateOptions(options)),
     threshold: parseThreshold(options.threshold),
     expires: lifetime === 0 ? 0 : Math.floor(Date.now() / 1_000) + lifetime,
     ...parsePolicy(options),

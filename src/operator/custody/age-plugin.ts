@@ -121,8 +121,8 @@ async function firstFileKey(
 
 /** The keys that identities name; undefined names all X25519 keys. @throws SwarmkeepError `age-key` */
 async function recordsOf({ folder }: KeyAccess, keyIds: readonly (Uint8Array | undefined)[]): Promise<KeyRecord[]> {
-  const stored = await Promise.all((await folder.names()).map((name) => folder.find(name)));
-  const all = stored.flatMap((key) => (key?.record?.plan.kind === "x25519" ? [key.record] : []));
+  const stored = await folder.all();
+  const all = stored.flatMap((key) => (key.record?.plan.kind === "x25519" ? [key.record] : []));
   if (keyIds.includes(undefined) && all.length > 0) return all;
   const named = keyIds.map((id) => all.find(({ plan }) => id !== undefined && equalBytes(plan.keyId, id)));
   const known = named.filter((record) => record !== undefined);

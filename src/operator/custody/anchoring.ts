@@ -33,9 +33,8 @@ export async function anchorLogs(access: KeyAccess, names: readonly string[]): P
   const epoch = await directory.epoch();
   const due: { name: string; record: KeyRecord; heads: readonly AuditHead[] }[] = [];
   const findings: (AuditFinding & { key: string })[] = [];
-  for (const name of names) {
-    const record = (await folder.find(name))?.record;
-    if (record === undefined || !isCustomerOf(access, record)) continue;
+  for (const { name, record } of await folder.all()) {
+    if (!names.includes(name) || record === undefined || !isCustomerOf(access, record)) continue;
     const audit = await auditKey(access, record);
     findings.push(...audit.findings.map((finding) => ({ ...finding, key: name })));
     const { anchor, heads } = audit;

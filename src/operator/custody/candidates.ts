@@ -11,7 +11,7 @@ import { decodeText } from "../../statements/text.js";
 import { withLedger } from "../ledger.js";
 import { groupFacts } from "../mesh/certification.js";
 import { type Offer, readOffers } from "../offers.js";
-import { type OfferedCustodian, parseCustodian } from "./new-key.js";
+import { type OfferedCustodian, parseTarget } from "./new-key.js";
 
 /** More would take minutes to ask. */
 const MAXIMUM_CANDIDATES = 256;
@@ -32,9 +32,9 @@ export function parseCandidates(content: Uint8Array, file: string): readonly Off
       .filter((word) => word !== "");
     if (custodian === "" || custodian.startsWith("#")) continue;
     try {
-      const { pin, endpoint } = parseCustodian(custodian);
+      const target = parseTarget(custodian);
       const name = operator.join(" ");
-      found.set(bytesToHex(pin), { pin, endpoint, ...(name === "" ? {} : { operator: name }) });
+      found.set(bytesToHex(target.pin), { ...target, ...(name === "" ? {} : { operator: name }) });
     } catch (cause) {
       if (!(cause instanceof SwarmkeepError)) throw cause;
       throw new SwarmkeepError(`${file}, line ${i + 1}: ${cause.message}`, {
@@ -85,6 +85,8 @@ function offered(
     endpoint,
     operator,
     ...(stake === undefined ? {} : { stake }),
+    // A registrar that offers another's machine can have it replaced, but only within the shares that the choice permits one operator.
+    ...(device !== undefined && { device: Number(device) }),
     ...(trust !== undefined &&
       device !== undefined && {
         isAttestedBy: (record, nowSeconds) => isAccepted(record, { trust, device, accepted, nowSeconds }),

@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { decodeBeacon } from "../../custody/beacon.js";
 import { type Candidate, type Choice, type ChoiceInputs, type Judged, chooseCustodians } from "../../custody/choice.js";
+import type { KeyRecord } from "../../custody/record.js";
 import type { Observation } from "../../custody/trust.js";
 import { seconds, systemClock } from "../../runtime/clock.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
@@ -14,7 +15,7 @@ import { inParallel } from "../../runtime/in-parallel.js";
 import type { CustodianClient } from "./custodian-client.js";
 import { offeredCandidates } from "./candidates.js";
 import type { KeyAccess, NewKey } from "./custody-keys.js";
-import { type KeySettings, type OfferedCustodian, newKeyOf } from "./new-key.js";
+import { type KeySettings, type OfferedCustodian, custodianText, newKeyOf } from "./new-key.js";
 import type { TrustBook } from "./trust-book.js";
 
 /** Candidates that are asked at the same time. */
@@ -25,13 +26,58 @@ const SAMPLE_BYTES = 65_536;
 const GROUP_WEIGHT = 1_000_000;
 
 /**
- * The new key with its custodians: those in the settings, or the best candidates.
- * @throws SwarmkeepError `no-candidates`, `custodians-few`, and those of `newKeyOf` and the ledger
+ * Has `deal` make a key with its custodians: those in the settings, or the best candidates. A chosen custodian that is silent or cheats
+ * while shares are dealt is replaced by the next candidate.
+ * @throws SwarmkeepError `no-candidates`, `custodians-few`, and those of `newKeyOf`, `deal` and the ledger
  */
-export async function newKeyFor(access: KeyAccess, name: string, settings: KeySettings): Promise<NewKey> {
+export async function withCustodians(
+  access: KeyAccess,
+  name: string,
+  settings: KeySettings,
+  deal: (key: NewKey) => Promise<KeyRecord>,
+): Promise<KeyRecord> {
+  const failed = new Map<string, string>();
+  for (;;) {
+    const key = await newKeyFor(access, name, settings, failed);
+    try {
+      return await deal(key);
+    } catch (error) {
+      if (typeof settings.custodians !== "number" || !(error instanceof SwarmkeepError)) throw error;
+      const isSilent = error.code === "custody-silent";
+      const named = [isSilent ? error.details["custodians"] : error.details["custodian"]].flat();
+      const culprits = key.custodians.filter(
+        ({ pin, endpoint }) => named.includes(endpoint) && !failed.has(bytesToHex(pin)),
+      );
+      if (culprits.length === 0) throw error;
+      for (const { pin } of culprits) {
+        failed.set(bytesToHex(pin), `it was replaced while shares were dealt: ${error.message}`);
+        access.custodians.trust?.note(pin, { kind: isSilent ? "failed" : "wrong" });
+      }
+    }
+  }
+}
+
+/** The new key with its custodians. @param failed why candidates are left out, by pin */
+export async function newKeyFor(
+  access: KeyAccess,
+  name: string,
+  settings: KeySettings,
+  failed: ReadonlyMap<string, string> = new Map(),
+): Promise<NewKey> {
   const { custodians } = settings;
-  const named = typeof custodians === "number" ? await choose(access, name, custodians, settings) : custodians;
+  const named = typeof custodians === "number" ? await choose(access, name, custodians, settings, failed) : custodians;
   return newKeyOf({ ...settings, custodians: named }, access.folder.identity.pin);
+}
+
+/** All candidates as the client judges them now, the best first; the verdict of usable ones is `behind`. @throws SwarmkeepError `no-candidates`, and those of the ledger */
+export async function judgeCandidates(
+  access: KeyAccess,
+  { candidates, policies = [] }: Pick<KeySettings, "candidates" | "policies">,
+): Promise<readonly Judged[]> {
+  const trust = access.custodians.trust as TrustBook;
+  const surveyed = await survey(access.custodians, trust, candidates ?? (await onLedger(access, policies)));
+  const inputs = { count: 0, threshold: 0, candidates: surveyed, trust: await trust.inputs() };
+  return chooseCustodians(inputs).candidates;
 }
 
 /** Returns them as `pin@host:port`, once the inputs of the choice are on the disk. */
@@ -40,30 +86,30 @@ async function choose(
   name: string,
   count: number,
   settings: Pick<KeySettings, "threshold" | "candidates" | "policies">,
+  failed: ReadonlyMap<string, string>,
 ): Promise<readonly string[]> {
   const { folder } = access;
   const { threshold = Math.floor(count / 2) + 1, policies = [] } = settings;
   const { record, pending } = (await folder.find(name)) ?? {};
   // An import is repeated to try the key again. For other keys `createKey` refuses the name.
-  if (record !== undefined) return record.plan.custodians.map(textOf);
+  if (record !== undefined) return record.plan.custodians.map(custodianText);
   // All custodians have stored a key whose creation was interrupted: it is completed with them.
   const begun = pending?.receipts === undefined ? undefined : pending.record.plan;
-  if (begun?.custodians.length === count && begun.threshold === threshold) return begun.custodians.map(textOf);
+  if (begun?.custodians.length === count && begun.threshold === threshold) return begun.custodians.map(custodianText);
 
   const trust = access.custodians.trust as TrustBook;
   const offers = settings.candidates ?? (await onLedger(access, policies));
-  const candidates = await survey(access.custodians, trust, offers);
+  const candidates = (await survey(access.custodians, trust, offers)).map((one) => ({
+    ...one,
+    problem: failed.get(one.pin) ?? one.problem,
+  }));
   const inputs: ChoiceInputs = { count, threshold, candidates, trust: await trust.inputs() };
   const choice = chooseCustodians(inputs);
   const chosen = choice.candidates.filter(({ verdict }) => verdict === "chosen");
   if (chosen.length < count) throw tooFew(choice, chosen.length, count);
   await folder.writeChoice(name, inputs);
   const byPin = new Map(offers.map((offer) => [bytesToHex(offer.pin), offer]));
-  return chosen.map(({ pin }) => textOf(byPin.get(pin) as OfferedCustodian));
-}
-
-function textOf({ pin, endpoint }: Pick<OfferedCustodian, "pin" | "endpoint">): string {
-  return `${bytesToHex(pin)}@${endpoint}`;
+  return chosen.map(({ pin }) => custodianText(byPin.get(pin) as OfferedCustodian));
 }
 
 async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]): Promise<readonly OfferedCustodian[]> {

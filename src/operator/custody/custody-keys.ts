@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 
-import { awaitingApproval } from "../../custody/approval.js";
+import { awaitingApproval, changeApprovals } from "../../custody/approval.js";
 import { type DealImported, dealKey, remedyOf, storeKey } from "../../custody/ceremony.js";
 import { type Mandate, SILENCE, type Target } from "../../custody/mandate.js";
 import {
@@ -13,6 +13,7 @@ import {
   type KeyPlan,
   checkPlan,
   checkSuccessor,
+  customerNonce,
   decodePlan,
   encodePlan,
   needsApproval,
@@ -124,7 +125,7 @@ export async function rotateKey(access: KeyAccess, name: string, rotation: Rotat
   const plan = nextPlan(access, before, rotation);
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
-    if (from !== 0) throw awaitingApproval(from);
+    if (from !== 0) throw awaitingApproval(from, changeApprovals(before.plan.policy));
   }
   return carryOut(access, name, plan, before);
 }
@@ -194,7 +195,7 @@ function nextPlan(
   const plan: KeyPlan = {
     ...before.plan,
     version: before.plan.version + 1,
-    nonce: new Uint8Array(randomBytes(16)),
+    nonce: customerNonce(Date.now(), randomBytes),
     previous: digest,
     threshold: threshold ?? before.plan.threshold,
     custodians: next,
@@ -299,8 +300,7 @@ export async function settle(access: KeyAccess, name: string): Promise<StoredKey
 /** Lists versions that custodians have completed by themselves, and has older shares erased. @throws SwarmkeepError `folder-locked`, and as `settle` */
 export async function keepUp(access: KeyAccess): Promise<void> {
   const { folder, custodians } = access;
-  for (const name of await folder.names()) {
-    const { record, unfinished } = (await folder.find(name)) ?? {};
+  for (const { name, record, unfinished } of await folder.all()) {
     const isToFollow = record?.plan.mandate?.isListed === true && isCustomerOf(access, record);
     // Nobody else can write to the folder meanwhile, so only if there is something to do.
     if (unfinished !== undefined) await folder.alone(() => settle(access, name));

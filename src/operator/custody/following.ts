@@ -1,6 +1,7 @@
 /** Versions of keys that custodians have completed without this client: under a mandate, or for the customer. */
 import { equalBytes } from "../../crypto/bytes.js";
 import type { Target } from "../../custody/mandate.js";
+import { supersedes } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { type CompleteRecord, isSuccessor } from "../../custody/succession.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
@@ -22,8 +23,10 @@ export async function findSuccessor(
     const answers = await Promise.allSettled(plan.custodians.map((target) => newest(target, plan.keyId, version)));
     return answers
       .flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []))
-      .filter(({ record }) => record.plan.version > plan.version)
-      .toSorted((a, b) => b.record.plan.version - a.record.plan.version);
+      .filter(({ record }) => supersedes(record.plan, plan))
+      .toSorted(
+        ({ record: a }, { record: b }) => Number(supersedes(b.plan, a.plan)) - Number(supersedes(a.plan, b.plan)),
+      );
   };
   let last: CompleteRecord | undefined;
   for (let i = 0; i < MAXIMUM_STEPS; i++) {
@@ -66,8 +69,7 @@ export async function storeSuccessor(
 /** Stores the successor under each name that the key has in the folder, unless it changed in the meantime. */
 export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next: CompleteRecord): Promise<void> {
   await folder.alone(async () => {
-    for (const name of await folder.names()) {
-      const { record, pending } = (await folder.find(name)) ?? {};
+    for (const { name, record, pending } of await folder.all()) {
       if (record === undefined || pending !== undefined) continue;
       if (equalBytes(recordDigest(record), recordDigest(known))) await storeSuccessor(folder, name, known, next);
     }

@@ -12,8 +12,7 @@ export function identifyAs(folder: KeyFolder, { device, account }: ClientSetting
   const { identity } = folder;
   return folder.alone(async () => {
     const { id } = userOf(identity, { device, account });
-    for (const name of equalBytes(id, identity.pin) ? [] : await folder.names()) {
-      const { record, pending } = await folder.read(name);
+    for (const { name, record, pending } of equalBytes(id, identity.pin) ? [] : await folder.all()) {
       const customer = (record ?? pending?.record)?.plan.customer;
       if (customer !== undefined && equalBytes(customer, identity.pin)) throw ownsKeys(name);
     }

@@ -248,9 +248,37 @@ export class KeyFolder {
     return Math.floor((await stat(this.#file(name))).mtimeMs / 1_000);
   }
 
+  /** All keys in alphabetical order. One whose file is damaged has no record, so that the others can be used. */
+  async all(): Promise<(Partial<StoredKey> & { readonly name: string; readonly damaged?: true })[]> {
+    const entryOf = (name: string) =>
+      this.find(name).then(
+        (stored) => ({ name, ...stored }),
+        (error: unknown) => {
+          if (error instanceof SwarmkeepError && error.code === "key-damaged") return { name, damaged: true as const };
+          throw error;
+        },
+      );
+    return Promise.all((await this.names()).map(entryOf));
+  }
+
+  /** @throws SwarmkeepError `key-damaged` */
   async find(name: string): Promise<StoredKey | undefined> {
-    const content = await readIfPresent(this.#file(name));
-    if (content === undefined) return undefined;
+    const path = this.#file(name);
+    const content = await readIfPresent(path);
+    try {
+      return content && this.#decode(content);
+    } catch (cause) {
+      throw new SwarmkeepError(`${path} cannot be read`, {
+        kind: "environment",
+        code: "key-damaged",
+        advice: "Restore it from a backup, or delete it and add the record of another user (`swarmkeep keys add`).",
+        details: { path },
+        cause,
+      });
+    }
+  }
+
+  #decode(content: Uint8Array): StoredKey {
     const limits = { maximumLength: 1 << 20, maximumDepth: 5 };
     const { record, pending, unfinished } = readStored(decodeCbor(Uint8Array.from(content), "key", limits), "key");
     return {

@@ -14,7 +14,7 @@ import { type OpenAccess, openAccess } from "./access.js";
 import { approveOperation, requestedOperations } from "./approvals.js";
 import { type KeyAudit, auditKey } from "./audit.js";
 import type { AccountOwner } from "./account-signer.js";
-import { newKeyFor } from "./choosing.js";
+import { withCustodians } from "./choosing.js";
 import {
   type CustodianReport,
   type Rotation,
@@ -112,7 +112,9 @@ export class CustodyKeys {
   /** Has custodians create a key. Repeat the call if it was interrupted. @throws SwarmkeepError as `createKey` */
   create(name: string, settings: KeySettings): Promise<KeyRecord> {
     const { folder } = this.#access;
-    return folder.alone(async () => createKey(this.#access, name, await newKeyFor(this.#access, name, settings)));
+    return folder.alone(() =>
+      withCustodians(this.#access, name, settings, (key) => createKey(this.#access, name, key)),
+    );
   }
 
   /**
@@ -130,8 +132,8 @@ export class CustodyKeys {
     const { folder } = this.#access;
     const secret = await readKeyFile(file, async () => passphrase);
     try {
-      return await folder.alone(async () =>
-        importKey(this.#access, name, await newKeyFor(this.#access, name, settings), secret),
+      return await folder.alone(() =>
+        withCustodians(this.#access, name, settings, (key) => importKey(this.#access, name, key, secret)),
       );
     } finally {
       secret.scalar.fill(0);

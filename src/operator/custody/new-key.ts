@@ -1,7 +1,7 @@
 /** Settings of a new key, with their defaults. */
 import { type Custodian, type KeyKind, shareCount } from "../../custody/plan.js";
 import type { PermittedHours } from "../../custody/hours.js";
-import { type Mandate, SILENCE } from "../../custody/mandate.js";
+import { type Mandate, SILENCE, type Target } from "../../custody/mandate.js";
 import { DELETION_DELAY, OPERATION, type Operation, otherUsers } from "../../custody/policy.js";
 import { parseEndpoint } from "../../net/endpoint.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -43,10 +43,7 @@ export interface KeySettings {
 }
 
 /** A machine that may get shares. */
-export interface OfferedCustodian {
-  readonly pin: Uint8Array;
-  /** `host:port` */
-  readonly endpoint: string;
+export interface OfferedCustodian extends Target {
   /** Who runs it. Shares are spread over operators as far as possible. */
   readonly operator?: string;
   /** In wei. */
@@ -89,7 +86,7 @@ export function mandateParts({
 }: Pick<KeySettings, "standby" | "silence" | "refresh">): Partial<Mandate> | undefined {
   if (standby === undefined && silence === undefined && refresh === undefined) return undefined;
   return {
-    ...(standby && { standby: standby.map(parseCustodian).map(({ pin, endpoint }) => ({ pin, endpoint })) }),
+    ...(standby && { standby: standby.map(parseTarget) }),
     ...(silence !== undefined && { silence }),
     ...(refresh !== undefined && { refresh }),
   };
@@ -97,15 +94,32 @@ export function mandateParts({
 
 /** @throws SwarmkeepError `bad-custodian`, `bad-endpoint` */
 export function parseCustodian(text: string): Custodian {
-  const [, pin = "", endpoint = "", shares = "1"] =
-    /^(?:0x)?([0-9a-fA-F]{64})@([^,@]+)(?:,([0-9]{1,2}))?$/.exec(text) ?? [];
-  if (pin === "") {
+  const [, pin = "", endpoint = "", device, shares = "1"] =
+    /^(?:0x)?([0-9a-fA-F]{64})@([^,@#]+)(?:#([0-9]{1,10}))?(?:,([0-9]{1,2}))?$/.exec(text) ?? [];
+  if (pin === "" || Number(device) > 0xffff_ffff) {
     throw new SwarmkeepError(`${JSON.stringify(text.slice(0, 120))} is not a valid custodian`, {
       kind: "usage",
       code: "bad-custodian",
-      advice: "Write pin@host:port, or pin@host:port,2 for two shares; `swarmkeep holder init` prints the pin.",
+      advice:
+        "Write pin@host:port, and after it #258 for the gateway with that index, or ,2 for two shares; `swarmkeep holder init` prints the pin.",
     });
   }
   parseEndpoint(endpoint);
-  return { pin: new Uint8Array(Buffer.from(pin, "hex")), endpoint, shares: Number(shares) };
+  return {
+    pin: new Uint8Array(Buffer.from(pin, "hex")),
+    endpoint,
+    shares: Number(shares),
+    ...(device !== undefined && { device: Number(device) }),
+  };
+}
+
+/** A custodian without its number of shares. @throws SwarmkeepError as `parseCustodian` */
+export function parseTarget(text: string): Target {
+  const { pin, endpoint, device } = parseCustodian(text);
+  return { pin, endpoint, ...(device !== undefined && { device }) };
+}
+
+/** As `parseCustodian` reads it, without the number of shares. */
+export function custodianText({ pin, endpoint, device }: Target): string {
+  return `0x${Buffer.from(pin).toString("hex")}@${endpoint}${device === undefined ? "" : `#${device}`}`;
 }

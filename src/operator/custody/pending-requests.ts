@@ -12,10 +12,9 @@ export interface PendingRequest {
 
 /** Requests the state of all keys in the folder. Omits custodians that cannot be reached. */
 export async function pendingRequests(access: KeyAccess): Promise<PendingRequest[]> {
-  const names = await access.folder.names();
+  const keys = await access.folder.all();
   const found = await Promise.all(
-    names.map(async (key): Promise<PendingRequest[]> => {
-      const record = (await access.folder.find(key))?.record;
+    keys.map(async ({ name: key, record }): Promise<PendingRequest[]> => {
       const reports = record === undefined ? [] : await inspectKey(access, record);
       const deletion = earliest(reports.map((report) => report.deletion));
       const change = earliest(reports.flatMap((report) => report.changes.map(({ due }) => due)));

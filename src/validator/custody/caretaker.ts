@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { equalBytes } from "../../crypto/bytes.js";
 import { type Coordination, dealKey, storeKey } from "../../custody/ceremony.js";
 import type { Target } from "../../custody/mandate.js";
-import { type KeyPlan, checkPlan, encodePlan, positionOf } from "../../custody/plan.js";
+import { type KeyPlan, checkPlan, custodianNonce, encodePlan, positionOf } from "../../custody/plan.js";
 import { encodeFinishRequest, encodeRunRequest } from "../../custody/requests.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../../custody/record.js";
 import { type CompleteRecord, isSuccessor, mandatedPlan } from "../../custody/succession.js";
@@ -210,7 +210,7 @@ export class Caretaker {
 
   async #deal(held: HeldVersion, replaced: ReadonlyMap<number, Target>): Promise<KeyRecord> {
     const before = held.record;
-    const plan = mandatedPlan(before, replaced, new Uint8Array(randomBytes(16)));
+    const plan = mandatedPlan(before, replaced, custodianNonce(randomBytes));
     checkPlan(plan);
     const coordination = this.#coordination(plan, before);
     const agreed = await dealKey({ plan, previous: before }, coordination);

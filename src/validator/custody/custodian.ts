@@ -13,6 +13,7 @@ import {
   type ApprovalTimes,
   type RequestedChange,
   acceptedFrom,
+  changeApprovals,
   expectApproved,
   requestChange,
   requestedChange,
@@ -20,7 +21,14 @@ import {
 import { type OperationRequest, decodeApproveRequest } from "../../custody/operation-approval.js";
 import { checkReceipts } from "../../custody/ceremony.js";
 import { type MessageSigner, STEP, type Step } from "../../custody/message.js";
-import { type KeyPlan, decodePlan, needsApproval, positionOf } from "../../custody/plan.js";
+import {
+  type KeyPlan,
+  decodePlan,
+  hasCustomerNonce,
+  needsApproval,
+  positionOf,
+  supersedes,
+} from "../../custody/plan.js";
 import { decodeRecord, recordDigest } from "../../custody/record.js";
 import {
   type CustodyStatus,
@@ -46,7 +54,6 @@ import {
   expectCustomer,
   expectHeld,
   expectRoom,
-  isKeptBeside,
   isOldest,
   isParty,
   isUser,
@@ -60,7 +67,7 @@ import { type Mandates, notPermitted, stranger } from "./mandates.js";
 import { approvedUse } from "./operation-approvals.js";
 import { Orders, type OrdersOptions } from "./orders.js";
 import { ShareOperations } from "./share-operations.js";
-import { type KeptKey, type ShareVault, hex, versionOf } from "./share-vault.js";
+import { type KeptKey, type ShareVault, hex, newestComplete, versionOf } from "./share-vault.js";
 
 export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly vault: ShareVault;
@@ -175,6 +182,8 @@ export class Custodian {
     isOfCustomer: boolean,
   ): Promise<void> {
     const { mandates } = this.#options;
+    // Its version would replace the customer's.
+    if (!isOfCustomer && hasCustomerNonce(plan)) throw notPermitted();
     const isNewcomer = held === undefined || held.shares.size === 0;
     if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;
     if (isNewcomer) {
@@ -220,7 +229,7 @@ export class Custodian {
           );
       if (kept === undefined || isKnown !== true) {
         // It has only versions that were completed beside this one, or after it.
-        if (!isOwn && kept?.versions.every((one) => isKeptBeside(one.record.plan, plan)) === true) return;
+        if (!isOwn && kept?.versions.every((one) => !supersedes(plan, one.record.plan)) === true) return;
         throw versionUnknown(plan.version);
       }
       const complete = kept.versions.flatMap(({ receipts: all = [], record: one }) =>
@@ -228,7 +237,7 @@ export class Custodian {
       );
       await mandates.keepSteps(complete, { record, receipts }, !isOwn);
       const versions = kept.versions
-        .filter((one) => one === own || !mayErase || isKeptBeside(one.record.plan, plan))
+        .filter((one) => one === own || !mayErase || !supersedes(plan, one.record.plan))
         .map((one) => (one === own ? { ...own, receipts } : one));
       if (versions.length === 0) {
         await vault.erase(id);
@@ -266,8 +275,7 @@ export class Custodian {
     const id = hex(keyId);
     const kept = await vault.key(id);
     const steps = await mandates.steps(id);
-    const newestOne =
-      kept?.versions.findLast((one) => one.receipts?.[0] !== undefined) ?? (await mandates.standby(id)) ?? steps.at(-1);
+    const newestOne = (kept && newestComplete(kept)) ?? (await mandates.standby(id)) ?? steps.at(-1);
     const next = typeof known === "number" ? steps.find((one) => one.record.plan.version > known) : undefined;
     const { record, receipts = [] } = next ?? newestOne ?? {};
     if (record === undefined) return undefined;
@@ -316,7 +324,7 @@ export class Custodian {
         await vault.keep(id, { ...kept, changes });
         await this.#record("request-change", user, plan, sha256(requested.plan));
       }
-      return acceptedFrom(requested, plan, this.nowSeconds());
+      return acceptedFrom(requested, plan, this.#approvalTimes(held));
     });
   }
 
@@ -408,7 +416,8 @@ export class Custodian {
   }
 
   #approvalTimes({ record }: HeldKey): ApprovalTimes {
-    return { nowSeconds: this.nowSeconds(), delay: record.plan.policy.deletionDelay };
+    const { policy } = record.plan;
+    return { nowSeconds: this.nowSeconds(), delay: policy.deletionDelay, approvals: changeApprovals(policy) };
   }
 
   /** Erases runs that were given up. @param isNew whether the run is for one more key. @throws SwarmkeepError `custody-full` */

@@ -5,14 +5,20 @@ import type { Projection } from "../../ledger/projection.js";
 import { deviceOfOperator } from "../../statements/device-operator.js";
 
 /**
- * Whether a custodian is a validator in jail, or on a device that is revoked or has lost its attestation. Only validators count, since they
- * prove that they have their TLS key. Registrars add gateways without such a proof: if those counted, any registrar could have
- * another's custodian replaced.
+ * Whether a custodian is a validator in jail, or on a device that is revoked or has lost its attestation. Validators prove that they have
+ * their TLS key. Registrars add gateways without such a proof, so that offers do not count: any registrar could have another's custodian
+ * replaced.
+ * @param gateway index of its device, if the customer has named one in the plan
  */
-export function isExcluded(projection: Pick<Projection, "members" | "bitmap">, pin: Uint8Array): boolean {
+export function isExcluded(
+  projection: Pick<Projection, "members" | "bitmap">,
+  pin: Uint8Array,
+  gateway?: number,
+): boolean {
+  const { bitmap } = projection;
+  const isOut = (device: number | undefined): boolean =>
+    device !== undefined && (bitmap.isRevoked(device) || bitmap.isUnattested(device));
+  if (isOut(gateway)) return true;
   const member = projection.members().find(({ contact }) => contact?.tlsPin.toLowerCase() === hexlify(pin));
-  if (member === undefined) return false;
-  const device = deviceOfOperator(member.operator);
-  if (member.jailedUntil !== 0n) return true;
-  return device !== undefined && (projection.bitmap.isRevoked(device) || projection.bitmap.isUnattested(device));
+  return member !== undefined && (member.jailedUntil !== 0n || isOut(deviceOfOperator(member.operator)));
 }

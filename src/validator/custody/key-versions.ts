@@ -29,14 +29,6 @@ export function isParty({ plan }: KeyRecord, user: Uint8Array): boolean {
   return [customer, ...policy.users, ...targets.map(({ pin }) => pin)].some((pin) => equalBytes(pin, user));
 }
 
-/**
- * Whether a version is kept when another one is complete. Under a mandate, two custodians can complete different versions with one number
- * at the same time: both stay until a later one is complete, so that no order of events erases all.
- */
-export function isKeptBeside({ version }: KeyPlan, complete: KeyPlan): boolean {
-  return version > complete.version || (complete.mandate !== undefined && version === complete.version);
-}
-
 /** Whether a custodian has no older version than this one. */
 export function isOldest({ plan }: KeyRecord, kept: KeptKey | undefined): boolean {
   return (kept?.versions ?? []).every(({ record }) => record.plan.version >= plan.version);

@@ -5,7 +5,7 @@
 import type { DeviceSignatures } from "../../certificate/signatures.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { pinOfKey } from "../../custody/message.js";
-import { type KeyPlan, positionOf } from "../../custody/plan.js";
+import { type KeyPlan, positionOf, supersedes } from "../../custody/plan.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { type PartProof, culpritOfPart } from "../../custody/signed-part.js";
 import { type CompleteRecord, isSuccessor, replacedByMandate } from "../../custody/succession.js";
@@ -19,8 +19,8 @@ export interface MandatesOptions {
   readonly files: RepairFiles;
   readonly signatures: DeviceSignatures;
   readonly nowSeconds: () => number;
-  /** Whether the ledger excludes the custodian with this pin. */
-  readonly isExcluded?: (pin: Uint8Array) => boolean;
+  /** Whether the ledger excludes the custodian with this pin, and the index of its device if the plan has one. */
+  readonly isExcluded?: (pin: Uint8Array, device: number | undefined) => boolean;
 }
 
 /** Why a custodian is to be replaced. */
@@ -48,9 +48,9 @@ export class Mandates {
     // Limits the rate: a disturbance of the network ends sooner than a few replacements.
     const isSettled = now - stored >= silence;
     const liars = await this.#liars(hex(keyId));
-    for (const [position, { pin }] of custodians.entries()) {
+    for (const [position, { pin, device }] of custodians.entries()) {
       if (liars.some((one) => one !== undefined && equalBytes(one, pin))) found.set(position, "lie");
-      else if (isExcluded(pin)) found.set(position, "revoked");
+      else if (isExcluded(pin, device)) found.set(position, "revoked");
       else if (isSettled && this.contacts.isSilent(pin, silence, now)) found.set(position, "silent");
     }
     return found;
@@ -109,7 +109,7 @@ export class Mandates {
     const id = hex(plan.keyId);
     const known = await files.standby(id);
     const isStandby = plan.mandate?.standby.some(({ pin }) => equalBytes(pin, own)) ?? false;
-    if (known === undefined ? !isStandby : known.record.plan.version >= plan.version) return;
+    if (known === undefined ? !isStandby : !supersedes(plan, known.record.plan)) return;
     // Ids are not secret: another customer could take a key's place here.
     const isOwner = isOfCustomer && (known === undefined || equalBytes(known.record.plan.customer, plan.customer));
     if (!isOwner && (known === undefined || !isSuccessor(next, known.record, signatures)))

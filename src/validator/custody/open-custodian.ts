@@ -74,7 +74,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     files: await RepairFiles.open(folder),
     signatures: nativeSignatures,
     nowSeconds: () => seconds(clock),
-    isExcluded: (pin) => projection !== undefined && isExcluded(projection, pin),
+    isExcluded: (pin, device) => projection !== undefined && isExcluded(projection, pin, device),
   });
   const trust = new TrustBook(folder.file("trust.cbor"), identity.pin, clock);
   const { region, attestation } = settings;

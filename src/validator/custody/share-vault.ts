@@ -18,7 +18,7 @@ import { decodeCbor, encodeCbor } from "../../certificate/cbor.js";
 import { bytes, extendedTuple, list, tuple, uint } from "../../certificate/reader.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import type { RequestedChange } from "../../custody/approval.js";
-import { planId } from "../../custody/plan.js";
+import { planId, supersedes } from "../../custody/plan.js";
 import { recordDigest } from "../../custody/record.js";
 import { changesValue, readChanges } from "../../custody/requests.js";
 import { type HeldKey, type RunState, decodeHeld, decodeRun, encodeHeld, encodeRun } from "../../custody/run.js";
@@ -65,6 +65,12 @@ const FOLDERS = ["keys", "runs", "use", "audit", "approvals"] as const;
 
 export function versionOf({ versions }: KeptKey, digest: Uint8Array): HeldKey | undefined {
   return versions.find(({ record }) => equalBytes(recordDigest(record), digest));
+}
+
+/** The last version for which this custodian has the receipts of all. */
+export function newestComplete({ versions }: Pick<KeptKey, "versions">): HeldKey | undefined {
+  const complete = versions.filter(({ receipts }) => receipts?.[0] !== undefined);
+  return complete.findLast(({ record }) => !complete.some((other) => supersedes(other.record.plan, record.plan)));
 }
 
 export class ShareVault {
@@ -126,7 +132,7 @@ export class ShareVault {
   }
 
   #note(id: string, { versions, deletion }: KeptKey): void {
-    const { record, stored = 0, receipts = [] } = versions.findLast((one) => one.receipts?.[0] !== undefined) ?? {};
+    const { record, stored = 0, receipts = [] } = newestComplete({ versions }) ?? {};
     if (record?.plan.mandate === undefined || deletion !== 0) this.#mandated.delete(id);
     else this.#mandated.set(id, { record, stored, receipts });
   }

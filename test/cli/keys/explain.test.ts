@@ -1,8 +1,9 @@
-/** `keys create --custodians` and `keys explain`. */
+/** `keys create --custodians`, `keys explain`, `keys custodians` and `keys identify`. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { Wallet } from "ethers";
 
 import { type CustodianServer, startCustodians } from "../../operator/custody/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
@@ -50,6 +51,52 @@ describe("swarmkeep keys explain", function () {
     expect(stdout).to.match(/^On .*, 3 of 5 candidates were chosen for 3 shares, of which 2 use the key\./);
     for (const { endpoint, reason } of judged) expect(stdout).to.contain(endpoint).and.contain(reason);
     expect(stdout).to.match(/An operation now asks 127\.0\.0\.1:\d+, 127\.0\.0\.1:\d+ first/);
+  });
+
+  it("lists the custodians of a key, and the candidates for others", async () => {
+    type Rows = { endpoint: string; state: string; trust: number; shares?: number }[];
+    const own = (await json("custodians", "deploy"))["custodians"] as Rows;
+    expect(own.map(({ state, shares }) => `${state} ${shares}`)).to.deep.equal(Array(3).fill("current 1"));
+    const all = (await json("custodians", "--candidates", file))["custodians"] as Rows;
+    expect(all.map(({ state }) => state)).to.deep.equal([
+      ...Array(4).fill("available"),
+      "127.0.0.1:1 refuses connections",
+    ]);
+    expect((await keys("custodians", "deploy")).stdout).to.match(
+      /^custodian +shares +trust +latency +state\n0x\S+ +1 +0\.5/,
+    );
+  });
+
+  it("lists and uses other keys if the file of one is damaged", async () => {
+    await writeFile(join(folder, "client", "keys", "broken.cbor"), "damaged");
+    expect((await keys("list")).stdout).to.match(/^broken {2}damaged\nssh-ed25519 /);
+    expectSentence(await keys("show", "broken"), "environment", "key-damaged");
+  });
+
+  it("lets another client sign as an account, with a custodian as coordinator", async () => {
+    const other = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "other")]);
+    const wallet = Wallet.createRandom();
+    const record = join(folder, "shared.cbor");
+    await json("create", "shared", "--custodians", "3", "--candidates", file, "--user", `account:${wallet.address}`);
+    await json("show", "shared", "--out", record);
+    await other("init", "--fast-keystore", "--coordinator", "custodian");
+    await other("add", "shared", record);
+
+    const until = new Date(Date.now() + 30 * 86_400_000).toISOString().slice(0, 10);
+    const identify = ["identify", "--account", wallet.address, "--until", until];
+    const [text = ""] = (await other(...identify)).stdout.split("\n");
+    expectSentence(
+      await other(...identify, "--signature", wallet.signMessageSync(`${text} `)),
+      "refused",
+      "custody-grant",
+    );
+    expectSentence(await other("sign", "shared", file), "refused", "custody-user");
+    expect((await other(...identify, "--signature", wallet.signMessageSync(text))).stdout).to.contain("account:0x");
+    const { stdout: signature } = await other("sign", "shared", file);
+    expect(await json("verify", "shared", file, signature.trim())).to.deep.equal({ valid: true });
+    const pin = String((await json("identify"))["user"]);
+    const own = wallet.signMessageSync(text.replace(/0x\w+/, pin));
+    expectSentence(await keys(...identify, "--signature", own), "usage", "client-owns-keys");
   });
 
   it("asks for either custodians or their number, and refuses a count that no key can have", async () => {

@@ -12,7 +12,7 @@ import {
 import { decodeBeacon } from "../../../src/custody/beacon.js";
 import { type Choice, type ChoiceInputs, chooseCustodians } from "../../../src/custody/choice.js";
 import { isAccepted, parseCandidates } from "../../../src/operator/custody/candidates.js";
-import { newKeyFor } from "../../../src/operator/custody/choosing.js";
+import { newKeyFor, withCustodians } from "../../../src/operator/custody/choosing.js";
 import { createKey } from "../../../src/operator/custody/custody-keys.js";
 import type { OfferedCustodian } from "../../../src/operator/custody/new-key.js";
 import { writeAtomically } from "../../../src/runtime/atomic-file.js";
@@ -79,6 +79,39 @@ describe("the choice among running custodians", function () {
       expect(verdict).to.not.equal("unusable");
       expect(bandwidth).to.be.above(16_384);
       expect(version).to.match(/^\d+\.\d+\.\d+/);
+    }
+  });
+
+  it("replaces a chosen one that is silent or cheats while shares are dealt, and says why", async () => {
+    const own = await keysClient(join(path, "replacing"));
+    const all = await startCustodians(join(path, "replaced"), 5, [own.pin]);
+    const failed: string[] = [];
+    try {
+      const settings = { custodians: 3, candidates: all.map((server) => offered(server)) };
+      const record = await withCustodians(own, "deploy", settings, async (key) => {
+        const first = all.find(({ endpoint }) => endpoint === key.custodians[0]?.endpoint) as CustodianServer;
+        if (failed.length === 0) await first.stop();
+        if (failed.length === 1) {
+          const { custodian } = first;
+          const run = custodian?.run.bind(custodian);
+          Object.assign(custodian ?? {}, {
+            run: async (body: Uint8Array, user: Uint8Array) => {
+              const answer = (await run?.(body, user)) as Uint8Array;
+              return answer.with(answer.length - 1, (answer.at(-1) as number) ^ 1);
+            },
+          });
+        }
+        if (failed.length < 2) failed.push(first.endpoint);
+        return createKey(own, "deploy", key);
+      });
+      const left = all.map(({ endpoint }) => endpoint).filter((endpoint) => !failed.includes(endpoint));
+      expect(record.plan.custodians.map(({ endpoint }) => endpoint)).to.have.members(left);
+      const { candidates } = (await own.folder.readChoice("deploy")) as ChoiceInputs;
+      const replaced = candidates.filter(({ problem }) => problem?.startsWith("it was replaced"));
+      expect(replaced.map(({ endpoint }) => endpoint)).to.have.members(failed);
+    } finally {
+      own.close();
+      for (const server of all) await server.stop();
     }
   });
 

@@ -36,6 +36,9 @@ export async function codeOf(work: Promise<unknown>): Promise<unknown> {
 /** Pins in hexadecimal that the ledger shows as revoked, for all custodians. */
 export const revokedPins = new Set<string>();
 
+/** A gateway that the ledger shows as revoked. */
+export const REVOKED_DEVICE = 666;
+
 export class CustodianServer {
   readonly identity: TlsIdentity;
   readonly #path: string;
@@ -93,7 +96,7 @@ export class CustodianServer {
       files: await RepairFiles.open(folder),
       signatures: nativeSignatures,
       nowSeconds: () => Math.floor(this.#clock.now() / 1_000),
-      isExcluded: (pin) => revokedPins.has(Buffer.from(pin).toString("hex")),
+      isExcluded: (pin, device) => revokedPins.has(Buffer.from(pin).toString("hex")) || device === REVOKED_DEVICE,
     });
     const trust = new TrustBook(folder.file("trust.cbor"), this.identity.pin);
     this.custodian = await Custodian.open({

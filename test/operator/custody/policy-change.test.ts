@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { type Custodian, needsApproval } from "../../../src/custody/plan.js";
 import {
   type Rotation,
   approveRotation,
@@ -11,9 +12,17 @@ import {
   createKey,
   rotateKey,
 } from "../../../src/operator/custody/custody-keys.js";
+import { newKeyOf } from "../../../src/operator/custody/new-key.js";
 import { FakeClock } from "../../../src/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
-import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import {
+  type CustodianServer,
+  REVOKED_DEVICE,
+  codeOf,
+  keysClient,
+  newKey,
+  startCustodians,
+} from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 const DELAY = 7_200;
@@ -69,6 +78,52 @@ describe("the policy of a key in custody", function () {
     const third = await rotateKey(client, "deploy", alone);
     expect(third.plan.policy.users, "the customer stays").to.deep.equal([first.plan.customer]);
     expect(third.plan.policy.deletionApprovals ?? 0, "nobody else could approve").to.equal(0);
+  });
+
+  it("changes at once only with as many approvals as its operations take", async () => {
+    const third = await keysClient(join(await scratchFolder(), "third"));
+    try {
+      const users = [client, other, third].map(({ folder }) => folder.identity.pin);
+      const first = await createKey(
+        client,
+        "strict",
+        newKey(servers, 2, users[0] as Uint8Array, { users, approvals: 2 }),
+      );
+      const looser = { without: [], policy: { approvals: 0 } };
+      await approveRotation(other, first, looser);
+      expect(await codeOf(rotateKey(client, "strict", looser))).to.equal("custody-approval");
+      await approveRotation(third, first, looser);
+      expect((await rotateKey(client, "strict", looser)).plan.version).to.equal(2);
+    } finally {
+      third.close();
+    }
+  });
+
+  it("protects the addresses and devices of custodians too", async () => {
+    const { plan } = await createKey(client, "placed", newKey(servers, 2, client.folder.identity.pin));
+    const first = plan.custodians[0] as Custodian;
+    for (const change of [{ endpoint: first.endpoint.replace("127.0.0.1", "localhost") }, { device: 5 }]) {
+      const next = { ...plan, custodians: plan.custodians.with(0, { ...first, ...change }) };
+      expect(needsApproval(next, plan), JSON.stringify(change)).to.equal(true);
+    }
+    const rotation = { without: [], custodians: [{ ...first, device: 5 }] };
+    expect(await codeOf(rotateKey(client, "placed", rotation))).to.equal("custody-approval");
+  });
+
+  it("has a gateway replaced whose device it names, once that is revoked", async () => {
+    const spare = await startCustodians(join(await scratchFolder(), "spare"), 1, [client.pin], clock);
+    try {
+      const [revoked, ...others] = [...servers, ...spare].map(
+        ({ identity, endpoint }, i) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}#${REVOKED_DEVICE + i}`,
+      );
+      const settings = { custodians: [revoked as string, ...others.slice(0, 2)], standby: others.slice(2) };
+      const first = await createKey(client, "gateways", newKeyOf(settings, client.folder.identity.pin));
+      await servers[1]?.caretaker?.look();
+      const { custodians } = (await client.custodians.successor(first))?.record.plan ?? {};
+      expect(custodians?.map(({ device }) => (device ?? 0) - REVOKED_DEVICE)).to.deep.equal([3, 1, 2]);
+    } finally {
+      await spare[0]?.stop();
+    }
   });
 
   it("does not concern a custodian's other keys if the file of one is damaged", async () => {
