@@ -25,7 +25,9 @@ const LONG = new Set(
   [
     "certificate/manifest.test.ts",
     "cli/fleet/fleet.test.ts",
+    "cli/keys/explain.test.ts",
     "cli/keys/keys.test.ts",
+    "cli/keys/killed-client.test.ts",
     "cli/keys/refusals.test.ts",
     "cli/mesh/mesh.test.ts",
     "cli/shards.test.ts",

@@ -21,6 +21,7 @@ const RUNS = 10_000;
 /** Decoders with a separate test, because their input is not bytes, or they are too slow for this many runs. */
 const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
   decodeCommitments: "test/crypto/dealing.test.ts",
+  decodeElement: "test/crypto/threshold-oprf.test.ts",
   decodeG2: "test/crypto/decoders.test.ts",
   // Covered by `verify` with invalid keys.
   decodePublicKey: "test/crypto/bls.test.ts",

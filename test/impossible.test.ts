@@ -160,6 +160,19 @@ const LINES: Readonly<Record<string, Tries>> = {
       "permits new shares only of the same key, and requires an approval if a custodian gains influence",
     ],
   },
+  "a thief of the client destroys a custody key, or a custodian keeps a former policy in force": {
+    "operator/custody/rival-versions.test.ts": [
+      "do not let a thief of the client destroy the key by leaving each custodian with another one",
+      "do not let a custodian keep a former policy in force by a refresh that it has withheld",
+    ],
+  },
+  "a coordinator of custodians learns a secret, forges a result, or replays an order": {
+    "operator/custody/ordering.test.ts": [
+      "does not learn the secret that decrypts",
+      "is followed by the next one if it is away or forges a result, and leaves out custodians that lie",
+      "gets nothing from the others but what was ordered, as often as the client permits",
+    ],
+  },
   "custodians that lie evict honest ones, or a stranger has a key dealt anew": {
     "operator/custody/repair.test.ts": [
       "accept no replacement without a reason of their own, and no refresh before its time",

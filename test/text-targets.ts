@@ -15,7 +15,8 @@ import { REKEY } from "../src/operator/proposals/kinds/rekey.js";
 import { RESIZE } from "../src/operator/proposals/kinds/resize.js";
 import { SUCCESSOR } from "../src/operator/proposals/kinds/successor.js";
 import { LOCAL_PARAMETERS, formatParameters, parseParameters } from "../src/operator/mesh/parameters.js";
-import { parseCustodian } from "../src/operator/custody/new-key.js";
+import { parseCustodian, parseTarget } from "../src/operator/custody/new-key.js";
+import { parseUser } from "../src/custody/users.js";
 import { formatTokenFile, parseTokenFile } from "../src/operator/token-file.js";
 import { parseHours } from "../src/custody/hours.js";
 import { parseCount, parseDuration } from "../src/runtime/option-values.js";
@@ -68,6 +69,8 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     fuzzTarget("parseBase64Body", [bytes("MAA=\r\n")], parseBase64Body),
     textTarget("parseBasicCredentials", "Basic NzpjaGVjaw==", parseBasicCredentials),
     textTarget("parseCustodian", `${"ab".repeat(32)}@one.example:7450,2`, parseCustodian),
+    textTarget("parseTarget", `${"ab".repeat(32)}@one.example:7450#258`, parseTarget),
+    textTarget("parseUser", "device:258", parseUser),
     textTarget("parseEther", "0.5 ETH", parseEther),
     textTarget("parseAddress", account, (text) => parseAddress(text, "--to")),
     textTarget("parseCount", "16", (text) => parseCount(text, "--count", 1_000)),

@@ -12,10 +12,12 @@ interface Row {
   readonly pin: string;
   readonly endpoint: string;
   readonly state: string;
+  readonly problem?: string | undefined;
   readonly shares?: number;
   readonly operator?: string | undefined;
   readonly region?: string | undefined;
   readonly trust: number | undefined;
+  /** Expected time of an answer, which failures raise. */
   readonly milliseconds: number | undefined;
 }
 
@@ -30,14 +32,14 @@ export function registerCustodians(group: Command): void {
       action<CandidateOptions>(async (context, options, name) => {
         await using(context, async (access) => {
           const rows = name === undefined ? await candidateRows(access, options) : await keyRows(access, name);
-          const table = rows.map(({ pin, endpoint, state, shares, trust, milliseconds }) => [
+          const table = rows.map(({ pin, endpoint, state, problem, shares, trust, milliseconds }) => [
             `${pin}@${endpoint}`,
             ...(name === undefined ? [] : [String(shares ?? 0)]),
             trust?.toFixed(2) ?? "",
             milliseconds === undefined ? "" : `${milliseconds} ms`,
-            state,
+            problem === undefined ? state : `${state}: ${problem}`,
           ]);
-          const header = ["custodian", ...(name === undefined ? [] : ["shares"]), "trust", "latency", "state"];
+          const header = ["custodian", ...(name === undefined ? [] : ["shares"]), "trust", "expected", "state"];
           context.print(
             { name, custodians: rows.map((row) => ({ ...row })) },
             rows.length === 0 ? "no candidates" : alignColumns([header, ...table]).join("\n"),
@@ -51,12 +53,12 @@ export function registerCustodians(group: Command): void {
 async function keyRows(access: KeyAccess, name: string): Promise<readonly Row[]> {
   const known = await storedRecord(access.folder, name);
   const record = (await access.folder.successorOf?.(known)) ?? known;
-  const standby = (record.plan.mandate?.standby ?? []).map((target) => ({ ...target, shares: 0, state: "standby" }));
+  const standby = (record.plan.mandate?.standby ?? []).map((target) => ({ ...target, shares: 0, state: "standby", problem: undefined }));
   const all = [...(await inspectKey(access, record)), ...standby];
   const standings = await access.custodians.trust?.standings(all.map(({ pin }) => pin));
-  return all.map(({ pin, endpoint, state, shares }, i) => {
+  return all.map(({ pin, endpoint, state, problem, shares }, i) => {
     const { trust, latency } = standings?.[i] ?? {};
-    return { pin: hexlify(pin), endpoint, state, shares, trust, milliseconds: latency && Math.round(latency) };
+    return { pin: hexlify(pin), endpoint, state, problem, shares, trust, milliseconds: latency && Math.round(latency) };
   });
 }
 

@@ -94,7 +94,8 @@ export function printKey(
   more: { readonly [key: string]: Printable } = {},
 ): void {
   const fields = { name, ...describeKey(name, record), ...more };
-  context.print(fields, describe(forPeople(fields)));
+  // With an empty line between custodians.
+  context.print(fields, describe(forPeople(fields)).replaceAll(/ +$/gm, "").replaceAll(/(?<!custodians)\n(?= {2}pin )/g, "\n\n"));
 }
 
 /** Omits empty lists, gives durations their unit, and begins a PEM block on a line of its own. */

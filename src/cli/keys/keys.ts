@@ -164,12 +164,13 @@ export function register(group: Command): void {
             directory: await access.directory?.reader.listingOf(record),
             policy: describePolicy(record.plan.policy),
             mandate: describeMandate(record.plan),
-            custodians: custodians.map(({ pin, endpoint, device, shares, state, deletion, changes }) => ({
+            custodians: custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
               pin: hexlify(pin),
               endpoint,
               device,
               shares,
               state,
+              problem,
               deletion: deletion === 0 ? undefined : when(deletion),
               changes: changes.map(({ plan, due }) => ({
                 custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),

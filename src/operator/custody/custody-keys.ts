@@ -349,6 +349,8 @@ export async function storedRecord(folder: KeyFolder, name: string): Promise<Key
 export interface CustodianReport extends Custodian {
   /** `current`: it can sign. `outdated`: it has another version. */
   readonly state: "current" | "outdated" | "unreachable";
+  /** Why it is unreachable, or what it has sent instead of its state. */
+  readonly problem?: string;
   /** When it deletes the key, in seconds since 1970; 0 for never. */
   readonly deletion: number;
   /** Requested changes of custodians, and when the custodian accepts them without another user's approval. */
@@ -369,9 +371,10 @@ export async function inspectKey({ custodians }: KeyAccess, record: KeyRecord): 
   return Promise.all(
     record.plan.custodians.map((custodian) =>
       // Also for an invalid answer, so that one custodian cannot hide what others report.
-      inspect(custodian).catch((): CustodianReport => ({
+      inspect(custodian).catch((error: unknown): CustodianReport => ({
         ...custodian,
         state: "unreachable",
+        problem: (error as Error).message,
         deletion: 0,
         changes: [],
       })),

@@ -63,7 +63,7 @@ describe("swarmkeep keys explain", function () {
       "127.0.0.1:1 refuses connections",
     ]);
     expect((await keys("custodians", "deploy")).stdout).to.match(
-      /^custodian +shares +trust +latency +state\n0x\S+ +1 +0\.5/,
+      /^custodian +shares +trust +expected +state\n0x\S+ +1 +0\.5/,
     );
   });
 

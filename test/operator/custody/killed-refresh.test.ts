@@ -1,4 +1,4 @@
-/** Kills a custodian at each place where it writes, while it coordinates a refresh of the shares, or takes part in one. */
+/** Kills a custodian at each place where it writes or sends, while it coordinates a refresh of the shares, or takes part in one. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -18,6 +18,11 @@ import { type CustodianServer, keysClient, newKey, startCustodians } from "./cus
 const CHILD = fileURLToPath(new URL("refresh-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/runtime/atomic-file.ts", import.meta.url));
 const FAILPOINTS = [...readFileSync(SOURCE, "utf8").matchAll(/failpoint\("([^"]+)"\)/g)].map(([, name]) => name);
+/** Those of its log, and of the requests that it gets or sends. */
+const OTHERS = {
+  coordinate: ["client.before-send", "client.after-answer"],
+  serve: ["journal.before-write", "journal.before-sync", "journal.after-sync", "server.before-handle", "server.before-send"],
+};
 const MESSAGE = new TextEncoder().encode("a message");
 /** After `TURN` seconds another attempt begins. */
 const [REFRESH, TURN] = [7_200, 301];
@@ -86,12 +91,12 @@ describe("a custodian that is killed", function () {
   });
 
   for (const task of ["coordinate", "serve"] as const) {
-    for (const [i, name] of FAILPOINTS.entries()) {
+    for (const [i, name] of [...FAILPOINTS, ...OTHERS[task]].entries()) {
       it(`at ${name} while it ${task === "coordinate" ? "coordinates" : "takes part"} goes on with its shares`, async () => {
         const { version } = current.plan;
         ahead += 2 * REFRESH * 1_000;
-        // A refresh replaces several files, and removes one.
-        const child = await start(task, `${name}:${name?.endsWith("erase") === true ? 1 : 1 + (i % 3)}`);
+        // A refresh replaces several files, removes one, and adds one entry to the log.
+        const child = await start(task, `${name}:${/erase$|^journal/.test(name ?? "") ? 1 : 1 + (i % 3)}`);
         const closed = once(child, "close");
         // It takes part in what another one coordinates, which fails without it unless all have stored their shares.
         if (task === "serve") await refreshByAnother().catch(() => undefined);
