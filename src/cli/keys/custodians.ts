@@ -53,7 +53,12 @@ export function registerCustodians(group: Command): void {
 async function keyRows(access: KeyAccess, name: string): Promise<readonly Row[]> {
   const known = await storedRecord(access.folder, name);
   const record = (await access.folder.successorOf?.(known)) ?? known;
-  const standby = (record.plan.mandate?.standby ?? []).map((target) => ({ ...target, shares: 0, state: "standby", problem: undefined }));
+  const standby = (record.plan.mandate?.standby ?? []).map((target) => ({
+    ...target,
+    shares: 0,
+    state: "standby",
+    problem: undefined,
+  }));
   const all = [...(await inspectKey(access, record)), ...standby];
   const standings = await access.custodians.trust?.standings(all.map(({ pin }) => pin));
   return all.map(({ pin, endpoint, state, problem, shares }, i) => {

@@ -95,7 +95,12 @@ export function printKey(
 ): void {
   const fields = { name, ...describeKey(name, record), ...more };
   // With an empty line between custodians.
-  context.print(fields, describe(forPeople(fields)).replaceAll(/ +$/gm, "").replaceAll(/(?<!custodians)\n(?= {2}pin )/g, "\n\n"));
+  context.print(
+    fields,
+    describe(forPeople(fields))
+      .replaceAll(/ +$/gm, "")
+      .replaceAll(/(?<!custodians)\n(?= {2}pin )/g, "\n\n"),
+  );
 }
 
 /** Omits empty lists, gives durations their unit, and begins a PEM block on a line of its own. */

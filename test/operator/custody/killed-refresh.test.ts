@@ -21,7 +21,13 @@ const FAILPOINTS = [...readFileSync(SOURCE, "utf8").matchAll(/failpoint\("([^"]+
 /** Those of its log, and of the requests that it gets or sends. */
 const OTHERS = {
   coordinate: ["client.before-send", "client.after-answer"],
-  serve: ["journal.before-write", "journal.before-sync", "journal.after-sync", "server.before-handle", "server.before-send"],
+  serve: [
+    "journal.before-write",
+    "journal.before-sync",
+    "journal.after-sync",
+    "server.before-handle",
+    "server.before-send",
+  ],
 };
 const MESSAGE = new TextEncoder().encode("a message");
 /** After `TURN` seconds another attempt begins. */
