@@ -1,6 +1,7 @@
 /** Figures on the ledger, in the order of docs/figures.md. */
 import type { GasFigure } from "./figure.js";
 import { attestBatch1024PerRecord, attestEnforceOf1M, attestSingle } from "./gas/attestation.js";
+import { presentationOnChain, setCredentialKey } from "./gas/anonymous-credentials.js";
 import { custodyAccountCall } from "./gas/custodyAccountCall.js";
 import { dealing32 } from "./gas/dealing32.js";
 import { deployment } from "./gas/deployment.js";
@@ -43,6 +44,8 @@ export const GAS: readonly GasFigure[] = [
   attestSingle,
   attestBatch1024PerRecord,
   attestEnforceOf1M,
+  presentationOnChain,
+  setCredentialKey,
   registerValidator,
   genesis7,
   revoke1,

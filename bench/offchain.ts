@@ -1,6 +1,7 @@
 /** Figures off the ledger, in the order of docs/figures.md. */
 import type { OffchainFigure } from "./figure.js";
 import { agentResidentMegabytes } from "./offchain/agentResidentMegabytes.js";
+import { anonymousCredentials } from "./offchain/anonymousCredentials.js";
 import { attestationCatchUpSeconds, attestationRecordBytes } from "./offchain/attestationLog.js";
 import { verdictFigures } from "./offchain/attestationVerdicts.js";
 import { certificateBytes } from "./offchain/certificateBytes.js";
@@ -79,6 +80,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   attestationRecordBytes,
   attestationCatchUpSeconds,
   ...verdictFigures,
+  ...anonymousCredentials,
   explorerIndexOverGetLogs,
   explorerBlocksPerSecond,
   explorerEventsPerSecond,

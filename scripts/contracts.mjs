@@ -17,6 +17,7 @@ const TYPES = "typechain-types";
 const STAMP = join(TYPES, ".sources");
 /** Contracts of a mesh with their linked libraries, and the account of `swarmkeep/keys`. */
 const DEPLOYED = [
+  "AnonymousCredentials",
   "AttestationLog",
   "CeremonyJudge",
   "CustodyAccount",

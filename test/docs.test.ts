@@ -77,6 +77,7 @@ describe("docs/protocol.md", () => {
       attestationRequest: "attestation request",
       attestationRecord: "attestation record",
       tpmActivation: "activation of a TPM's key",
+      credentialPeriod: "period of anonymous credentials",
     } satisfies Record<keyof typeof COSE_TYP, string>;
     for (const [name, row] of Object.entries(types)) {
       expect(rowOf(row)[2], row).to.equal(String(COSE_TYP[name as keyof typeof COSE_TYP]));

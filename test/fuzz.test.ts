@@ -7,6 +7,7 @@ import { expect } from "chai";
 import { SwarmkeepError } from "../src/statements/errors.js";
 import { attestationTargets } from "./attestation/fuzz-targets.js";
 import { certificateTargets } from "./certificate/fuzz-targets.js";
+import { credentialTargets } from "./credentials/fuzz-targets.js";
 import { custodyTargets } from "./custody/fuzz-targets.js";
 import { mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
@@ -22,6 +23,8 @@ const RUNS = 10_000;
 const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
   decodeCommitments: "test/crypto/dealing.test.ts",
   decodeElement: "test/crypto/threshold-oprf.test.ts",
+  decodeCredential: "test/credentials/scheme.test.ts",
+  decodeCredentialKey: "test/credentials/scheme.test.ts",
   decodeG2: "test/crypto/decoders.test.ts",
   // Covered by `verify` with invalid keys.
   decodePublicKey: "test/crypto/bls.test.ts",
@@ -71,6 +74,7 @@ describe("decoders with hostile inputs", () => {
       ...protocolTargets,
       ...custodyTargets,
       ...shardTargets,
+      ...credentialTargets,
       ...attestationTargets(),
       ...(await textTargets()),
     ];

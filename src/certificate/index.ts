@@ -43,3 +43,4 @@ export * from "./bundle.js";
 export * from "./shard-map.js";
 export * from "./attestation-record.js";
 export * from "./attestation-request.js";
+export { type AnonymousClaim, type AnonymousSession, verifyAnonymousPresentation } from "./anonymous-presentation.js";

@@ -29,6 +29,11 @@ const GROUPS: readonly GroupEntry[] = [
   { name: "validator", summary: "run a member of the swarm", load: () => import("./validator/validator.js") },
   { name: "device", summary: "enrol this device and prove its identity", load: () => import("./device/device.js") },
   { name: "attest", summary: "show and judge what machines run", load: () => import("./attest.js") },
+  {
+    name: "anonymous",
+    summary: "prove attestation without an identity (experimental)",
+    load: () => import("./anonymous.js"),
+  },
   { name: "shards", summary: "keys of devices in shards: generate, rotate, verify", load: () => import("./shards.js") },
   { name: "holder", summary: "store shards on a gateway-class device", load: () => import("./holder.js") },
   { name: "coap", summary: "run a gateway for devices without TCP", load: () => import("./coap.js") },

@@ -14,6 +14,7 @@ import { GatherError } from "../protocol/gather.js";
 import { type Clock, seconds, systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { COSE_ALG, type GroupAlgorithm, type KeyType, type RevocationReason } from "../statements/cose.js";
+import type { AnonymousCredentials } from "./anonymous.js";
 import type { EvidenceSource, ObtainedRecord } from "./attestation.js";
 import type { Activate, MachineEvidence } from "./evidence/settings.js";
 import { renewalTime } from "./backoff.js";
@@ -136,6 +137,8 @@ export interface Agent {
    * @param policy content of the appraisal policy's file; by default that of the last call
    */
   attest(source: EvidenceSource, options?: AskOptions & { readonly policy?: Uint8Array }): Promise<ObtainedRecord>;
+  /** Proves anonymously that this machine satisfies its appraisal policy (experimental); the code is loaded on first use. */
+  anonymous(): Promise<AnonymousCredentials>;
   /** Provides the device's key from its shards; the code is loaded on first use. */
   shards(): Promise<DeviceShards>;
   /**
@@ -250,6 +253,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   };
 
   let shards: DeviceShards | undefined;
+  let anonymous: AnonymousCredentials | undefined;
   const agent: Agent = {
     provisioning,
     get trust() {
@@ -428,6 +432,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       if (given !== undefined) await store.saveAttestationPolicy(given);
       await store.saveAttestation(record.encoded);
       return record;
+    },
+
+    async anonymous() {
+      const { createAnonymousCredentials } = await import("./anonymous.js");
+      const attest = async (signal?: AbortSignal): Promise<unknown> =>
+        agent.attest((await agent.evidence()).source, signal && { signal });
+      return (anonymous ??= createAnonymousCredentials({ ...context, keystore, attest }));
     },
 
     async shards() {

@@ -17,6 +17,7 @@
  * In the examples, `agent`, `keystore` and `store` belong to an open device, and `provisioning` and `secret` to a delivery.
  */
 export * from "./agent.js";
+export type { AnonymousCredentials, CredentialEvent, ObtainOptions } from "./anonymous.js";
 export * from "./backoff.js";
 export * from "./head-file.js";
 export * from "./identity.js";

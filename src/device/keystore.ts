@@ -38,6 +38,10 @@ export interface DeviceKeystore {
   shardRoot?(): Promise<Uint8Array | undefined>;
   /** Stores the root that was delivered with the device's first shards. Missing if `shardRoot` is. */
   keepShardRoot?(root: Uint8Array): Promise<void>;
+  /** The device's anonymous credentials, encoded; undefined if it has none. If missing, they are only kept in memory. */
+  anonymousCredentials?(): Promise<Uint8Array | undefined>;
+  /** Replaces them. Missing if `anonymousCredentials` is. */
+  keepAnonymousCredentials?(encoded: Uint8Array): Promise<void>;
   /** Erases all keys except the identity and these. */
   keepOnly(keys: readonly DeviceKey[]): Promise<void>;
   /** Erases keys in memory. */
@@ -60,6 +64,7 @@ const PURPOSE = {
   preSharedKey: "device pre-shared key",
   key: "device key",
   shardRoot: "device shard root",
+  credentials: "device anonymous credentials",
 } as const;
 /** File name of the device's shard root in a delivery and a keystore. */
 export const SHARD_ROOT_FILE = "shard-root.sealed";
@@ -69,6 +74,7 @@ const FILE = {
   preSharedKey: "psk.sealed",
   keys: "keys",
   shardRoot: SHARD_ROOT_FILE,
+  credentials: "credentials.sealed",
 } as const;
 
 /** A file of a delivery whose content is sealed. */
@@ -161,6 +167,8 @@ export async function openSealedKeystore(folder: DataFolder, passphrase: string)
     },
     shardRoot: () => sealer.readIfPresent(folder.file(FILE.shardRoot), PURPOSE.shardRoot),
     keepShardRoot: (root) => sealShardRoot(sealer, (name) => folder.file(name), root),
+    anonymousCredentials: () => sealer.readIfPresent(folder.file(FILE.credentials), PURPOSE.credentials),
+    keepAnonymousCredentials: (encoded) => sealer.write(folder.file(FILE.credentials), PURPOSE.credentials, encoded),
     async keepOnly(keys) {
       const kept = new Set(keys.map((key) => basename(pathOf(key))));
       const files = await readdir(await folder.folder(FILE.keys));

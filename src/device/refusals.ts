@@ -17,7 +17,7 @@ const MAXIMUM_K = 0xffff_ffff;
  */
 const PASSING: ReadonlySet<string> = new Set(["not-in-office", "session-unknown"]);
 /** Errors during a handover between committees, which takes some seconds; afterwards the same request is answered. */
-const HANDING_OVER: ReadonlySet<string> = new Set([...PASSING, "counters-pending"]);
+const HANDING_OVER: ReadonlySet<string> = new Set([...PASSING, "counters-pending", "credential-key-pending"]);
 /** The ledger's time is in another period, given in `details.current`. */
 export const WRONG_PERIOD = "wrong-period";
 

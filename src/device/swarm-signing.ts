@@ -61,7 +61,7 @@ interface BlsCombiner<Part> {
 }
 
 /** Verifies the swarm signature alone. Only if it is invalid, it verifies each partial signature to find the senders. */
-function blsCombiner<Part>(
+export function blsCombiner<Part>(
   mesh: Mesh,
   checks: SigningChecks,
   message: Uint8Array,

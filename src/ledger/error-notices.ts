@@ -38,6 +38,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ConstantMismatch: [
     "The first commitment of a dealing for new keys does not match C_0 of the proof: x, y or flags differ.",
   ],
+  CredentialKeyNotInForce: ["Key `number` is unknown, or not valid in period `period`: obtain a new credential."],
   DealingMismatch: ["One-time key, commitments, sealed share or path do not match the dealing of `dealer`."],
   DealingsChanged: ["The outcome is for the dealings `given`, but the good dealings are `good`."],
   EarlierFirst: ["Epoch `earlier` was measured too, and must be credited or paid before `epoch`."],
@@ -68,6 +69,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   InsufficientGas: ["`precompile` needs `price` gas and the caller left less: send the transaction with more gas."],
   InvalidCommitteeSize: ["A committee has 4 to 32 seats, not `seats`."],
+  InvalidCredentialKey: ["A point of the key for credentials is infinity or outside the subgroup."],
   InvalidDealingProof: ["The dealing's proof of knowledge is not valid for this mesh, ceremony, attempt and dealer."],
   InvalidDstLength: ["The domain separation tag has `length` bytes: give 1 to 255 (RFC 9380, section 3.1)."],
   InvalidEndpoint: ["An endpoint has 1 to 255 visible ASCII characters; this one has `length` bytes."],
@@ -95,6 +97,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   InvalidOwner: ["The owner's key is infinity, not canonical, off the curve or outside its subgroup."],
   InvalidParameter: ["The parameter `parameter` cannot have the value `value`: {Parameters} has the limits."],
   InvalidPathLength: ["The path has `actual` siblings; this position requires `expected`."],
+  InvalidPeriod: ["A period lasts 60 to 86,400 seconds, not `periodSeconds`."],
   InvalidPointLength: ["An encoded point has `expected` bytes, not `actual`."],
   InvalidPolicy: [
     "A policy cannot have the value `value` for `field`: a lifetime is 60 s to 366 days, a quota at least 1, join methods are 1 to 15, and a grace period is at most 366 days.",
@@ -104,6 +107,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   InvalidPredecessor: [
     "`predecessor` is not an anchor of this mesh with an accepted genesis: give the one in office, or zero for a new mesh.",
+  ],
+  InvalidPresentation: [
+    "The presentation is not valid for this policy, contract, account and challenge in period `period`.",
   ],
   InvalidReason: ["A final revocation cannot have the reason `reason`: give 0, 1, 3, 4, 5, 9 or 10."],
   InvalidReceivingKey: ["The receiving key is not a point of the subgroup, or is infinity."],
@@ -201,6 +207,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   RotationOff: ["Rotation is off: the genesis has 0 for the parameter epochSeconds."],
   ScopeNotGranted: ["`scope` lies in none of the grant's scopes."],
   SeatOutOfRange: ["Seats are numbered from 1 to 255, not `seat`."],
+  SessionNotAdmitted: ["`account` is not admitted in this period: submit a presentation for it."],
   SignedCallsExpired: ["The calls were signed for a time until `deadline`, which has passed."],
   StatementExpired: ["The statement was valid until `expiry`: ask the swarm for a new one."],
   StatementUsed: ["The statement with this digest was already used."],
@@ -244,6 +251,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   WrongCaller: ["Only `expected` may call this, not `caller`."],
   WrongCeremony: ["Ceremony `given` is not the newest one, which is `newest` (0: there was none)."],
   WrongCommittee: ["These accounts are not the committee of `epoch`, whose hash is `expected`."],
+  WrongCredentialKey: ["The next key for credentials has number `expected`, not `number`: another one was set first."],
   WrongDeadlines: ["The deadlines of word `word` do not have the root `root` of the newest batch: request them again."],
   WrongEpoch: ["After epoch `current` comes the next one, not `epoch`."],
   WrongGeneration: [

@@ -39,6 +39,12 @@ export const PATH = {
   attestationLeaves: "/v1/attestation/leaves",
   /** With a root in hexadecimal digits, and `from`: a page of deadlines (src/protocol/attestation-deadlines.ts). */
   attestationDeadlines: "/v1/attestation/deadlines",
+  /** Anonymous credentials (src/protocol/credentials/messages.ts); the last three are for members. */
+  credential: "/v1/credential",
+  credentialPeriod: "/v1/credential/period",
+  credentialContribution: "/v1/credential/contribution",
+  credentialKey: "/v1/credential/key",
+  credentialDealings: "/v1/credential/dealings",
   preSharedKeys: "/v1/psk",
   enrolmentCodes: "/v1/codes",
   hostNames: "/v1/host-names",

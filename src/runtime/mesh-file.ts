@@ -50,6 +50,8 @@ export interface MeshFile extends CompanionAddresses {
   readonly rootCertificate: Uint8Array;
   /** SHA-256 of `rootCertificate`. */
   readonly rootFingerprint: Uint8Array;
+  /** Contract of anonymous credentials; undefined unless the operator has enabled them. */
+  readonly anonymousCredentials?: string;
 }
 
 /** @throws SwarmkeepError `mesh-file-damaged`, and those of files. */
@@ -74,6 +76,7 @@ export function formatMeshFile(mesh: MeshFile): string {
     rootCertificate: pem("CERTIFICATE", rootCertificate),
     rootFingerprint: Buffer.from(rootFingerprint).toString("hex"),
     ...companionsOf(mesh),
+    anonymousCredentials: mesh.anonymousCredentials,
   };
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }
@@ -119,6 +122,7 @@ export function parseMeshFile(text: string, path: string): MeshFile {
     rootCertificate,
     rootFingerprint,
     ...Object.fromEntries(COMPANIONS.filter((name) => fields[name] !== undefined).map((name) => [name, address(name)])),
+    ...(fields["anonymousCredentials"] !== undefined && { anonymousCredentials: address("anonymousCredentials") }),
   };
 }
 

@@ -30,6 +30,7 @@ export const COSE_TYP = {
   attestationRequest: 65012,
   attestationRecord: 65013,
   tpmActivation: 65014,
+  credentialPeriod: 65026,
 } as const;
 
 /**

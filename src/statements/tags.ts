@@ -9,6 +9,8 @@ export const DST = {
   signature: "BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_",
   /** Proofs of possession of a validator's identity key. */
   possession: "BLS_POP_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_",
+  /** Bases of anonymous credentials. */
+  credential: "BLS_CREDENTIAL_BLS12381G2_XMD:SHA-256_SSWU_RO_SWARMKEEP_",
 } as const;
 
 /** Prefixes of hashes and `info` strings of HKDF (docs/protocol.md, sections 4, 6, 7, 13 and 15). */
@@ -71,6 +73,13 @@ export const TAG = {
   custodyData: "swarmkeep/custody-data/v1",
   /** Data to which evidence of a machine is bound (section 22). */
   attestationNonce: "swarmkeep/attestation-nonce/v1",
+  /** Anonymous credentials (section 26): the dealing of their key, their issuance, and proofs. */
+  credentialRound: "swarmkeep/credential-round/v1",
+  credentialContribution: "swarmkeep/credential-contribution/v1",
+  credentialClaim: "swarmkeep/credential-claim/v1",
+  credentialBlinding: "swarmkeep/credential-blinding/v1",
+  credentialRequest: "swarmkeep/credential-request/v1",
+  credentialProof: "swarmkeep/credential-proof/v1",
   /** Not part of the protocol: files on the local disk. */
   sealedFile: "swarmkeep/sealed-file/v1",
   journalRecord: "swarmkeep/journal-record/v1",

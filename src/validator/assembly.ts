@@ -21,12 +21,14 @@ import type { Logger } from "../runtime/log.js";
 import type { MeshFile } from "../runtime/mesh-file.js";
 import type { Metrics } from "../runtime/metrics.js";
 import { AcmeService } from "./acme/service.js";
-import { validatorAt } from "./network/caller.js";
 import { isAttestedValidator } from "./attestation/attested-validators.js";
+import { routesWithCaller, validatorAt } from "./network/caller.js";
 import type { LogKeeper } from "./attestation/log-keeper.js";
 import { openAttestationLog } from "./attestation/open-log.js";
 import { VerdictChecks } from "./attestation/verdict-checks.js";
 import { CeremonyRunner, TURN_SECONDS } from "./committee/ceremony.js";
+import type { KeyKeeper } from "./credentials/key-keeper.js";
+import { openCredentials } from "./credentials/open-credentials.js";
 import { EstService } from "./est/service.js";
 import { formerKeys } from "./committee/generations.js";
 import { Holding } from "./shards/holding.js";
@@ -87,6 +89,8 @@ export interface Parts {
   readonly custodian: Custodian | undefined;
   /** Undefined if the mesh has no log of attestation records. */
   readonly attestationLog: LogKeeper | undefined;
+  /** Undefined if the mesh has no anonymous credentials. */
+  readonly credentialKeys: KeyKeeper | undefined;
   readonly reach: ReachWatch;
   readonly est: EstService;
   readonly acme: AcmeService;
@@ -297,6 +301,19 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
           atEnd,
         });
 
+  const credentials = await openCredentials({
+    ...issuing,
+    address: mesh.anonymousCredentials,
+    secret: keys.blsSecret,
+    peers: () => committeeTerm.speaking?.peers,
+    source,
+    sender,
+    bls,
+    log,
+    folder,
+    atEnd,
+  });
+
   const reach = new ReachWatch({ projection, account, clock, log });
   const holding = new Holding({
     context,
@@ -363,10 +380,15 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     holding,
     custodian,
     attestationLog: attestations?.keeper,
+    credentialKeys: credentials.keeper,
     reach,
     est,
     acme,
-    routes: [...routes, ...(custodian === undefined ? [] : custodyRoutes(custodian, calling))],
+    routes: [
+      ...routes,
+      ...routesWithCaller(credentials.routes, calling),
+      ...(custodian === undefined ? [] : custodyRoutes(custodian, calling)),
+    ],
     memberOf,
   };
 }

@@ -270,6 +270,7 @@ class Validator implements RunningValidator {
       });
       // Not awaited: it asks other members.
       void attestationLog?.advance(finalised);
+      void parts.credentialKeys?.advance(finalised);
       const deleted = await holding.deleteExpired();
       if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");
       const keys = (await custodian?.deleteDue()) ?? [];

@@ -142,6 +142,8 @@ export class Validator {
   onCall: (call: Call) => void = () => undefined;
   /** Handler of the paths of shards and of attestation, if a test has one. */
   holder: ((call: Call) => Promise<Uint8Array> | Uint8Array) | undefined;
+  /** Handler of the paths of anonymous credentials, if a test has one. */
+  credentials: ((call: Call) => Promise<Uint8Array>) | undefined;
   readonly signed = new Map<string, Uint8Array>();
   readonly preSharedKeys = new Map<string, Uint8Array>();
   submitted = 0;
@@ -251,6 +253,10 @@ export class Validator {
 
   /** Handles the same requests as `handle`, and those of `holder`. */
   async answer(call: Call): Promise<Result> {
+    if (this.credentials !== undefined && call.path.startsWith(PATH.credential)) {
+      this.calls.push(call.path);
+      return { body: await this.credentials(call) };
+    }
     const isHolders =
       call.path.startsWith(PATH.shardMap) ||
       [PATH.shards, PATH.attestation, PATH.tpmActivation].some((one) => one === call.path);

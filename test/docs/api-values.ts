@@ -4,11 +4,13 @@ import { join } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
+import { presentToVerifier } from "../../src/certificate/anonymous-presentation.js";
 import * as verify from "../../src/certificate/index.js";
 import { openCustodyKeys } from "../../src/operator/custody/index.js";
 import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
 import * as shards from "../../src/shards/index.js";
 import * as fixtures from "../certificate/fixtures.js";
+import { Dealer, POLICY, random } from "../credentials/dealer.js";
 import { PASSPHRASE, keySecret, makeDevice } from "../device/device-fixture.js";
 import { TestMesh } from "../device/mesh-fixture.js";
 import { PASSPHRASE as CLIENT_PASSPHRASE, keysClient, startCustodians } from "../operator/custody/custodian-servers.js";
@@ -63,7 +65,9 @@ export async function verifyValues(): Promise<Record<string, unknown>> {
   const authority = verify.meshAuthority(fixtures.facts);
   const list = { number: 7, base: undefined, thisUpdate: now, nextUpdate: now + 900, entries: [] };
   const member = fixtures.memberFields();
+  const session = { audience: "gate 7", sessionKey: seed("session key"), challenge };
   return {
+    anonymous: { ...session, policy: POLICY, presentation: presentToVerifier(new Dealer().held(), session, random) },
     now,
     meshId,
     trust,

@@ -25,7 +25,7 @@ const OF_RELEASE_1: readonly StatementName[] = ["Rekey", "Resize"];
 
 describe("the ledger and the programs have the same", () => {
   it("every statement's type, and its hash", () => {
-    const libraries = ["Statements", "CustodyStatements", "AttestationStatements"].map((name) =>
+    const libraries = ["Statements", "CustodyStatements", "AttestationStatements", "CredentialStatements"].map((name) =>
       readFileSync(new URL(`../../contracts/libraries/${name}.sol`, import.meta.url), "utf8"),
     );
     const onLedger = [...libraries.join("").matchAll(/=\s+keccak256\(\s*"(\w+)\((.*)\)"/g)].map(([, name, fields]) => [

@@ -18,6 +18,7 @@ import { parseCount } from "../../runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../shared/command.js";
 import { type KeystoreOptions, checkedRpc, choose, fastKeystore, keystoreCost } from "../shared/options.js";
 import { meshFileOf, text, withOperator } from "../shared/sessions.js";
+import { registerAnonymousCredentials } from "./anonymous-credentials.js";
 import { registerGovernance } from "./govern.js";
 import { registerMigrate } from "./migrate.js";
 import { registerRecover } from "./recover.js";
@@ -77,6 +78,7 @@ export function register(group: Command): void {
     .command("attestation-log")
     .description("add the log of attestation records to a mesh that has none, and to its mesh file")
     .action(action(attestationLog));
+  registerAnonymousCredentials(group);
   registerGovernance(group);
   registerRecover(group);
   registerMigrate(group);

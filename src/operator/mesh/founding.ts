@@ -97,6 +97,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
       return created;
     });
 
+    const anonymousCredentials = isFounded ? (await operator.meshFile()).anonymousCredentials : undefined;
     const mesh: MeshFile = {
       meshId: getBytes(meshId),
       chainId: options.chainId,
@@ -107,6 +108,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
       rootCertificate: operator.root.certificate,
       rootFingerprint: fingerprintOf(operator.root.certificate),
       ...companions,
+      ...(anonymousCredentials !== undefined && { anonymousCredentials }),
     };
     await writeMeshFile(operator.folder.file("mesh.json"), mesh);
     return { mesh, addresses };

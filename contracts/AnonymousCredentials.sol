@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.37;
+
+import {MeshCompanion} from "./MeshCompanion.sol";
+import {IAnonymousCredentials} from "./interfaces/IAnonymousCredentials.sol";
+import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
+import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
+import {BLS12381} from "./libraries/BLS12381.sol";
+import {CredentialProof} from "./libraries/CredentialProof.sol";
+import {CredentialStatements} from "./libraries/CredentialStatements.sol";
+
+/// @title Implements {IAnonymousCredentials}
+contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
+    uint32 private constant MINIMUM_PERIOD = 60;
+    uint32 private constant MAXIMUM_PERIOD = 1 days;
+
+    /// @dev Members prove these two slots by their position.
+    Newest private _newest;
+    mapping(uint64 number => CredentialProof.Key) private _keys;
+    /// @dev The last period of each replaced key.
+    mapping(uint64 number => uint64 period) private _lastPeriods;
+
+    constructor(ITrustAnchor anchor_, uint32 periodSeconds) MeshCompanion(anchor_) {
+        if (periodSeconds < MINIMUM_PERIOD || periodSeconds > MAXIMUM_PERIOD) revert InvalidPeriod(periodSeconds);
+        _newest.periodSeconds = periodSeconds;
+    }
+
+    /// @inheritdoc IAnonymousCredentials
+    function setKey(
+        uint64 number,
+        CredentialProof.Key calldata key,
+        bytes32 dealingsHash,
+        BLS12381.G2Point calldata signature
+    ) external {
+        uint64 previous = _newest.number;
+        if (number != previous + 1) revert WrongCredentialKey(number, previous + 1);
+        if (!(BLS12381.isValidPublicKey(key.x) && BLS12381.isValidPublicKey(key.y) && BLS12381.isValidPublicKey(key.z)))
+            revert InvalidCredentialKey();
+        uint64 epoch = _groupKeys().epoch();
+        _requireSwarmSignature(
+            CredentialStatements.credentialKey(number, epoch, keccak256(abi.encode(key)), dealingsHash),
+            signature
+        );
+
+        if (previous != 0) _lastPeriods[previous] = _lastPeriodOfNewest();
+        _newest = Newest(number, epoch, _newest.periodSeconds, dealingsHash);
+        _keys[number] = key;
+        emit CredentialKeySet(number, epoch, key, dealingsHash);
+    }
+
+    /// @inheritdoc IAnonymousCredentials
+    function verify(
+        bytes32 policy,
+        address sessionKey,
+        bytes32 challenge,
+        bytes calldata presentation
+    ) external view returns (uint64 validUntil) {
+        uint64 period = _periodAt(block.timestamp);
+        if (presentation.length < 8) revert InvalidPresentation(period);
+        uint64 number = uint64(bytes8(presentation));
+        if (!isInForce(number)) revert CredentialKeyNotInForce(number, period);
+        bytes32 context = keccak256(abi.encode(block.chainid, msg.sender, sessionKey, challenge));
+        if (!CredentialProof.verify(_keys[number], CredentialProof.claimOf(policy, period), context, presentation[8:]))
+            revert InvalidPresentation(period);
+        return (period + 1) * _newest.periodSeconds;
+    }
+
+    /// @inheritdoc IAnonymousCredentials
+    function newest() external view returns (Newest memory) {
+        return _newest;
+    }
+
+    /// @inheritdoc IAnonymousCredentials
+    function keyOf(uint64 number) external view returns (CredentialProof.Key memory) {
+        return _keys[number];
+    }
+
+    /// @inheritdoc IAnonymousCredentials
+    function isInForce(uint64 number) public view returns (bool) {
+        if (number == 0) return false;
+        return _periodAt(block.timestamp) <= (number == _newest.number ? _lastPeriodOfNewest() : _lastPeriods[number]);
+    }
+
+    /// @dev The last period for which the holders of the newest key may have issued credentials; 0 if their successors
+    /// have left office too, since the end of their term is then unknown.
+    function _lastPeriodOfNewest() private view returns (uint64) {
+        IGroupKeys groupKeys = _groupKeys();
+        uint64 epoch = groupKeys.epoch();
+        if (epoch > _newest.epoch + 1) return 0;
+        uint256 end = epoch == _newest.epoch ? block.timestamp : groupKeys.since();
+        return _periodAt(end + _newest.periodSeconds / 4);
+    }
+
+    function _periodAt(uint256 time) private view returns (uint64) {
+        return uint64(time / _newest.periodSeconds);
+    }
+}

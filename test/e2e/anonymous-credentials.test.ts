@@ -1,0 +1,108 @@
+/** Scenario: an operator enables anonymous credentials in a running mesh, and a machine uses them under two committees. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { Contract, ContractFactory, Wallet } from "ethers";
+import { artifacts } from "hardhat";
+
+import { withSender } from "../../src/operator/ledger.js";
+import { KEY_TYPE } from "../../src/statements/cose.js";
+import { makeFleet, openFrom } from "./devices.js";
+import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { command, succeed } from "./processes.js";
+import { eventually } from "./waiting.js";
+
+const ROTATING = {
+  epochSeconds: 40,
+  phaseSeconds: 30,
+  probationSeconds: 60,
+  probationHeads: 2,
+  headSeconds: 4,
+} as const;
+const SESSION = [`--session-key=${"11".repeat(32)}`, `--challenge=${"22".repeat(16)}`, "--audience=gate 7"];
+
+describe("anonymous credentials in a swarm of processes", function () {
+  this.timeout(600_000);
+  let mesh: LocalMesh;
+  let data: string;
+  const file = (name: string): string => join(mesh.folder, name);
+  tellLogsOnFailure(() => mesh);
+
+  before(async () => {
+    mesh = await LocalMesh.found({ validators: 4, parameters: ROTATING });
+    const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
+    const device = await openFrom(fleet, 0);
+    await device.agent.enrol().finally(() => device.agent.close());
+    data = `--data=${device.path}`;
+  });
+  after(() => mesh?.close());
+
+  it("are off by default, and then prove attestation to a verifier and a contract under each committee", async () => {
+    await writeFile(file("kernel"), "kernel 1");
+    const measured = ["--evidence=software", `--file=${file("kernel")}`];
+    const policy = `--policy=${file("policy.json")}`;
+    await succeed(["attest", "evidence", ...measured, `--out=${file("good.evidence")}`]);
+    await succeed([
+      "attest",
+      "policy",
+      "init",
+      `--from=${file("good.evidence")}`,
+      "--age=7d",
+      `--out=${file("policy.json")}`,
+    ]);
+    await succeed(["attest", data, policy, ...measured]);
+    expect((await command(["anonymous", "obtain", data]).ended).stderr).to.contain("(credentials-off)");
+
+    const enable = ["mesh", "anonymous-credentials", `--data=${file("operator")}`, "--json"];
+    const enabled = await succeed([...enable, "--period=24h"]);
+    expect(await succeed(enable)).to.equal(enabled);
+    expect((await command([...enable, "--period=1h"]).ended).stderr).to.contain("period-fixed");
+    await Promise.all(mesh.validators.map((validator) => validator.restart()));
+
+    const obtain = async () =>
+      JSON.parse(await succeed(["anonymous", "obtain", data, "--json"])) as { keyNumber: number; policy: string };
+    const first = await eventually("the committee has a key", obtain, 240);
+    const { abi, bytecode } = await artifacts.readArtifact("AttestedSessions");
+    const { anonymousCredentials } = JSON.parse(enabled) as { anonymousCredentials: string };
+    const deployment = await new ContractFactory(abi, bytecode).getDeployTransaction(
+      anonymousCredentials,
+      `0x${first.policy}`,
+    );
+    const relay = (call: { readonly to?: string; readonly data: string }) =>
+      withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
+        sender.send({ ...call, action: "relay" }),
+      );
+    const to = (await relay({ data: deployment.data })).created as string;
+    const sessions = new Contract(to, abi, mesh.ledger.endpoint.provider);
+
+    const root = `--root=${Buffer.from(mesh.mesh.rootFingerprint).toString("hex")}`;
+    const verify = [
+      "anonymous",
+      "verify",
+      file("shown"),
+      policy,
+      root,
+      `--bundle=${join(data.slice(7), "bundle.cbor")}`,
+    ];
+    const verifier = [...verify, `--data=${file("verifier")}`, ...SESSION];
+    /** Returns the number of the key, which has to be above `after`. */
+    async function presented(after: number): Promise<number | undefined> {
+      const { keyNumber } = await obtain();
+      if (keyNumber <= after) return undefined;
+      await succeed(["anonymous", "present", data, ...SESSION, `--out=${file("shown")}`]);
+      expect(await succeed(verifier)).to.match(new RegExp(`^accepted[^]+keyNumber +${keyNumber}\\n`));
+      const { address } = Wallet.createRandom();
+      const shown = await succeed(["anonymous", "present", data, `--contract=${to}`, `--session-key=${address}`]);
+      const { gasUsed } = await relay({ to, data: sessions.interface.encodeFunctionData("admit", [address, shown]) });
+      expect(gasUsed).to.be.at.most(350_000n);
+      expect(await sessions.getFunction("admittedUntil")(address)).to.be.above(0n);
+      return keyNumber;
+    }
+    // Repeated, since the period may end, and a busy machine may see several committees during one attempt.
+    const earlier = await eventually("a credential is presented", () => presented(0), 240);
+    expect((await command([...verifier, "--audience=gate 8"]).ended).code).to.equal(4);
+
+    await eventually("a credential of the next committee is presented", () => presented(earlier), 240);
+  });
+});
