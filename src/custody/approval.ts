@@ -1,7 +1,7 @@
 /**
  * Approval of a change that gives shares to new custodians or replaces the policy. The customer alone cannot make it: each old
  * custodian accepts it only after other users of the key have requested the same change, or after the delay of the policy, during
- * which every user can cancel it.
+ * which every user can cancel it. A policy can require both.
  */
 import { equalBytes } from "../crypto/bytes.js";
 import { SwarmkeepError } from "../statements/errors.js";
@@ -23,13 +23,20 @@ export interface ApprovalTimes {
   readonly nowSeconds: number;
   /** Seconds in which a change can be cancelled, by the policy in force: the next one could have a shorter delay. */
   readonly delay: number;
-  /** Other users whose approval replaces the delay, by the policy in force. */
+  readonly rule: ChangeRule;
+}
+
+/** What a change takes, by the policy in force. */
+export interface ChangeRule {
+  /** Of other users. */
   readonly approvals: number;
+  /** Whether it takes the approvals and the delay, instead of either. */
+  readonly needsBoth: boolean;
 }
 
 /** With fewer approvals than operations and deletions take, a change of the policy would be a way around these. */
-export function changeApprovals({ approvals = 0, deletionApprovals = 0 }: KeyPolicy): number {
-  return Math.max(1, approvals, deletionApprovals);
+export function changeRule({ approvals = 0, deletionApprovals = 0, changeApprovals = 0 }: KeyPolicy): ChangeRule {
+  return { approvals: Math.max(1, approvals, deletionApprovals, changeApprovals), needsBoth: changeApprovals > 0 };
 }
 
 function withoutNonce(plan: KeyPlan): Uint8Array {
@@ -63,31 +70,35 @@ export function requestedChange(known: readonly RequestedChange[], plan: KeyPlan
   return known.find((change) => equalBytes(change.plan, encoded));
 }
 
-/** When the customer may carry out the change, in seconds since 1970; 0 if it may now. */
+/** When the customer may carry out the change at the earliest, in seconds since 1970; 0 if it may now. */
 export function acceptedFrom(
   change: RequestedChange,
   { customer }: KeyPlan,
-  { nowSeconds, approvals }: ApprovalTimes,
+  { nowSeconds, rule }: ApprovalTimes,
 ): number {
-  const isApproved = change.users.filter((user) => !equalBytes(user, customer)).length >= approvals;
-  return isApproved || nowSeconds >= change.due ? 0 : change.due;
+  const isApproved = change.users.filter((user) => !equalBytes(user, customer)).length >= rule.approvals;
+  const isDue = nowSeconds >= change.due;
+  return (rule.needsBoth ? isApproved && isDue : isApproved || isDue) ? 0 : change.due;
 }
 
 /** @throws SwarmkeepError `custody-approval` unless this change was requested, and approved or due */
 export function expectApproved(known: readonly RequestedChange[], plan: KeyPlan, times: ApprovalTimes): void {
   const change = requestedChange(known, plan);
   const from = change ? acceptedFrom(change, plan, times) : times.nowSeconds + times.delay;
-  if (from !== 0) throw awaitingApproval(from, times.approvals);
+  if (from !== 0) throw awaitingApproval(from, times.rule);
 }
 
 /** @param from seconds since 1970 */
-export function awaitingApproval(from: number, approvals: number): SwarmkeepError {
+export function awaitingApproval(from: number, { approvals, needsBoth }: ChangeRule): SwarmkeepError {
   const others = approvals === 1 ? "another user approves" : `${approvals} other users approve`;
-  return new SwarmkeepError(`custodians accept this change from ${when(from)} on, or once ${others}`, {
-    kind: "refused",
-    code: "custody-approval",
-    advice:
-      "Have other users of the key run the same command, or wait; then run it again. `swarmkeep keys rotate NAME --cancel` cancels the change.",
-    details: { from },
-  });
+  return new SwarmkeepError(
+    `custodians accept this change from ${when(from)} on, ${needsBoth ? "if" : "or once"} ${others}`,
+    {
+      kind: "refused",
+      code: "custody-approval",
+      advice:
+        "Have other users of the key run the same command, or wait for that time; then run it again. `swarmkeep keys rotate NAME --cancel` cancels the change.",
+      details: { from },
+    },
+  );
 }

@@ -3,7 +3,7 @@
  * checks it by itself before it commits to a signature.
  */
 import type { CborValue } from "../certificate/cbor.js";
-import { type Reader, bytes, extendedTuple, list, oneOf, tuple, uint } from "../certificate/reader.js";
+import { type Reader, bytes, extendedTuple, list, oneOf, uint } from "../certificate/reader.js";
 import { malformed } from "../certificate/refusal.js";
 import { equalBytes } from "../crypto/bytes.js";
 import { SwarmkeepError } from "../statements/errors.js";
@@ -31,6 +31,8 @@ export interface KeyPolicy {
   readonly approvals?: number;
   /** Other users that have to approve a deletion before the delay begins. */
   readonly deletionApprovals?: number;
+  /** Other users that have to approve a change, which then also waits for the delay. Without them, either is enough (`approval.ts`). */
+  readonly changeApprovals?: number;
 }
 
 export const MAXIMUM_USERS = 32;
@@ -39,7 +41,8 @@ const LATEST = 253_402_300_799;
 export const DELETION_DELAY = { minimum: 3_600, maximum: 366 * 86_400, standard: 7 * 86_400 } as const;
 
 /** The item that policies with one of these rules have. Others omit it, and so keep the digests of earlier versions. */
-type Rules = Required<Pick<KeyPolicy, "hours" | "approvals" | "deletionApprovals">>;
+type Rules = Required<Pick<KeyPolicy, "hours" | "approvals" | "deletionApprovals">> &
+  Pick<KeyPolicy, "changeApprovals">;
 const readParts = extendedTuple<Omit<KeyPolicy, keyof Rules>, { rules: Rules }>(
   {
     users: list(bytes(32), 1, MAXIMUM_USERS),
@@ -49,30 +52,42 @@ const readParts = extendedTuple<Omit<KeyPolicy, keyof Rules>, { rules: Rules }>(
     deletionDelay: uint(DELETION_DELAY.maximum),
   },
   {
-    rules: tuple<Rules>({
-      hours: readHours,
-      approvals: uint(MAXIMUM_USERS),
-      deletionApprovals: uint(MAXIMUM_USERS),
-    }),
+    rules: extendedTuple<Omit<Rules, "changeApprovals">, { changeApprovals: number }>(
+      {
+        hours: readHours,
+        approvals: uint(MAXIMUM_USERS),
+        deletionApprovals: uint(MAXIMUM_USERS),
+      },
+      { changeApprovals: uint(MAXIMUM_USERS) },
+    ),
   },
 );
 
 export const readPolicy: Reader<KeyPolicy> = (value, field) => {
   const { rules, ...policy } = readParts(value, field);
   if (rules === undefined) return policy;
+  if (rules.changeApprovals === 0) throw malformed(`${field}.rules.changeApprovals`, "is omitted if it is 0");
   if (hasRules(rules)) return { ...policy, ...rules };
   throw malformed(`${field}.rules`, "is omitted if there are none");
 };
 
-function hasRules({ hours = [], approvals = 0, deletionApprovals = 0 }: Partial<Rules>): boolean {
-  return hours.length > 0 || approvals > 0 || deletionApprovals > 0;
+function hasRules({ hours = [], approvals = 0, deletionApprovals = 0, changeApprovals = 0 }: Partial<Rules>): boolean {
+  return hours.length > 0 || approvals > 0 || deletionApprovals > 0 || changeApprovals > 0;
 }
 
 export function policyValue(policy: KeyPolicy): CborValue {
-  const { users, operations, dailyLimit, expires, deletionDelay, hours = [] } = policy;
+  const { users, operations, dailyLimit, expires, deletionDelay, hours = [], changeApprovals = 0 } = policy;
   const parts = [[...users], [...operations], dailyLimit, expires, deletionDelay];
   if (!hasRules(policy)) return parts;
-  return [...parts, [hoursValue(hours), policy.approvals ?? 0, policy.deletionApprovals ?? 0]];
+  return [
+    ...parts,
+    [
+      hoursValue(hours),
+      policy.approvals ?? 0,
+      policy.deletionApprovals ?? 0,
+      ...(changeApprovals === 0 ? [] : [changeApprovals]),
+    ],
+  ];
 }
 
 /** Users who can approve what one of them asks for. */
@@ -82,9 +97,9 @@ export function otherUsers(users: readonly Uint8Array[]): number {
 
 /** Why the approvals of a policy are impossible; undefined if they are not. @param kind of the key */
 export function approvalProblem(policy: KeyPolicy, kind: string): string | undefined {
-  const { users, operations, approvals = 0, deletionApprovals = 0 } = policy;
+  const { users, operations, approvals = 0, deletionApprovals = 0, changeApprovals = 0 } = policy;
   const others = otherUsers(users);
-  const most = Math.max(approvals, deletionApprovals);
+  const most = Math.max(approvals, deletionApprovals, changeApprovals);
   if (most > others) return `it requires ${most} approvals, and names ${others} other users`;
   if (approvals === 0) return undefined;
   // The content of both differs each time, so that nothing could be approved beforehand.

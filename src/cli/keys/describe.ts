@@ -74,6 +74,7 @@ export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Pri
     hours: policy.hours?.length ? policy.hours.map(describeHours) : undefined,
     approvals: policy.approvals || undefined,
     deletionApprovals: policy.deletionApprovals || undefined,
+    changeApprovals: policy.changeApprovals || undefined,
   };
 }
 

@@ -24,11 +24,19 @@ export interface PolicyOptions {
   readonly hours?: readonly string[];
   readonly approvals?: string;
   readonly deletionApprovals?: string;
+  readonly changeApprovals?: string;
 }
 
 type PolicySettings = Pick<
   KeySettings,
-  "users" | "operations" | "dailyLimit" | "deletionDelay" | "hours" | "approvals" | "deletionApprovals"
+  | "users"
+  | "operations"
+  | "dailyLimit"
+  | "deletionDelay"
+  | "hours"
+  | "approvals"
+  | "deletionApprovals"
+  | "changeApprovals"
 >;
 
 type MandateSettings = Pick<KeySettings, "standby" | "silence" | "refresh">;
@@ -45,6 +53,7 @@ export function withRules(command: Command): Command {
     .option("--hours <hours...>", 'when the key may be used, in UTC: "mon-fri 08:00-18:00"; `any` for always')
     .option("--approvals <n>", "other users that have to approve each operation (`keys approve`)")
     .option("--deletion-approvals <n>", "other users that have to approve a deletion (default: one, if there is one)")
+    .option("--change-approvals <n>", "other users that have to approve a change, which then also waits for the delay")
     .option("--standby <pin@host:port...>", "custodians that take the place of dishonest, revoked or silent ones")
     .option("--silence <duration>", "time without an answer after which a custodian is replaced, from 1h (default: 1d)")
     .option("--refresh <duration>", "how often custodians replace all shares by themselves; 0 for never");
@@ -135,6 +144,7 @@ export function parsePolicy({
   hours,
   approvals,
   deletionApprovals,
+  changeApprovals,
 }: PolicyOptions): PolicySettings {
   return {
     ...(user && { users: user.map(parseUser) }),
@@ -147,6 +157,9 @@ export function parsePolicy({
     ...(approvals !== undefined && { approvals: parseCount(approvals, "--approvals", MAXIMUM_USERS) }),
     ...(deletionApprovals !== undefined && {
       deletionApprovals: parseCount(deletionApprovals, "--deletion-approvals", MAXIMUM_USERS),
+    }),
+    ...(changeApprovals !== undefined && {
+      changeApprovals: parseCount(changeApprovals, "--change-approvals", MAXIMUM_USERS),
     }),
   };
 }

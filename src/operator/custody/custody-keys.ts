@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 
-import { awaitingApproval, changeApprovals } from "../../custody/approval.js";
+import { awaitingApproval, changeRule } from "../../custody/approval.js";
 import { type DealImported, dealKey, remedyOf, storeKey } from "../../custody/ceremony.js";
 import { type Mandate, SILENCE, type Target } from "../../custody/mandate.js";
 import {
@@ -125,7 +125,7 @@ export async function rotateKey(access: KeyAccess, name: string, rotation: Rotat
   const plan = nextPlan(access, before, rotation);
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
-    if (from !== 0) throw awaitingApproval(from, changeApprovals(before.plan.policy));
+    if (from !== 0) throw awaitingApproval(from, changeRule(before.plan.policy));
   }
   return carryOut(access, name, plan, before);
 }
@@ -187,7 +187,7 @@ function nextPlan(
   const digest = recordDigest(before);
   const next = nextCustodians(before.plan, without, custodians);
   const users = policy?.users === undefined ? before.plan.policy.users : [before.plan.customer, ...policy.users];
-  const { deletionApprovals = 0 } = before.plan.policy;
+  const { deletionApprovals = 0, changeApprovals = 0 } = before.plan.policy;
   const standby = (mandate?.standby ?? before.plan.mandate?.standby ?? []).filter(
     ({ pin }) => !next.some((one) => equalBytes(one.pin, pin)),
   );
@@ -201,8 +201,9 @@ function nextPlan(
     custodians: next,
     policy: {
       ...before.plan.policy,
-      // Users that leave cannot approve a deletion.
+      // Users that leave cannot approve a deletion or a change.
       ...(deletionApprovals > 0 && { deletionApprovals: Math.min(deletionApprovals, otherUsers(users)) }),
+      ...(changeApprovals > 0 && { changeApprovals: Math.min(changeApprovals, otherUsers(users)) }),
       ...policy,
       users,
     },

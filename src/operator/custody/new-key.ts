@@ -34,6 +34,8 @@ export interface KeySettings {
   readonly approvals?: number;
   /** Other users that have to approve a deletion; one by default, if there is another user. */
   readonly deletionApprovals?: number;
+  /** Other users that have to approve a change, which then also waits for the delay; by default either is enough. */
+  readonly changeApprovals?: number;
   /** Custodians without shares, as `pin@host:port`, which take the place of others by themselves; none by default. */
   readonly standby?: readonly string[];
   /** Seconds without an answer after which a custodian is replaced; a day by default. */
@@ -73,6 +75,7 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
       hours: settings.hours ?? [],
       approvals: settings.approvals ?? 0,
       deletionApprovals: settings.deletionApprovals ?? Math.min(1, otherUsers(users)),
+      ...(settings.changeApprovals !== undefined && { changeApprovals: settings.changeApprovals }),
     },
     ...(mandate && { mandate: { standby: [], silence: SILENCE.standard, refresh: 0, ...mandate } }),
   };

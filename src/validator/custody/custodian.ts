@@ -13,7 +13,7 @@ import {
   type ApprovalTimes,
   type RequestedChange,
   acceptedFrom,
-  changeApprovals,
+  changeRule,
   expectApproved,
   requestChange,
   requestedChange,
@@ -58,6 +58,7 @@ import {
   isParty,
   isUser,
   isWithoutShares,
+  keyExists,
   newest,
   versionUnknown,
   withVersion,
@@ -184,6 +185,9 @@ export class Custodian {
     const { mandates } = this.#options;
     // Its version would replace the customer's.
     if (!isOfCustomer && hasCustomerNonce(plan)) throw notPermitted();
+    // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
+    const awaited = await mandates.standby(hex(plan.keyId));
+    if (awaited !== undefined && !equalBytes(awaited.record.plan.customer, plan.customer)) throw keyExists();
     const isNewcomer = held === undefined || held.shares.size === 0;
     if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;
     if (isNewcomer) {
@@ -417,7 +421,7 @@ export class Custodian {
 
   #approvalTimes({ record }: HeldKey): ApprovalTimes {
     const { policy } = record.plan;
-    return { nowSeconds: this.nowSeconds(), delay: policy.deletionDelay, approvals: changeApprovals(policy) };
+    return { nowSeconds: this.nowSeconds(), delay: policy.deletionDelay, rule: changeRule(policy) };
   }
 
   /** Erases runs that were given up. @param isNew whether the run is for one more key. @throws SwarmkeepError `custody-full` */

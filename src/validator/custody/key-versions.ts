@@ -105,7 +105,7 @@ export function expectRoom(others: readonly HeldKey[], { version }: KeyPlan, isO
   });
 }
 
-function keyExists(): SwarmkeepError {
+export function keyExists(): SwarmkeepError {
   return new SwarmkeepError("this custodian has a key under that id", {
     kind: "refused",
     code: "custody-key-exists",

@@ -77,8 +77,7 @@ async function converse(commands: readonly (Stanza | string)[], { secret, keys =
       return {
         folder: {
           path: "/keys",
-          names: async () => keys.map((_, i) => `${i}`),
-          find: async (name: string) => ({ record: keys[Number(name)] }),
+          all: async () => keys.map((record, i) => ({ name: `${i}`, record })),
         },
         custodians: {
           async decrypt<T>(_: KeyRecord, publicKey: Uint8Array, open: (secret: Uint8Array) => T) {

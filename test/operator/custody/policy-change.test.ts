@@ -99,6 +99,22 @@ describe("the policy of a key in custody", function () {
     }
   });
 
+  it("changes only after both approval and delay if it requires that, and can be stopped until then", async () => {
+    const users = [client, other].map(({ folder }) => folder.identity.pin);
+    const key = newKey(servers, 2, users[0] as Uint8Array, { users, deletionDelay: DELAY, changeApprovals: 1 });
+    const first = await createKey(client, "both", key);
+    const looser = { without: [], policy: { changeApprovals: 0 } };
+    const attempt = (): Promise<unknown> => codeOf(rotateKey(client, "both", looser));
+    expect(await attempt()).to.equal("custody-approval");
+    await clock.advance(DELAY * 1_000);
+    expect(await attempt(), "the delay alone").to.equal("custody-approval");
+    await cancelChange(other, first);
+    await approveRotation(other, first, looser);
+    expect(await attempt(), "the approval alone").to.equal("custody-approval");
+    await clock.advance(DELAY * 1_000);
+    expect(await attempt()).to.equal("it worked");
+  });
+
   it("protects the addresses and devices of custodians too", async () => {
     const { plan } = await createKey(client, "placed", newKey(servers, 2, client.folder.identity.pin));
     const first = plan.custodians[0] as Custodian;

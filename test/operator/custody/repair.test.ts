@@ -13,7 +13,7 @@ import { encodeFinishRequest, encodeRunRequest } from "../../../src/custody/requ
 import { isSuccessor, mandatedPlan } from "../../../src/custody/succession.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/net/tls-identity.js";
 import { CustodianClient } from "../../../src/operator/custody/custodian-client.js";
-import { createKey, rotateKey } from "../../../src/operator/custody/custody-keys.js";
+import { createKey, firstPlan, rotateKey } from "../../../src/operator/custody/custody-keys.js";
 import { FakeClock } from "../../../src/runtime/clock.js";
 import { nativeSignatures } from "../../../src/runtime/device-signatures.js";
 import { messageSigner } from "../../../src/validator/custody/custodian.js";
@@ -158,6 +158,11 @@ describe("custodians of a key with a mandate", function () {
     const body = encodeFinishRequest({ record: encodeRecord(forged), receipts });
     const finishing = spare.custodian?.finish(body, stranger.folder.identity.pin) as Promise<unknown>;
     expect(await codeOf(finishing)).to.equal("custody-stranger");
+
+    const { pin } = stranger.folder.identity;
+    const taking = { ...firstPlan(stranger, newKey(servers.slice(3), 2, pin)), keyId: plan.keyId };
+    const joining = spare.custodian?.run(encodeRunRequest({ plan: encodePlan(taking), step: 0, messages: [] }), pin);
+    expect(await codeOf(joining as Promise<unknown>), "a new key under that id").to.equal("custody-key-exists");
   });
 
   it("replace all shares on schedule, and the next one begins if the first does not", async () => {
