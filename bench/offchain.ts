@@ -1,5 +1,6 @@
 /** Figures off the ledger, in the order of docs/figures.md. */
 import type { OffchainFigure } from "./figure.js";
+import { acmeOrders } from "./offchain/acmeOrders.js";
 import { agentResidentMegabytes } from "./offchain/agentResidentMegabytes.js";
 import { anonymousCredentials } from "./offchain/anonymousCredentials.js";
 import { attestationCatchUpSeconds, attestationRecordBytes } from "./offchain/attestationLog.js";
@@ -65,6 +66,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   x509IssuedOverCfssl,
   ...issuedOverCfssl,
   ...estOverCfssl,
+  ...acmeOrders,
   mutualTlsHandshakesOverPlain,
   crlBytes1M1pct,
   crlMilliseconds1M1pct,

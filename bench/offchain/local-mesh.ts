@@ -5,7 +5,13 @@ import { join } from "node:path";
 
 import type { Progress } from "../../src/cli/shared/progress.js";
 import { type Fleet, bringFleet } from "../../src/cli/start/fleet-story.js";
-import { type LocalMesh, ROTATING, type Running, bringUp } from "../../src/cli/start/local-mesh.js";
+import {
+  type LocalMesh,
+  type LocalMeshOptions,
+  ROTATING,
+  type Running,
+  bringUp,
+} from "../../src/cli/start/local-mesh.js";
 import { stopAll } from "../../src/cli/start/session.js";
 import { openWorkspace } from "../../src/cli/start/workspace.js";
 import type { MeshParameters } from "../../src/operator/mesh/parameters.js";
@@ -31,13 +37,14 @@ export async function withMesh<T>(
   parameters: Partial<MeshParameters>,
   work: (local: LocalMesh) => Promise<T>,
   validators = VALIDATORS,
+  more: LocalMeshOptions = {},
 ): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
   const options = { role: "local-mesh", persist: true, fresh: true, validators };
   const workspace = await openWorkspace(join(folder, "mesh"), options);
   const running: Running = { node: undefined, validators: [], closers: [], stop: new AbortController() };
   try {
-    return await work(await bringUp(workspace, running, silent, { parameters }));
+    return await work(await bringUp(workspace, running, silent, { parameters, ...more }));
   } finally {
     await stopAll(running);
     await workspace.folder.close();

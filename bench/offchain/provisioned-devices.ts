@@ -8,9 +8,10 @@ import { readProvisioning } from "../../src/device/store.js";
 import { DEVICE_SCOPE, FLEET_POLICY } from "../../src/cli/start/fleet-story.js";
 import type { LocalMesh } from "../../src/cli/start/local-mesh.js";
 import { grantRegistrar } from "../../src/cli/start/registrar.js";
+import type { BatchFolder } from "../../src/operator/fleets/batch-folder.js";
 import { provisionBatch, range, writeProvisioning } from "../../src/operator/fleets/factory.js";
 import { nextBase, registerFleet } from "../../src/operator/fleets/registrar.js";
-import { batchesFolder } from "../../src/operator/fleets/registrar-folder.js";
+import { type RegistrarFolder, batchesFolder } from "../../src/operator/fleets/registrar-folder.js";
 import { withSender } from "../../src/operator/ledger.js";
 import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/statements/cose.js";
@@ -23,6 +24,14 @@ export interface ProvisionedDevice {
 
 /** Registers a batch of `count` devices with P-256 keys. */
 export async function provisionDevices(local: LocalMesh, count: number): Promise<readonly ProvisionedDevice[]> {
+  return (await provisionFleet(local, count)).devices;
+}
+
+/** The same, with the batch and its registrar. */
+export async function provisionFleet(
+  local: LocalMesh,
+  count: number,
+): Promise<{ devices: readonly ProvisionedDevice[]; batch: BatchFolder; registrar: RegistrarFolder }> {
   const { workspace, ledger, mesh } = local;
   const registrar = await grantRegistrar(local, FLEET_POLICY.scopes, silent);
   const { members } = await local.validators();
@@ -49,10 +58,11 @@ export async function provisionDevices(local: LocalMesh, count: number): Promise
     registerFleet(ledger, sender, provisioned, { policy: FLEET_POLICY }),
   );
   await writeProvisioning(batch.file, await batch.records(), batch.facts, context, range(count));
-  return Promise.all(
+  const devices = await Promise.all(
     keys.map(async (privateKey, position) => {
       const path = batch.file("devices", String(position), "provisioning.json");
       return { privateKey, provisioning: await readProvisioning(path) };
     }),
   );
+  return { devices, batch, registrar };
 }

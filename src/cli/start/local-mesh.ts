@@ -25,6 +25,7 @@ import {
   readSettings,
   writeMemberFile,
 } from "../../validator/settings.js";
+import type { AcmeSettings } from "../../validator/acme/settings.js";
 import type { CustodySettings } from "../../validator/custody/open-custodian.js";
 import type { Progress } from "../shared/progress.js";
 import type { ExplorerProcess } from "./daemon-process.js";
@@ -103,13 +104,15 @@ export interface LocalMeshOptions {
   readonly afterFounding?: () => Promise<unknown>;
   /** Pins of clients whose keys the validators take into custody. */
   readonly customers?: readonly string[];
+  /** Settings of new validators for ACME. */
+  readonly acme?: AcmeSettings;
 }
 
 export async function bringUp(
   workspace: Workspace,
   running: Running,
   progress: Progress,
-  { parameters, afterFounding = async () => undefined, customers }: LocalMeshOptions = {},
+  { parameters, afterFounding = async () => undefined, customers, acme }: LocalMeshOptions = {},
 ): Promise<LocalMesh> {
   const { folder } = workspace;
   await makeFolder(folder.file("logs"));
@@ -142,7 +145,7 @@ export async function bringUp(
     return { detail: `${what}, SHA-256 ${fingerprint}...`, value: opened };
   });
 
-  const members = await initialiseAll(workspace, customers === undefined ? {} : { customers }, progress);
+  const members = await initialiseAll(workspace, { ...acme, ...(customers && { customers }) }, progress);
   const mesh = await found(node, operator, members, progress);
   const ledger = await openMeshLedger(mesh);
   running.closers.push(() => ledger.close());
@@ -165,7 +168,7 @@ export async function bringUp(
 
 async function initialiseAll(
   workspace: Workspace,
-  custody: CustodySettings,
+  given: CustodySettings & AcmeSettings,
   progress: Progress,
 ): Promise<GenesisMember[]> {
   return progress.step("validators", async () => {
@@ -177,14 +180,14 @@ async function initialiseAll(
         const listen = `127.0.0.1:${port}`;
         // A free port is chosen when the validator starts, and passed to EST clients.
         const local = { estListen: "127.0.0.1:0", announce: ["127.0.0.1"] };
-        const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...custody };
+        const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...given };
         const initialise = (before?: ValidatorSettings): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, {
-            settings: { ...settings, ...before, ...custody },
+            settings: { ...settings, ...before, ...given },
             cost: LIGHT_KDF,
           });
         const existing = await readIfPresent(folder.file("member.json"));
-        if (existing !== undefined && custody.customers !== undefined) {
+        if (existing !== undefined && given.customers !== undefined) {
           const before = await readSettings(path);
           // An earlier version created the mesh.
           if (before.customers === undefined) await initialise(before);

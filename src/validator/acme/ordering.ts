@@ -1,6 +1,7 @@
 /** Has names verified and certificates signed by the committee, for ACME clients of this validator. */
 import { requestedNames } from "../../certificate/csr-names.js";
 import { HttpError } from "../../net/error-body.js";
+import { typed } from "../../net/server-errors.js";
 import { encodeAcmeChallenge, encodeAcmeOrder } from "../../protocol/acme.js";
 import { PATH } from "../../protocol/api.js";
 import { checkPolicy, expectDevice } from "../../protocol/issuance-rules.js";
@@ -13,15 +14,25 @@ import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";
 import type { Proofs } from "./proofs.js";
 import type { Subscriber } from "./subscriber.js";
+import { WorkQueue } from "./work-queue.js";
 
 /** Attempts at a challenge, since a client's records and servers may take a moment, and the milliseconds between them. */
 const ATTEMPTS = { number: 4, pause: 2_000 } as const;
-const SIGNING_MILLISECONDS = 12_000;
+/** Further attempts that are granted while only members are missing that are busy or cannot be reached. */
+const BUSY_ATTEMPTS = 30;
+/** Milliseconds for which the remaining members are awaited once a name is proven: any of them may be asked to sign. */
+const STRAGGLER_MILLISECONDS = 1_000;
+/** For one attempt at a signature; and for the start of further ones, which have to end before the used proofs do. */
+const SIGNING = { milliseconds: 12_000, repeatedFor: 20_000 } as const;
+/** Challenges and signatures in progress. */
+const AT_ONCE = { challenges: 8, signatures: 3 } as const;
 
 export interface OrderingOptions extends Pick<IssuingOptions, "signingStatus" | "issued" | "nowSeconds"> {
   readonly proofs: Proofs;
   readonly office: () => InOfficeParts;
   readonly clock: Clock;
+  /** Has the committee sign. */
+  readonly collect?: typeof collectCertificate;
 }
 
 interface Terms {
@@ -35,6 +46,8 @@ interface Terms {
 
 export class Ordering {
   readonly #options: OrderingOptions;
+  readonly #challenges = new WorkQueue(AT_ONCE.challenges);
+  readonly #signatures = new WorkQueue(AT_ONCE.signatures);
 
   constructor(options: OrderingOptions) {
     this.#options = options;
@@ -76,26 +89,19 @@ export class Ordering {
     const { name, token, chosen } = authorization;
     if (chosen === undefined) return;
     const encoded = encodeAcmeChallenge({ account, name, token, type: chosen });
+    const proven = new Set<number>();
     let missing: unknown;
     try {
-      const { signing, peers } = this.#options.office();
-      const own = signing.signer.seat;
-      const proven = new Set<number>();
-      for (let attempt = 1; attempt <= ATTEMPTS.number; attempt++) {
-        const seats = [own, ...peers.seats].filter((seat) => !proven.has(seat));
-        const ask = async (seat: number): Promise<void> => {
-          if (seat === own) await this.#options.proofs.prove(encoded);
-          else await peers.post(seat, PATH.acmeChallenge, encoded, signal);
-          proven.add(seat);
-        };
-        const failed = (await Promise.allSettled(seats.map(ask))).filter((one) => one.status === "rejected");
-        missing = failed[0]?.reason;
-        if (proven.has(own) && proven.size >= signing.committee.quorum.t) {
+      for (let [failed, busy] = [0, 0]; ; await this.#options.clock.sleep(ATTEMPTS.pause, signal)) {
+        const round = await this.#challenges.run(() => this.#askMembers(encoded, proven, signal));
+        if (round === undefined) {
           authorization.validated = this.#options.nowSeconds();
           authorization.status = "valid";
           return;
         }
-        if (attempt < ATTEMPTS.number) await this.#options.clock.sleep(ATTEMPTS.pause, signal);
+        missing = round.missing;
+        if (round.isBusy && busy < BUSY_ATTEMPTS) busy++;
+        else if (++failed === ATTEMPTS.number) break;
       }
     } catch (error) {
       missing = error;
@@ -105,29 +111,99 @@ export class Ordering {
   }
 
   /**
-   * Has the committee sign the certificate of a ready order. @param request the client's signed request, as sent
+   * Asks the members that are not in `proven`, and adds those that succeed.
+   * @returns undefined if the name is proven; otherwise an error, and whether members that gave no verdict could prove it
+   */
+  async #askMembers(
+    challenge: Uint8Array,
+    proven: Set<number>,
+    signal: AbortSignal,
+  ): Promise<{ readonly missing: unknown; readonly isBusy: boolean } | undefined> {
+    signal.throwIfAborted();
+    const { signing, peers } = this.#options.office();
+    const [own, { t }] = [signing.signer.seat, signing.committee.quorum];
+    const isProven = (): boolean => proven.has(own) && proven.size >= t;
+    const [verdicts, absences]: [unknown[], unknown[]] = [[], []];
+    await new Promise<unknown>((resolve) => {
+      const ask = async (seat: number): Promise<void> => {
+        try {
+          if (seat === own) await this.#options.proofs.prove(challenge);
+          else await peers.post(seat, PATH.acmeChallenge, challenge, signal);
+          proven.add(seat);
+          if (isProven()) setTimeout(resolve, STRAGGLER_MILLISECONDS).unref();
+        } catch (error) {
+          if (seat === own) verdicts.unshift(error);
+          else (isPassing(error) ? absences : verdicts).push(error);
+        }
+      };
+      void Promise.all([own, ...peers.seats].filter((seat) => !proven.has(seat)).map(ask)).then(resolve);
+    });
+    return isProven()
+      ? undefined
+      : { missing: verdicts[0] ?? absences[0], isBusy: proven.has(own) && proven.size + absences.length >= t };
+  }
+
+  /**
+   * Has the committee sign the certificate of a ready order. If that has to wait or takes long, it returns while the
+   * order is being processed, and the client finds the certificate or the error in it later (RFC 8555, section 7.4).
+   * @param request the client's signed request, as sent
+   * @param signal aborted when the validator stops
+   * @param onIssued gets the certificate, DER
    * @throws HttpError `order-not-ready`, `bad-csr`, `too-few-validators`, `quota-exceeded`; refusals of the members
    */
-  async finalize(order: Order, subscriber: Subscriber, request: Uint8Array): Promise<void> {
+  async finalize(
+    order: Order,
+    subscriber: Subscriber,
+    request: Uint8Array,
+    signal: AbortSignal,
+    onIssued: (certificate: Uint8Array) => void,
+  ): Promise<void> {
     expectReady(order);
-    const { proofs, office } = this.#options;
-    const names = requestedNames(proofs.requestOf(request, subscriber));
+    const names = requestedNames(this.#options.proofs.requestOf(request, subscriber));
     if (names.join() !== order.names.join()) throw otherNames(order.names);
-    const { period, k: first, notBefore, ends } = this.#nextTerms(subscriber.index);
-    const { account } = order;
-    const encode = (k: number): Uint8Array => encodeAcmeOrder({ period, k, notBefore, account, request });
-    const wanted = { kind: FROST_KIND.acme, k: first, encode };
+    let isAwaited = !this.#signatures.isBusy;
     order.isWorking = true;
-    try {
-      // Not bound to the connection: a client that lost it finds the certificate in its order.
-      const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
-      order.certificate = await collectCertificate(office().signing, wanted, signal);
-    } catch (error) {
-      throw withQuotaRetry(error, ends - notBefore);
-    } finally {
-      order.isWorking = false;
+    const work = this.#signatures
+      .run(async () => {
+        order.certificate = await this.#sign(order, subscriber, request, signal);
+        onIssued(order.certificate);
+      })
+      .catch((error: unknown) => {
+        if (isAwaited) throw error;
+        order.error = typed(error);
+      })
+      .finally(() => (order.isWorking = false));
+    if (!isAwaited) return;
+    const ended = new AbortController();
+    const late = this.#options.clock.sleep(SIGNING.milliseconds, ended.signal);
+    await Promise.race([work, late]).finally(() => ended.abort());
+    isAwaited = false;
+  }
+
+  /** Repeats the same request while members are busy, which uses no further serial. */
+  async #sign({ account }: Order, { index }: Subscriber, request: Uint8Array, stop: AbortSignal): Promise<Uint8Array> {
+    const { office, clock, collect = collectCertificate } = this.#options;
+    const { period, k: first, notBefore, ends } = this.#nextTerms(index);
+    const encode = (k: number): Uint8Array => encodeAcmeOrder({ period, k, notBefore, account, request });
+    const begun = clock.now();
+    for (;;) {
+      stop.throwIfAborted();
+      const signal = AbortSignal.timeout(SIGNING.milliseconds);
+      try {
+        return await collect(office().signing, { kind: FROST_KIND.acme, k: first, encode }, signal);
+      } catch (raised) {
+        const error = raised === signal.reason ? tooFew(raised) : raised;
+        if (!isPassing(error) || clock.now() - begun > SIGNING.repeatedFor)
+          throw withQuotaRetry(error, ends - notBefore);
+      }
+      await clock.sleep(ATTEMPTS.pause, stop);
     }
   }
+}
+
+/** Whether members were busy or unreachable, and have refused nothing. */
+function isPassing(error: unknown): boolean {
+  return error instanceof SwarmkeepError && error.kind === "network";
 }
 
 function otherNames(names: readonly string[]): HttpError {
@@ -140,7 +216,7 @@ function otherNames(names: readonly string[]): HttpError {
 }
 
 function tooFew(cause: unknown): SwarmkeepError {
-  return new SwarmkeepError("too few validators could verify the name", {
+  return new SwarmkeepError("too few validators have answered", {
     kind: "network",
     code: "too-few-validators",
     advice: "Order the certificate again in a minute.",

@@ -39,15 +39,17 @@ export interface Order {
   isWorking: boolean;
   /** DER. */
   certificate?: Uint8Array;
+  /** Why it got no certificate, if its client was no longer waiting for the answer. */
+  error?: SwarmkeepError;
 }
 
 export type OrderStatus = "pending" | "ready" | "processing" | "valid" | "invalid";
 
 /** RFC 8555, section 7.1.6. */
-export function statusOfOrder({ certificate, isWorking, authorizations }: Order): OrderStatus {
+export function statusOfOrder({ certificate, isWorking, error, authorizations }: Order): OrderStatus {
   if (certificate !== undefined) return "valid";
   if (isWorking) return "processing";
-  if (authorizations.some(({ status }) => status === "invalid")) return "invalid";
+  if (error !== undefined || authorizations.some(({ status }) => status === "invalid")) return "invalid";
   return authorizations.every(({ status }) => status === "valid") ? "ready" : "pending";
 }
 

@@ -141,8 +141,9 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
         finalize: url(`finalize/${order.id}`),
         ...(order.replaces === undefined ? {} : { replaces: order.replaces }),
         ...(order.certificate === undefined ? {} : { certificate: url(`certificate/${order.id}`) }),
+        ...(order.error === undefined ? {} : { error: problemOf(order.error) }),
       },
-      extra,
+      { ...extra, headers: { ...extra?.headers, ...(order.isWorking && { "retry-after": "2" }) } },
     );
   const challengeOf = (authorization: Authorization, type: (typeof CHALLENGE_TYPES)[number]): object => {
     const { id, token, status, chosen, error, validated } = authorization;
@@ -231,8 +232,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       const { id } = exchange.parameters;
       const { subscriber } = signed(exchange, `finalize/${id}`);
       const order = orders.find(id, subscriber);
-      await ordering.finalize(order, subscriber, exchange.body);
-      if (order.certificate !== undefined) renewals.remember(order.certificate);
+      await ordering.finalize(order, subscriber, exchange.body, options.signal, (issued) => renewals.remember(issued));
       return orderAnswer(order, { headers: { location: url(`order/${order.id}`) } });
     }),
     post("certificate/:id", (exchange) => {

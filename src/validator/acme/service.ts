@@ -1,4 +1,6 @@
 /** ACME on a validator (docs/protocol.md, section 23): its proofs and signatures for members, and its own directory. */
+import { setMaxListeners } from "node:events";
+
 import type { Bls } from "../../crypto/bls.js";
 import { keyIdentifier } from "../../certificate/x509.js";
 import { HttpError } from "../../net/error-body.js";
@@ -37,6 +39,8 @@ export class AcmeService {
     const verifier = new ChallengeVerifier(parseAcmeSettings(options.settings));
     this.proofs = new Proofs({ ...options, verifier });
     this.#options = options;
+    // Every order that waits listens to it.
+    setMaxListeners(0, this.#stop.signal);
   }
 
   /** `https://host:port` of the port with these routes. @throws HttpError `acme-off` (404) */

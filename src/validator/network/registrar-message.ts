@@ -5,6 +5,7 @@
 import { hexlify, recoverAddress } from "ethers";
 
 import type { Projection } from "../../ledger/projection.js";
+import { Recent } from "../../runtime/recent.js";
 import { SwarmkeepError, refused } from "../../statements/errors.js";
 
 /** A message about some devices of one fleet, signed as an EIP-712 digest. */
@@ -42,10 +43,14 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
   }
 }
 
-/** Returns the account that signed a digest, in lower case. */
+/** Recovering takes milliseconds, and an ACME client sends its credential with every request. */
+const signers = new Recent<string>(4_096);
+
+/** Returns the account that signed a digest of 32 bytes, in lower case. */
 export function recover(digest: Uint8Array, signature: Uint8Array): string {
   try {
-    return recoverAddress(digest, hexlify(signature)).toLowerCase();
+    const signer = (): string => recoverAddress(digest, hexlify(signature)).toLowerCase();
+    return signers.of(Buffer.concat([digest, signature]), signer);
   } catch (cause) {
     throw new SwarmkeepError("the signature is not a valid signature of an account", {
       kind: "refused",
