@@ -23,6 +23,7 @@ import { KEY_TYPE } from "../../src/statements/cose.js";
 import { generateDeviceKey } from "../../src/device/identity.js";
 import { meshId } from "../certificate/fixtures.js";
 import { MAIN } from "../cli/command-line.js";
+import { eventually } from "../e2e/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
 
@@ -101,6 +102,25 @@ describe("commands of a device", function () {
   }
 
   const identityKey = (): DeviceSecret => ({ kind: "key", privateKey: generateDeviceKey(KEY_TYPE.ed25519) });
+
+  it("serve neighbours until stopped, and report wrong interfaces", async () => {
+    await init(identityKey());
+    await fail(["device", "renew", "--announce", "127.0.0.1"], 2, "option-missing");
+    await fail(["device", "enroll", "--discover", "eth0,"], 2, "bad-interface");
+    await fail(["device", "discover", "nothing0"], 3, "no-interface");
+    const child = start(["device", "renew", "--watch", "--announce", "127.0.0.1"]);
+    const closed = once(child, "close");
+    let said = "";
+    child.stdout?.on("data", (text: Buffer) => (said += String(text)));
+    try {
+      const address = await eventually("it is announced", async () => /^announced .* at (\S+)\n/m.exec(said)?.[1]);
+      expect(await succeed(["drl", "proof", "--index", "3", "--validator", address])).to.match(/^proof +[0-9a-f]+$/m);
+    } finally {
+      child.kill("SIGTERM");
+    }
+    expect(await closed).to.deep.equal([0, null]);
+    expect(said).to.match(/^device 257 is certified.*\nannounced .*\nwithdrawn .*\n$/);
+  }).timeout(120_000);
 
   it("enrol, prove to a verifier that is offline, and renew", async () => {
     await init(identityKey());

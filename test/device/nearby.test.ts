@@ -1,5 +1,5 @@
 /** Devices that use validators and neighbours on their local network, over TLS on loopback. */
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { type AddressInfo, type Socket, connect as connectTcp, createServer } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect as connectTls } from "node:tls";
@@ -165,6 +165,35 @@ describe("a device on a local network", function () {
     expect(asked.filter((url) => url !== PATH.bundle)).to.deep.equal([]);
   });
 
+  it("leaves a relay that completes the handshake and then loses requests", async () => {
+    await startNeighbour();
+    const { endpoint, pin } = tls.mesh.validator(1);
+    let tunnels = 0;
+    await startLiar({
+      async connect(client) {
+        tunnels++;
+        const server = connectTcp(parseEndpoint(endpoint)).on("error", () => undefined);
+        client.once("close", () => server.destroy()).write("HTTP/1.1 200 OK\r\n\r\n");
+        // The client's second flight ends its handshake.
+        client.once("data", (hello: Buffer) => (server.write(hello), client.once("data", () => client.destroy())));
+        server.pipe(client);
+      },
+    });
+    uplink = "refuses";
+    const { transport } = createNearby(new Lookups(async () => ({ found, problems: [] })), { connect });
+    let answered = 0;
+    for (let i = 0; i < 4; i++) {
+      const client = transport(endpoint, { kind: "pin", pin });
+      answered += await client.request({ method: "GET", path: PATH.bundle }).then(
+        () => 1,
+        () => 0,
+      );
+      client.close();
+    }
+    expect(tunnels).to.be.at.least(1);
+    expect(answered).to.be.at.least(3);
+  });
+
   it("reaches validators at their local addresses if their registered ones are behind the uplink", async () => {
     const { mesh } = tls;
     // Nothing listens on port 1.
@@ -261,6 +290,7 @@ describe("a device on a local network", function () {
       const members = () =>
         mesh.validators.map(({ seat, pin }) => ({ seat, tlsPin: pin, endpoint: endpoints[seat - 1] }));
       const stop = new AbortController();
+      setMaxListeners(0, stop.signal);
       const relay = new Relay(members as never, stop.signal);
       const server = await startLiar({ connect: (client, endpoint) => relay.connect(client, endpoint) });
       closers.push(() => stop.abort());

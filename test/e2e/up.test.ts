@@ -64,6 +64,13 @@ describe("swarmkeep up", function () {
       .to.match(/^accepted$/m)
       .and.to.match(/^ *scope +grp:local$/m);
     const [enrol = ""] = steps.filter((step) => step.includes("device enroll"));
+    const discover = `${enrol.replace("device enroll", "device discover 127.0.0.1")} --json`;
+    await eventually("all validators answer on loopback", async () => {
+      const { servers } = JSON.parse(await pasted(discover)) as { readonly servers: readonly { epoch?: number }[] };
+      return servers.filter(({ epoch }) => epoch !== undefined).length === 4 || undefined;
+    });
+    const settings = JSON.parse(await readFile(join(folder, "validators", "1", "validator.json"), "utf8")) as object;
+    expect(settings, "and on no other interface").to.have.deep.property("announce", ["127.0.0.1"]);
     const attest = (words: string): Promise<string> => pasted(enrol.replace("device enroll", `attest ${words}`));
     const [evidence, policy] = [join(await scratchFolder(), "evidence"), join(await scratchFolder(), "policy")];
     await attest(`evidence --evidence software --file /etc/passwd --out ${evidence}`);

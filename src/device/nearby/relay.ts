@@ -95,7 +95,7 @@ export class Relay {
     return check.address;
   }
 
-  /** Not `AbortSignal.any`: Node 20 keeps its signals as long as `#stop`, and may collect their timeouts early. */
+  /** Aborted after the time for a connection, or when the relay stops. */
   #deadline(): AbortSignal {
     const deadline = new AbortController();
     const abort = (): void => {
