@@ -30,6 +30,8 @@ import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
 const link = linksOf(["127.0.0.1"])[0] as Link;
 /** Index of the neighbour; other devices are in another word of the revocation list. */
 const NEIGHBOUR = 513;
+/** Domain of hosts that no connection reaches. */
+const REMOTE = ".invalid";
 
 describe("a device on a local network", function () {
   this.timeout(90_000);
@@ -50,7 +52,8 @@ describe("a device on a local network", function () {
 
   /** Without an uplink, only tunnels lead to validators. */
   const connect: typeof openConnection = async (endpoint, trust, signal, credentials, tunnel) => {
-    if (uplink === "works" || tunnel !== undefined) return openConnection(endpoint, trust, signal, credentials, tunnel);
+    const isReachable = uplink === "works" && !endpoint.host.endsWith(REMOTE);
+    if (isReachable || tunnel !== undefined) return openConnection(endpoint, trust, signal, credentials, tunnel);
     if (uplink === "silent") await once(signal, "abort");
     throw connectionError(endpoint, { code: "ENETUNREACH" }, false);
   };
@@ -196,12 +199,11 @@ describe("a device on a local network", function () {
 
   it("reaches validators at their local addresses if their registered ones are behind the uplink", async () => {
     const { mesh } = tls;
-    // Nothing listens on port 1.
-    await mesh.publishBundle(({ seat }) => `127.0.0.${seat}:1`);
+    await mesh.publishBundle(({ seat }) => `v${seat}${REMOTE}:443`);
     found = mesh.validators.map(({ seat, endpoint }) => ({
       role: "validator",
       local: endpoint,
-      endpoint: `127.0.0.${seat}:1`,
+      endpoint: `v${seat}${REMOTE}:443`,
     }));
     expect((await (await newDevice()).enrol()).index).to.equal(257);
   });
