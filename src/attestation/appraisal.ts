@@ -18,7 +18,7 @@ import { type AttestationPolicy, type KindPolicy, decodePolicy, policyDigest } f
 import { type ActivationTrust, verifyActivation } from "./tpm/activation.js";
 
 /** Digest of the CBOR array [[name, value], ...] by ascending name. */
-export function measurementsDigest({ measurements }: Claims): Uint8Array {
+export function measurementsDigest({ measurements }: Pick<Claims, "measurements">): Uint8Array {
   return sha256(encodeCbor([...measurements].toSorted(([a], [b]) => (a < b ? -1 : 1))));
 }
 

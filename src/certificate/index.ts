@@ -43,4 +43,5 @@ export * from "./bundle.js";
 export * from "./shard-map.js";
 export * from "./attestation-record.js";
 export * from "./attestation-request.js";
+export { type DisclosedClaims, verifyClaimDisclosure } from "./claim-disclosure.js";
 export { type AnonymousClaim, type AnonymousSession, verifyAnonymousPresentation } from "./anonymous-presentation.js";

@@ -30,6 +30,7 @@ import { parseCount, parseDuration } from "../runtime/option-values.js";
 import { KEY_TYPE } from "../statements/cose.js";
 import { refused } from "../statements/errors.js";
 import { when } from "../statements/time.js";
+import { registerClaims } from "./attest/claims.js";
 import { registerEnforce } from "./attest/enforce.js";
 import { registerFleetPolicy, registerLog } from "./attest/ledger.js";
 import { withDevice } from "./device/device.js";
@@ -77,6 +78,7 @@ export function register(group: Command): void {
     .option("--index <number>", "accept only records of this device")
     .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
     .action(action(verify));
+  registerClaims(group);
   registerLog(group);
   registerEnforce(group);
 

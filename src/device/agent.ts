@@ -137,6 +137,8 @@ export interface Agent {
    * @param policy content of the appraisal policy's file; by default that of the last call
    */
   attest(source: EvidenceSource, options?: AskOptions & { readonly policy?: Uint8Array }): Promise<ObtainedRecord>;
+  /** Returns the proof of some measurements of the stored record, for `verifyClaimDisclosure`; the others stay hidden. */
+  disclose(names: readonly string[], options?: AskOptions): Promise<Uint8Array>;
   /** Proves anonymously that this machine satisfies its appraisal policy (experimental); the code is loaded on first use. */
   anonymous(): Promise<AnonymousCredentials>;
   /** Provides the device's key from its shards; the code is loaded on first use. */
@@ -432,6 +434,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       if (given !== undefined) await store.saveAttestationPolicy(given);
       await store.saveAttestation(record.encoded);
       return record;
+    },
+
+    async disclose(names, { attempts = DEFAULT_ATTEMPTS, signal } = {}) {
+      const { discloseClaims } = await import("./disclosure.js");
+      return discloseClaims(context, { names, source: (await agent.evidence()).source, attempts, signal });
     },
 
     async anonymous() {

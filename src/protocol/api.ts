@@ -41,6 +41,7 @@ export const PATH = {
   attestationDeadlines: "/v1/attestation/deadlines",
   /** Anonymous credentials (src/protocol/credentials/messages.ts); the last three are for members. */
   credential: "/v1/credential",
+  credentialClaims: "/v1/credential/claims",
   credentialPeriod: "/v1/credential/period",
   credentialContribution: "/v1/credential/contribution",
   credentialKey: "/v1/credential/key",

@@ -31,6 +31,7 @@ export const COSE_TYP = {
   attestationRecord: 65013,
   tpmActivation: 65014,
   credentialPeriod: 65026,
+  claimCommitments: 65027,
 } as const;
 
 /**

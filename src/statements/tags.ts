@@ -80,6 +80,9 @@ export const TAG = {
   credentialBlinding: "swarmkeep/credential-blinding/v1",
   credentialRequest: "swarmkeep/credential-request/v1",
   credentialProof: "swarmkeep/credential-proof/v1",
+  /** Disclosure of single measurements. */
+  claimSalt: "swarmkeep/claim-salt/v1",
+  claimCommitment: "swarmkeep/claim-commitment/v1",
   /** Not part of the protocol: files on the local disk. */
   sealedFile: "swarmkeep/sealed-file/v1",
   journalRecord: "swarmkeep/journal-record/v1",

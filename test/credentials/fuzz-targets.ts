@@ -5,6 +5,7 @@ import {
   encodePeriod,
   periodPayload,
 } from "../../src/certificate/credential-period.js";
+import { decodeClaimRequest, encodeClaimRequest } from "../../src/protocol/credentials/claim-request.js";
 import * as messages from "../../src/protocol/credentials/messages.js";
 import { type FuzzTarget, fuzzTarget } from "../fuzz-target.js";
 
@@ -49,6 +50,11 @@ export const credentialTargets: readonly FuzzTarget[] = [
   fuzzTarget("decodePeriod", [encodePeriod(payload, filled(96))], decodePeriod, (one) =>
     encodePeriod(one.payload, one.signature),
   ),
+  target(decodeClaimRequest, encodeClaimRequest, {
+    record: filled(50),
+    seed: filled(32),
+    measurements: [{ name: "pcr0", value: filled(32) }],
+  }),
   target(messages.decodeContribution, messages.encodeContribution, contribution),
   target(messages.decodeKeyDealings, messages.encodeKeyDealings, dealings),
   target(messages.decodeKeyProposal, messages.encodeKeyProposal, proposal, { ...proposal, complaint: null }),

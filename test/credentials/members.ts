@@ -40,7 +40,7 @@ export async function answerBy(routes: readonly CalledRoute[], asked: Asked, cal
   const [, hash] = /dealings\/(.*)$/.exec(path) ?? [];
   const route = routes.find((one) => one.path === (hash === undefined ? path : `${PATH.credentialDealings}/:hash`));
   const given = { body: asked.body, query: new URLSearchParams(search), parameters: { hash } };
-  const exchange = { ...given, peer: { channelBinding: asked.binding } } as unknown as Exchange;
+  const exchange = { ...given, peer: { address: "127.0.0.1", channelBinding: asked.binding } } as unknown as Exchange;
   return (await (route as CalledRoute).handle(exchange, caller)).body as Uint8Array;
 }
 

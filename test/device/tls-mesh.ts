@@ -56,6 +56,7 @@ function routesOf(validator: Validator): Route[] {
     route("GET", `${PATH.shardMap}/:fleet/:subject`),
     route("POST", PATH.shardMapSign),
     route("POST", PATH.shards),
+    route("POST", PATH.credentialClaims),
     { ...route("POST", PATH.attestation), bodyBytes: MAXIMUM_ATTESTATION_LENGTH },
   ];
 }

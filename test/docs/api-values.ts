@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import { presentToVerifier } from "../../src/certificate/anonymous-presentation.js";
+import { commitmentsPayload, commitmentsToSign, encodeDisclosure } from "../../src/certificate/claim-disclosure.js";
 import * as verify from "../../src/certificate/index.js";
 import { openCustodyKeys } from "../../src/operator/custody/index.js";
 import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
@@ -66,7 +67,19 @@ export async function verifyValues(): Promise<Record<string, unknown>> {
   const list = { number: 7, base: undefined, thisUpdate: now, nextUpdate: now + 900, entries: [] };
   const member = fixtures.memberFields();
   const session = { audience: "gate 7", sessionKey: seed("session key"), challenge };
+  const opening = { salt: new Uint8Array(16), name: "secureBoot", value: Uint8Array.of(1) };
+  const subject = {
+    generation: 1,
+    index: 256,
+    key: device.key,
+    kind: 1,
+    policy: POLICY,
+    issued: now,
+    expires: now + 3_600,
+  };
+  const committed = commitmentsPayload(subject, [opening]);
   return {
+    disclosure: encodeDisclosure(committed, signByBls(commitmentsToSign(externalAad, committed)), [opening]),
     anonymous: { ...session, policy: POLICY, presentation: presentToVerifier(new Dealer().held(), session, random) },
     now,
     meshId,

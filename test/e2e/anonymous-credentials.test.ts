@@ -53,6 +53,9 @@ describe("anonymous credentials in a swarm of processes", function () {
     ]);
     await succeed(["attest", data, policy, ...measured]);
     expect((await command(["anonymous", "obtain", data]).ended).stderr).to.contain("(credentials-off)");
+    // Disclosures need no option of the mesh.
+    await succeed(["attest", "disclose", data, "--claim", file("kernel"), `--out=${file("claims")}`]);
+    expect(await succeed(["attest", "verify-claims", file("claims"), data, policy])).to.contain(file("kernel"));
 
     const enable = ["mesh", "anonymous-credentials", `--data=${file("operator")}`, "--json"];
     const enabled = await succeed([...enable, "--period=24h"]);

@@ -2,7 +2,6 @@
  * Issues this member's part of anonymous credentials to machines with a positive attestation record (docs/protocol.md, section
  * 26.3). Nothing is stored: a machine may have any number of credentials for a period.
  */
-import { ATTESTATION_REASON, verifyAttestationRecord } from "../../certificate/attestation-record.js";
 import { verifyByDevice } from "../../certificate/cose-key.js";
 import { leadOf, periodPayload, periodToSign, timesOf } from "../../certificate/credential-period.js";
 import { Refusal, malformed } from "../../certificate/refusal.js";
@@ -19,10 +18,10 @@ import {
 import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
 import { deviceRevoked, refused } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
-import { formerKeys } from "../committee/generations.js";
 import { type IssuingOptions, isRevoked } from "../issuing/issuing.js";
 import { expectSameChannel } from "../revocation/revoking.js";
 import { type KeyKeeper, keyPending } from "./key-keeper.js";
+import { positiveRecord } from "./positive-record.js";
 
 export interface CredentialIssuerOptions extends Pick<
   IssuingOptions,
@@ -81,27 +80,17 @@ export class CredentialIssuer {
    * `KeyKeeper.current`; Refusal; LedgerError if the device's state cannot be proven
    */
   async issue(body: Uint8Array, binding: Uint8Array): Promise<Uint8Array> {
-    const { context, signingStatus, keeper, prover, checks, nowSeconds } = this.#options;
-    const { committee, projection, finalised } = signingStatus.inOffice();
+    const { context, signingStatus, keeper, prover, checks } = this.#options;
+    const { projection, finalised } = signingStatus.inOffice();
     const request = decodeCredentialRequest(body);
     const { keyNumber, period } = request;
     expectSameChannel(request.channelBinding, binding);
     const { periodSeconds } = keeper.current();
     this.#expectOpen(period, periodSeconds);
 
-    const [{ generation, keys }, externalAad, now] = [committee, context.separators.anchor, nowSeconds()];
-    const trust = { externalAad, generation, keys, former: formerKeys(projection, generation, now) };
-    const { index, key, reason, policy, expires } = verifyAttestationRecord(request.record, trust, now, checks.bls);
-    if (!verifyByDevice(key, requestToSign(request, externalAad), request.signature, checks.device)) {
+    const { index, key, policy, expires } = positiveRecord(this.#options, request.record);
+    if (!verifyByDevice(key, requestToSign(request, context.separators.anchor), request.signature, checks.device)) {
       throw new Refusal("bad-signature", "the request is not signed by the key in the attestation record");
-    }
-    if (reason !== ATTESTATION_REASON.accepted) {
-      throw refused(
-        "not-attested",
-        `the record of device ${index} says that it does not satisfy the policy`,
-        "Restore the approved software, or ask the registrar to approve the new one.",
-        { index, reason },
-      );
     }
     const end = timesOf({ period, periodSeconds }).expires;
     if (expires < end) {

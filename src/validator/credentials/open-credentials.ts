@@ -13,6 +13,7 @@ import { domainSeparator } from "../../statements/eip712.js";
 import type { Committee } from "../committee/committee.js";
 import type { CalledRoute } from "../network/caller.js";
 import { type SigningStatus, notInOffice } from "../signing-status.js";
+import { claimRoute } from "./claim-signing.js";
 import { DealingFiles } from "./dealing-files.js";
 import { CredentialIssuer, type CredentialIssuerOptions } from "./issuing.js";
 import { KeyKeeper, type KeyKeeperOptions, type KeyLedger } from "./key-keeper.js";
@@ -36,7 +37,8 @@ export async function openCredentials(
   options: OpenCredentialsOptions,
 ): Promise<{ readonly keeper: KeyKeeper | undefined; readonly routes: readonly CalledRoute[] }> {
   const { address, signingStatus, folder, atEnd } = options;
-  if (address === undefined) return { keeper: undefined, routes: ROUTES_WITHOUT_CREDENTIALS };
+  const claims = claimRoute(options);
+  if (address === undefined) return { keeper: undefined, routes: [claims, ...ROUTES_WITHOUT_CREDENTIALS] };
   const keeper = new KeyKeeper({
     ...options,
     ledger: keyLedger(address, options),
@@ -45,7 +47,8 @@ export async function openCredentials(
     turnSeconds: TURN_SECONDS,
   });
   atEnd(() => keeper.close());
-  return { keeper, routes: credentialRoutes(keeper, new CredentialIssuer({ ...options, keeper }), signingStatus) };
+  const issuer = new CredentialIssuer({ ...options, keeper });
+  return { keeper, routes: [claims, ...credentialRoutes(keeper, issuer, signingStatus)] };
 }
 
 function keyLedger(address: string, { context, source, sender, log }: OpenCredentialsOptions): KeyLedger {
