@@ -29,7 +29,6 @@ import {
 } from "../../protocol/credentials/messages.js";
 import { gather } from "../../protocol/gather.js";
 import { placeInTurn } from "../../protocol/turns.js";
-import { failpoint } from "../../runtime/failpoint.js";
 import type { Logger } from "../../runtime/log.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { Turns } from "../chain/turns.js";
@@ -157,7 +156,6 @@ export class KeyKeeper {
     }
     if (opened.complaint !== undefined) return encodeProposalAnswer(opened.complaint);
     await files.write(round, proposer, dealings);
-    failpoint("credentials.after-dealings");
     if (signingStatus.inOffice().signer !== signer) throw notInOffice();
     return encodeProposalAnswer(signer.partial(keyStatement(round, opened.key, dealings)).partial);
   }
