@@ -106,6 +106,22 @@ describe("the explorer's pages", function () {
     await page.close();
   });
 
+  it("clear the answer of a contract when an input becomes wrong, and show its sources", async () => {
+    const { page, complaints } = await open("/contracts/registry");
+    const form = page.locator("details.read", { hasText: /^\w+\(address \w+\)/ }).first();
+    await form.locator("summary").click();
+    await form.getByRole("textbox").fill(mesh.members[0]!.address);
+    await form.getByRole("button", { name: "Read" }).click();
+    await form.getByText("As of block").waitFor();
+    await form.getByRole("textbox").fill("0x12");
+    await form.getByText("Must be an address: 0x and 40 hexadecimal digits").waitFor();
+    expect(await form.innerText()).not.to.contain("As of block");
+    await page.getByRole("link", { name: "Source" }).click();
+    await until(page, "/matches[^]+contract ValidatorRegistry/.test(document.querySelector('main').innerText)");
+    expect(complaints).to.deep.equal([]);
+    await page.close();
+  });
+
   it("explain epochs if the mesh draws its committees", async () => {
     const { page } = await open("/epochs/1");
     await until(page, "/In office|Selected by/i.test(document.querySelector('main').innerText)");

@@ -1,63 +1,44 @@
 /** A large mesh in the index. No page reads a whole table, which the query plans show; the time is not measured. */
+import { fileURLToPath } from "node:url";
+
 import { expect } from "chai";
 
-import { Database } from "../../src/explorer/database.js";
+import type { Database } from "../../src/explorer/database.js";
 import type { Value } from "../../src/explorer/sqlite.js";
-import { Decoder } from "../../src/explorer/decoding.js";
-import { Indexer } from "../../src/explorer/indexer.js";
 import { Query } from "../../src/explorer/query.js";
-import { routeGroups } from "../../src/explorer/server.js";
-import { CORE_TABLES } from "../../src/explorer/schema.js";
 import type { ViewContext, ViewServer } from "../../src/explorer/view.js";
-import { loadViews } from "../../src/explorer/views/index.js";
 import type { ApiDescription } from "../../src/explorer/views/api/view.js";
-import { ADDRESSES, REGISTRAR, accountOf, largeChain } from "./large-chain.js";
+import { DESK, drawn, openPage, settled, skipWithoutBrowser, startBrowser, until } from "./browser.js";
+import { REGISTRAR, accountOf, largeChain } from "./large-chain.js";
+import { type OpenStage, openStage } from "./staged.js";
 
+const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 const SIZES = { blocks: 10_000, validators: 10_000, devices: 1_000_000, epochs: 365 };
+/** Number of rows through which a reader scrolls. */
+const SCROLLED = 350;
 
 /** Sums over the whole mesh in overviews. Each reads only an index, with one entry for a word, batch or validator. */
 const SUMS = /^SELECT (count|sum|state, count|day, purpose)\b/;
 
 describe("explorer at scale", function () {
   this.timeout(480_000);
+  let stage: OpenStage;
   let database: Database;
   let views: readonly ViewServer[];
   let context: ViewContext;
   const asked: { sql: string; values: Value[]; rows: number }[] = [];
 
   before(async () => {
-    database = await Database.open(":memory:");
-    views = await loadViews();
-    database.exec(CORE_TABLES);
-    for (const { tables } of views) if (tables !== undefined) database.exec(tables);
-    const decoder = new Decoder(ADDRESSES);
-    const indexer = new Indexer({ chain: largeChain(SIZES), database, decoder, views, firstBlock: 1 });
-    while ((await indexer.advance()).blocks > 0);
-    context = {
-      database: recording(database),
-      endpoint: undefined as unknown as ViewContext["endpoint"],
-      addresses: ADDRESSES,
-      first: ADDRESSES,
-      decoder,
-      labels: new Map(),
-      views: new Set(views.map(({ manifest }) => manifest.name)),
-      routes: routeGroups(views),
-      status: () => ({
-        phase: "live",
-        chainId: "1",
-        anchor: ADDRESSES.anchor,
-        node: "",
-        block: SIZES.blocks,
-        blockTime: 0,
-        head: SIZES.blocks,
-        reorganisations: 0,
-        resets: 0,
-      }),
-      now: () => 1_700_000_000 + 12 * SIZES.blocks,
-    };
+    stage = await openStage({
+      chain: largeChain(SIZES),
+      height: SIZES.blocks,
+      time: 1_700_000_000 + 12 * SIZES.blocks,
+    });
+    ({ database, views } = stage);
+    context = { ...stage.context, database: recording(database) };
   });
 
-  after(() => database.close());
+  after(() => stage?.close());
 
   /** The database, which records its queries. */
   function recording(of: Database): Database {
@@ -123,6 +104,10 @@ describe("explorer at scale", function () {
       ["validators", "/validators", { state: "active", cursor: "100000000" }],
       ["fleets", "/fleets", {}],
       ["fleets", "/grants", {}],
+      ["fleets", "/fleets", { account: REGISTRAR }],
+      ["fleets", "/fleets", { grant: "1" }],
+      ["fleets", "/fleets/:fleet/batches", { fleet: "3", limit: "1" }],
+      ["ceremonies", "/ceremonies/:ceremony/events", { ceremony: "200", limit: "1" }],
       ["revocation", "/revocation/changes", {}],
       ["shards", "/shards", {}],
       ["shards", "/shards/ids/:id", { id: "ab".repeat(32), cursor: "9000000000" }],
@@ -131,7 +116,7 @@ describe("explorer at scale", function () {
       asked.length = 0;
       const { items, next } = (await answer(view, path, values)) as Listed;
       expect(items.length, path).to.be.within(1, 50);
-      const isShort = ["/grants", "/fleets"].includes(path) || "state" in values;
+      const isShort = /^\/(grants|fleets)/.test(path) || "state" in values;
       if (!isShort) expect(next, path).to.be.a("number");
       // Rounds are reconstructed from the events of their epoch.
       if (path !== "/rounds") expect(Math.max(...asked.map(({ rows }) => rows)), path).to.be.at.most(51);
@@ -216,6 +201,32 @@ describe("explorer at scale", function () {
       ])
         view.search?.(context, text);
     expectIndexed("search");
+  });
+
+  it("keeps few rows in the page while a reader scrolls through long lists", async function () {
+    skipWithoutBrowser(this);
+    const server = await stage.serve(PAGES);
+    const browser = await startBrowser();
+    try {
+      const { page, complaints } = await openPage(await browser.newContext({ viewport: DESK }), server.url);
+      const rows = "document.querySelector('.long')";
+      for (const path of ["/validators?sort=stake", "/epochs"]) {
+        await page.goto(`${server.url}${path}`);
+        await settled(page);
+        for (let loaded = 50; loaded < SCROLLED; loaded += 50) {
+          await until(
+            page,
+            `(${rows}.scrollTop = 1e9, [...${rows}.querySelectorAll('.tr')].at(-1).ariaRowIndex > ${loaded + 1})`,
+          );
+        }
+        await drawn(page);
+        expect(await page.locator(".long .tr").count(), path).to.be.within(10, 60);
+      }
+      expect(complaints).to.deep.equal([]);
+    } finally {
+      await browser.close();
+      await server.close();
+    }
   });
 
   /** Expects that no recorded query reads a whole table, or sorts its result. */

@@ -150,6 +150,23 @@ describe("the explorer's pages of a staged mesh", function () {
     });
   });
 
+  it("name an empty seat, a silent member and a stuck handover together, in the tab's title too", async () => {
+    const mesh = new StagedMesh()
+      .found(T - 400)
+      .handOver(T - 390)
+      .certify(T - 379)
+      .heads(T - 370, T - 80)
+      .draw(T - 75);
+    mesh
+      .handOverTo(T - 70, [1, 2, 3, 4, 5, 6])
+      .heads(T - 40, 10 * Math.floor(Date.now() / 10_000) - 10, [1, 2, 4, 5, 6]);
+    await withMesh(mesh, "/", async (page) => {
+      await shows(page, /Seat 7 is empty[^]+has been stuck[^]+Seat 3 \(0x000000…0003 Harbour gateway\) did not post/);
+      expect(await page.title()).to.match(/^! Seat 7 empty, handover stuck for \d+ min, seat 3 silent · Overview/);
+      await picture(page, "overview-problems");
+    });
+  });
+
   it("mark validators that lost their seats as silent, and say that others were drawn before", async () => {
     const mesh = new StagedMesh()
       .found(T)

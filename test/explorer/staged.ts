@@ -134,7 +134,7 @@ export interface OpenStage {
   close(): void;
 }
 
-export async function openStage(stage: Stage): Promise<OpenStage> {
+export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">): Promise<OpenStage> {
   const database = await Database.open(":memory:");
   const views = await loadViews();
   database.exec(CORE_TABLES);
