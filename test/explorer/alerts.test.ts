@@ -158,6 +158,11 @@ describe("alerts", () => {
       const problem = { message: "no node answers", advice: "" };
       // All other rules keep their state.
       expect(observe(T + 440, { phase: "rpc-gone", problem })).to.have.all.keys("index-behind");
+      mesh.handOverTo(T + 450, [1, 2, 3, 5, 7]);
+      await stage.index();
+      expect(observe(T + 471)["validator-silent"], "after they lost their seats").to.have.members(
+        [4, 6].map(accountOf),
+      );
     } finally {
       stage.close();
     }

@@ -1,12 +1,14 @@
 /** The explorer's verification of X.509 with the verifier's code, under the keys of the ledger. */
 import { expect } from "chai";
 
+import { decodeDrlProof } from "../../src/certificate/drl.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/certificate/x509-authority.js";
 import { crlToSign } from "../../src/certificate/x509-crl.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../src/certificate/x509-leaf.js";
 import type { Trust } from "../../src/explorer/views/certificates/view.js";
-import { meshOf } from "../../src/explorer/web/judge-trust.js";
+import { meshOf, tryRevocation } from "../../src/explorer/web/judge-trust.js";
 import { judgeCrl, judgeX509 } from "../../src/explorer/web/judge-x509.js";
+import { Trial } from "../../src/explorer/web/trial.js";
 import type { Verdict } from "../../src/explorer/web/verdict.js";
 import {
   NOW,
@@ -16,6 +18,7 @@ import {
   ed25519Holder,
   facts,
   hex,
+  listProof,
   makeCrossCertificate,
   makeRoot,
   memberFields,
@@ -76,6 +79,19 @@ describe("verification of X.509 in the browser", () => {
       "Revocation open",
       "Possession open",
     ]);
+  });
+
+  it("a device is not blamed for an expired head of the explorer, and stays revoked under it", () => {
+    const underOldHead = (index: number): Verdict => {
+      const trial = new Trial();
+      tryRevocation(trial, decodeDrlProof(listProof({ index })), index, meshOf(trust), NOW + 1_000_000);
+      return trial.verdict("certificate", "valid", []);
+    };
+    const verdict = underOldHead(70_000);
+    expect(verdict).to.include({ accepted: false, code: "head-stale" });
+    expect(verdict.words).to.contain("Whether the device is revoked now is unknown");
+    expect(verdict.advice).to.contain("The certificate itself is in order");
+    expect(underOldHead(70_001)).to.include({ accepted: false, code: "revoked" });
   });
 
   it("a device certificate is refused with the reason: time, mesh, generation, signature", async () => {

@@ -141,6 +141,14 @@ describe("the explorer's pages of a staged mesh", function () {
     });
   }
 
+  it("have labels in the headlines of ceremonies", async () => {
+    for (const path of ["/ceremonies", "/ceremonies/2"]) {
+      const { page } = await open(path);
+      await shows(page, /aits for seats 1, 2, 3 \(0x000000…0003 Harbour gateway\), 4/);
+      await page.close();
+    }
+  });
+
   it("say for what the mesh paid today, with one-off costs apart", async () => {
     const mesh = new StagedMesh().found(1_700_000_000).heads(1_700_000_010, 1_700_000_030);
     await withMesh(mesh, "/gas", async (page) => {

@@ -79,12 +79,17 @@ const LEDGER_RULES = {
   "validator-silent": {
     limits: {},
     patience: 0,
-    check: ({ office }) =>
-      (office === undefined ? [] : seatsOf(office)).flatMap(({ seat, account, silent }) =>
-        silent === undefined
+    check({ office }) {
+      if (office === undefined) return [];
+      // An alert must not end because the validator lost its seat.
+      const others = office.silentCandidates.map((one) => ({ ...one, seat: 0 }));
+      return [...seatsOf(office), ...others].flatMap(({ seat, account, silent }) => {
+        const who = seat === 0 ? "A validator without a seat" : `Seat ${seat}`;
+        return silent === undefined
           ? []
-          : [{ validator: account, summary: `Seat ${seat} ${silent}.`, path: `/validators/${account}` }],
-      ),
+          : { validator: account, summary: `${who} ${silent}.`, path: `/validators/${account}` };
+      });
+    },
   },
   "stake-low": {
     limits: { ether: "ether" },

@@ -34,6 +34,13 @@ export type Mesh = ReturnType<typeof meshOf>;
 
 export const memory = (): HeadMemory => new HeadMemory(undefined, () => undefined);
 
+/** The proof is the explorer's, not that of a device that presents the certificate. */
+const HEAD_EXPIRED = {
+  message: "whether the device is revoked now is unknown: the newest revocation head that the explorer has is expired",
+  advice:
+    "The certificate itself is in order, and its device was not revoked under that head. The overview shows why there is no newer one.",
+};
+
 /** @param proof result of `proofFor` */
 export function tryRevocation(
   trial: Trial,
@@ -43,10 +50,15 @@ export function tryRevocation(
   time: number,
 ): void {
   if (proof === undefined) return trial.open("Revocation", "not checked: there is no valid head on the ledger");
-  trial.try("Revocation", "not revoked, under a valid head", () => {
-    checkNotRevoked(proof, index);
-    verifyDrlHead(proof, mesh, time, memory(), CHECKS);
-  });
+  trial.try(
+    "Revocation",
+    "not revoked, under a valid head",
+    () => {
+      checkNotRevoked(proof, index);
+      verifyDrlHead(proof, mesh, time, memory(), CHECKS);
+    },
+    { "head-stale": HEAD_EXPIRED },
+  );
 }
 
 /** Fetched from the explorer's server; verified by the swarm's signature. */

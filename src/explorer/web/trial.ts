@@ -7,12 +7,15 @@ export type Facts = (readonly [string, string])[];
 /** Names of facts that are times in seconds. */
 const TIMES = ["Valid from", "Expires", "Head issued", "Head expires", "Issued", "Next update"];
 
+type Wording = Pick<Refusal, "message" | "advice">;
+
 /** Runs checks in order; after the first failure the others are not run. */
 export class Trial {
   readonly checks: Check[] = [];
-  #failure: Refusal | undefined;
+  #failure: (Wording & Pick<Refusal, "code">) | undefined;
 
-  try(title: string, passed: string, work: () => void): void {
+  /** @param wordings for refusals whose own texts do not apply to a file, by their codes */
+  try(title: string, passed: string, work: () => void, wordings: Partial<Record<Refusal["code"], Wording>> = {}): void {
     if (this.#failure !== undefined) {
       this.checks.push({ title, state: "open", words: "not checked" });
       return;
@@ -22,8 +25,10 @@ export class Trial {
       this.checks.push({ title, state: "passed", words: passed });
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      this.#failure = error;
-      this.checks.push({ title, state: "failed", words: error.message, code: error.code });
+      const { code } = error;
+      const { message, advice } = wordings[code] ?? error;
+      this.#failure = { code, message, advice };
+      this.checks.push({ title, state: "failed", words: message, code });
     }
   }
 

@@ -1,5 +1,6 @@
 /** Lists ceremonies, newest first, and shows a single one. */
 import type { Database } from "../../database.js";
+import type { Labels } from "../../labels.js";
 import type { EventLine, Page } from "../../lines.js";
 import { isMentioned, readPage } from "../../lists.js";
 import { CEREMONY } from "../../parameters.js";
@@ -8,6 +9,7 @@ import { type EventRow, eventLine, eventsAbout, senderOf } from "../../records.j
 import type { ViewServer } from "../../view.js";
 import { ceremonyOf, eventsOfCeremony } from "./story.js";
 import { type CeremonyRow, TABLES, applyToCeremonies, forgetCeremoniesAbove } from "./table.js";
+import { headlineOf } from "./timeline.js";
 import { type CeremonyDetail, type CeremonyLine, type CeremonyStory, manifest } from "./view.js";
 
 /** Ceremonies on a page; each is reconstructed from its events. */
@@ -20,6 +22,15 @@ export function ceremonyLine(detail: CeremonyStory): CeremonyLine {
   const { ceremony, kind, seats, threshold, attempts, phase, deadline, failures, words, started, ended } = detail;
   const line = { ceremony, kind, seats, threshold, attempts, phase, deadline, failures, words, started };
   return ended === undefined ? line : { ...line, ended };
+}
+
+/** With the operator's names in its headlines. */
+function labelledStory(story: CeremonyStory, labels: Labels): CeremonyStory {
+  const list = story.list.map((one) => ({
+    ...one,
+    timeline: { ...one.timeline, words: headlineOf(one.timeline, one.cause, labels) },
+  }));
+  return { ...story, list, words: list[0]?.timeline.words ?? story.words };
 }
 
 /** Whether a validator accepted a seat, or failed, in any attempt. */
@@ -44,12 +55,12 @@ export const view: ViewServer = {
         filters: ["account"],
         most: MOST_LINES,
       },
-      answer: ({ database }, query): Page<CeremonyLine> =>
+      answer: ({ database, labels }, query): Page<CeremonyLine> =>
         readPage<CeremonyRow, CeremonyLine>(database, query, {
           sql: "SELECT * FROM ceremonies",
           key: "id",
           counts: "rows",
-          item: ({ ceremony }) => ceremonyLine(ceremonyOf(database, ceremony) as CeremonyStory),
+          item: ({ ceremony }) => ceremonyLine(labelledStory(ceremonyOf(database, ceremony) as CeremonyStory, labels)),
           searched: SEARCHED,
           isOfAccount: ({ ceremony }, _, account) => tookPart(database, ceremony, account),
         }),
@@ -59,11 +70,11 @@ export const view: ViewServer = {
       about: "A ceremony: a timeline of each attempt, failures, slashed stake, and all events",
       missing: "the ceremony does not exist",
       parameters: { ceremony: CEREMONY },
-      answer({ database }, query): CeremonyDetail {
+      answer({ database, labels }, query): CeremonyDetail {
         const ceremony = String(query.number("ceremony"));
         const found = ceremonyOf(database, ceremony);
         if (found === undefined) throw notFound(`ceremony ${ceremony}`);
-        return { ...found, events: eventsOfCeremony(database, ceremony).map(eventLine) };
+        return { ...labelledStory(found, labels), events: eventsOfCeremony(database, ceremony).map(eventLine) };
       },
     },
     {

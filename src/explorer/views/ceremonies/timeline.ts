@@ -1,4 +1,5 @@
 /** An attempt of a ceremony as a timeline: how long each member took for each of its duties. */
+import type { Labels } from "../../labels.js";
 import type { Source } from "../../lines.js";
 import { membersNamed, span } from "../../wording.js";
 import type { Draft, Person } from "./draft.js";
@@ -53,7 +54,7 @@ export function timelineOf(draft: Draft): Timeline {
     ...(end === undefined ? {} : { end }),
     phases,
     rows: sorted,
-    words: wordsOf(draft, sorted),
+    words: headlineOf({ phases, rows: sorted }, draft.cause),
   };
 }
 
@@ -65,8 +66,11 @@ function whyUncounted({ phases, failures }: Draft, { account, dealt, counted }: 
 }
 
 /** Seats are those of the committee in office, as in all texts; its new members are named by their accounts. */
-function named(rows: readonly Row[]): string {
-  return membersNamed(rows.map(({ account, dealer }) => ({ account, seat: dealer })));
+function named(rows: readonly TimelineRow[], labels: Labels | undefined): string {
+  return membersNamed(
+    rows.map(({ account, dealer }) => ({ account, seat: dealer })),
+    labels,
+  );
 }
 
 const AWAITED: Readonly<Record<Duty, (members: string) => string>> = {
@@ -75,25 +79,30 @@ const AWAITED: Readonly<Record<Duty, (members: string) => string>> = {
   acknowledge: (members) => `waits for ${members} to acknowledge their shares`,
 };
 
-function wordsOf({ phases, cause }: Draft, rows: readonly Row[]): string {
+/** "took 9 s; slowest: seat 6". @param cause why the attempt failed, if it did */
+export function headlineOf(
+  { phases, rows }: Pick<Timeline, "phases" | "rows">,
+  cause: string | undefined,
+  labels?: Labels,
+): string {
   const [first, last] = [phases[0], phases.at(-1)];
   if (first === undefined || last === undefined) return "";
   if (last.end !== undefined) {
     const seconds = span(last.end - first.start);
     const took = cause === undefined ? `took ${seconds}` : `failed after ${seconds}: ${cause}`;
     const missing = rows.filter(({ bars }) => bars.at(-1)?.state === "missed");
-    if (missing.length > 0) return `${took}; missing: ${named(missing)}`;
+    if (missing.length > 0) return `${took}; missing: ${named(missing, labels)}`;
     const slowest = cause === undefined ? slowestOf(rows) : [];
-    return slowest.length === 0 ? took : `${took}; slowest: ${named(slowest)}`;
+    return slowest.length === 0 ? took : `${took}; slowest: ${named(slowest, labels)}`;
   }
   const duty = last.phase === "accept" || last.phase === "deal" ? last.phase : "acknowledge";
   const awaited = rows.filter(({ bars }) => bars.some((bar) => bar.duty === duty && bar.state === "awaited"));
-  return awaited.length === 0 ? "waits for the next phase" : AWAITED[duty](named(awaited));
+  return awaited.length === 0 ? "waits for the next phase" : AWAITED[duty](named(awaited, labels));
 }
 
 /** Members whose duties took the most time together; none if most took as long. */
-function slowestOf(rows: readonly Row[]): readonly Row[] {
-  const total = ({ bars }: Row): number => bars.reduce((sum, { start, end = start }) => sum + end - start, 0);
+function slowestOf(rows: readonly TimelineRow[]): readonly TimelineRow[] {
+  const total = ({ bars }: TimelineRow): number => bars.reduce((sum, { start, end = start }) => sum + end - start, 0);
   const most = Math.max(0, ...rows.map(total));
   const slowest = rows.filter((row) => total(row) === most);
   return 2 * slowest.length > rows.length ? [] : slowest;
