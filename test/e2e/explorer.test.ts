@@ -107,7 +107,8 @@ describe("the explorer over a live swarm", function () {
     ["contract", "/contracts/registry", /candidateCount/],
   ];
 
-  it("each view has its content, loads no external resources, complies with its policy, and has no accessibility problem, on large and small screens", async () => {
+  it("each view has its content, loads no external resources, complies with its policy, and has no accessibility problem, on large and small screens", async function () {
+    this.timeout(60_000 * views().length);
     const times: string[] = [];
     const { page, complaints, strays } = await openPage(context, explorer.url);
     for (const [name, path, text] of views()) {
