@@ -27,6 +27,7 @@ import { parseJsonObject } from "../src/statements/json.js";
 import { decodeText } from "../src/statements/text.js";
 import { parseNetwork } from "../src/validator/acme/addresses.js";
 import { parseJson, parseJws } from "../src/validator/acme/jws.js";
+import { parseAcmeSettings } from "../src/validator/acme/settings.js";
 import { keySecret } from "./device/device-fixture.js";
 import { TestMesh } from "./device/mesh-fixture.js";
 import { type FuzzTarget, fuzzTarget } from "./fuzz-target.js";
@@ -79,6 +80,7 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     textTarget("parseInterfaces", "eth0,192.0.2.1", parseInterfaces),
     textTarget("parseListen", "127.0.0.1:0", parseListen),
     textTarget("parseNetwork", "10.20.0.0/16", parseNetwork),
+    textTarget("parseAcmeSettings", "192.0.2.53:53", (text) => parseAcmeSettings({ acmeResolvers: [text] })),
     textTarget("parseJson", '{"a": 1}', (text) => parseJson(text, "body")),
     textTarget("parseJws", Buffer.from(new AcmeClient().jws({ kid: "a" }, { b: 1 })).toString(), (text) =>
       parseJws(parseJson(text, "body")),
