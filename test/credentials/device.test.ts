@@ -188,9 +188,19 @@ describe("anonymous credentials of a device", () => {
     await expectFailure(credentials.obtain(), "credentials-off");
   });
 
-  it("are refused for a revoked or held device", async () => {
+  it("are refused for a revoked device", async () => {
     mesh.revoked.add(257);
     await expectFailure(credentials.obtain(), "revoked");
+  });
+
+  it("are refused for a device that is held after a failure, although its earlier record is positive", async () => {
+    const entry = `0x${"1".padStart(8, "0")}${"2".padStart(64, "0")}`;
+    const hold = (isHeld: boolean): void => {
+      for (const { status } of world.members) status.projection.bitmap.changeUnattested(1, entry, isHeld);
+    };
+    hold(true);
+    await expectFailure(credentials.obtain(), "revoked").finally(() => hold(false));
+    await credentials.obtain();
   });
 
   it("are refused by a member for changed requests, and for too many", async () => {

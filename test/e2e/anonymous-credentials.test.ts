@@ -1,5 +1,5 @@
 /** Scenario: an operator enables anonymous credentials in a running mesh, and a machine uses them under two committees. */
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -25,6 +25,7 @@ const SESSION = [`--session-key=${"11".repeat(32)}`, `--challenge=${"22".repeat(
 describe("anonymous credentials in a swarm of processes", function () {
   this.timeout(600_000);
   let mesh: LocalMesh;
+  let device: string;
   let data: string;
   const file = (name: string): string => join(mesh.folder, name);
   tellLogsOnFailure(() => mesh);
@@ -32,9 +33,9 @@ describe("anonymous credentials in a swarm of processes", function () {
   before(async () => {
     mesh = await LocalMesh.found({ validators: 4, parameters: ROTATING });
     const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
-    const device = await openFrom(fleet, 0);
-    await device.agent.enrol().finally(() => device.agent.close());
-    data = `--data=${device.path}`;
+    const { agent, path } = await openFrom(fleet, 0);
+    await agent.enrol().finally(() => agent.close());
+    [device, data] = [path, `--data=${path}`];
   });
   after(() => mesh?.close());
 
@@ -80,14 +81,7 @@ describe("anonymous credentials in a swarm of processes", function () {
     const sessions = new Contract(to, abi, mesh.ledger.endpoint.provider);
 
     const root = `--root=${Buffer.from(mesh.mesh.rootFingerprint).toString("hex")}`;
-    const verify = [
-      "anonymous",
-      "verify",
-      file("shown"),
-      policy,
-      root,
-      `--bundle=${join(data.slice(7), "bundle.cbor")}`,
-    ];
+    const verify = ["anonymous", "verify", file("shown"), policy, root, `--bundle=${join(device, "bundle.cbor")}`];
     const verifier = [...verify, `--data=${file("verifier")}`, ...SESSION];
     /** Returns the number of the key, which has to be above `after`. */
     async function presented(after: number): Promise<number | undefined> {
@@ -107,5 +101,13 @@ describe("anonymous credentials in a swarm of processes", function () {
     expect((await command([...verifier, "--audience=gate 8"]).ended).code).to.equal(4);
 
     await eventually("a credential of the next committee is presented", () => presented(earlier), 240);
+
+    await rm(join(device, "credentials.sealed"));
+    const watching = command(["anonymous", "obtain", data, "--watch"]);
+    let printed = "";
+    watching.child.stdout?.on("data", (text: string) => (printed += text));
+    const hasPrinted = async () => (printed.startsWith("credential for policy") ? true : undefined);
+    await eventually("--watch obtains a credential", hasPrinted, 240).finally(() => watching.child.kill("SIGTERM"));
+    expect((await watching.ended).code).to.equal(0);
   });
 });
