@@ -91,6 +91,7 @@ function reportReady(context: CommandContext, { workspace, mesh, running }: Loca
   const meshFile = workspace.folder.file("operator", "mesh.json");
   const explorer = running.explorer?.url;
   const validators = running.validators.map(({ ready }) => String(ready["listening"]));
+  const est = running.validators.map(({ ready }) => String(ready["est"]));
   context.print(
     {
       ready: true,
@@ -100,6 +101,7 @@ function reportReady(context: CommandContext, { workspace, mesh, running }: Loca
       meshFile,
       passphraseFile: workspace.passphraseFile,
       validators,
+      est,
       next,
     },
     [
@@ -108,6 +110,7 @@ function reportReady(context: CommandContext, { workspace, mesh, running }: Loca
       `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
       `mesh file    ${meshFile}`,
       `validators   ${validators.join(", ")}`,
+      `EST          ${est.join(", ")}`,
       "",
       "The mesh runs until Ctrl-C. A first device, in another terminal:",
       "",

@@ -16,8 +16,13 @@ export const DTLS_LIMITS = {
   sessions: 1_024,
   sessionsPerIdentity: 2,
   /** Unfinished handshakes in total, and of one address. A new one closes the oldest. */
-  handshakes: 256,
-  handshakesPerAddress: 16,
+  handshakes: 512,
+  handshakesPerAddress: 64,
+  /**
+   * Age until which a handshake is not closed for another one of its address, whose client has to repeat its hello. Many
+   * devices behind one router start together after a power failure, and would all displace each other.
+   */
+  protectedMilliseconds: 10_000,
   handshakeMilliseconds: 120_000,
   idleMilliseconds: 300_000,
 };
@@ -65,6 +70,8 @@ interface Session {
   readonly peer: RemoteInfo;
   /** Its ClientHello without the record header, which differs in a retransmission. */
   readonly hello: Buffer;
+  /** Milliseconds of a monotonic clock. */
+  readonly begun: number;
   /** `hello` until the engine has verified the cookie, and so the address. */
   state: "hello" | "handshake" | "open" | "closing";
   identity?: string;
@@ -137,9 +144,10 @@ class Sessions {
       if (same.state === "handshake") this.#engine.command(COMMAND.receive, same.slot, record);
       return;
     }
+    if (hasCookie(hello) && !this.#hasRoom(peer)) return;
     const slot = this.#free.pop();
     if (slot === undefined) return;
-    const session: Session = { slot, peer, hello, state: "hello" };
+    const session: Session = { slot, peer, hello, begun: performance.now(), state: "hello" };
     this.#bySlot.set(slot, session);
     this.#byPeer.set(name, [...known, session]);
     const cookieInput = Buffer.alloc(PEER_LENGTH);
@@ -164,6 +172,16 @@ class Sessions {
 
   closeAll(): void {
     for (const session of this.#bySlot.values()) this.#close(session);
+  }
+
+  #hasRoom({ address, port }: RemoteInfo): boolean {
+    const since = performance.now() - this.#limits.protectedMilliseconds;
+    let count = 0;
+    for (const { peer, state, hello, begun } of this.#bySlot.values()) {
+      const isUnfinished = state === "handshake" || (state === "hello" && hasCookie(hello));
+      if (isUnfinished && begun > since && peer.address === address && peer.port !== port) count += 1;
+    }
+    return count < this.#limits.handshakesPerAddress;
   }
 
   #accept(session: Session): void {
@@ -271,4 +289,9 @@ function epochOf(record: Buffer): number {
 /** A record of type handshake (22) with a message of type 1 (RFC 6347, section 4.2.2). */
 function isClientHello(record: Buffer): boolean {
   return record[0] === 22 && epochOf(record) === 0 && record[RECORD_HEADER_LENGTH] === 1;
+}
+
+/** The length of the cookie follows the message's header (12 bytes), the version, the random value and the session id. */
+function hasCookie(hello: Buffer): boolean {
+  return (hello[47 + (hello[46] ?? 0)] ?? 0) > 0;
 }

@@ -264,7 +264,25 @@ describe("DTLS", function () {
         expect(closed).to.deep.equal(["lamp"]);
       });
 
-      for (const limits of [{ handshakesPerAddress: 1 }, { handshakes: 1 }, { handshakeMilliseconds: 5_000 }]) {
+      it("lets a handshake finish while another one of its address waits", async () => {
+        await start({ handshakesPerAddress: 1, protectedMilliseconds: 60_000 });
+        const other = await Relay.to(server.port);
+        cleanUp.push(() => other.close());
+        relay.loses = (datagram, from) => from === "client" && !isHello(datagram);
+        const lamp = connect("lamp");
+        await until("the handshake is stuck", () => relay.fromClient.some((datagram) => !isHello(datagram)));
+        const meter = connect("meter", { port: other.port });
+        await until("the other client repeats its hello", () => other.fromClient.length >= 3);
+        expect(other.fromServer.map((datagram) => datagram[13])).not.to.include(SERVER_HELLO);
+        relay.loses = () => false;
+        await Promise.all([echoes(lamp), echoes(meter)]);
+      });
+
+      for (const limits of [
+        { handshakesPerAddress: 1, protectedMilliseconds: 0 },
+        { handshakes: 1 },
+        { handshakeMilliseconds: 5_000 },
+      ]) {
         it(`ends an unfinished handshake with ${JSON.stringify(limits)}`, async () => {
           await start(limits);
           // Of the client's last flight only the first record arrives, which has its identity.
