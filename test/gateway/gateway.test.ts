@@ -141,7 +141,7 @@ withMbedTls(() =>
           join(elsewhere.folder, "psk"),
           gatewayPreSharedKey(seed(`device ${lamp.index}`), meshId, "hall-4"),
         );
-        const { body, said } = await ask(elsewhere, "est/att", "-B", "5", "-v", "7");
+        const { body, said } = await ask(elsewhere, "est/att", "-v", "7");
         expect(body).to.equal(undefined);
         expect(said).to.match(/bad record mac/i);
       });
@@ -167,7 +167,6 @@ withMbedTls(() =>
 
       it("skips validators that are down, busy or not validators, and those that return another certificate", async () => {
         const down = await estServer();
-        await down.close();
         const asked: string[] = [];
         const named = (name: string, enrol = certify) => ({
           enrol: ((...given) => (asked.push(name), enrol(...given))) as typeof certify,
@@ -187,6 +186,7 @@ withMbedTls(() =>
           }),
           await estServer(named("honest")),
         );
+        await down.close();
         expect((await post(lamp, "sen", lamp.request, "-A", "287")).body).to.deep.equal(good);
         expect(decodeCertsOnly((await ask(lamp, "est/crts")).body as Uint8Array)).to.deep.equal([cross, root]);
         await post(meter, "sen");

@@ -103,7 +103,7 @@ function failed(program: string, problem: string): SwarmkeepError {
   return new SwarmkeepError(`the DTLS program ${program} failed: ${problem}`, {
     kind: "environment",
     code: "dtls-failed",
-    advice: "Build it again with `swarmkeep coap build`, for the mbed TLS of this machine, and restart the gateway.",
+    advice: "Restart the gateway; with --dtls, run `swarmkeep coap build` for the mbed TLS of this machine first.",
     details: { program },
   });
 }

@@ -125,9 +125,11 @@ describe("DTLS", function () {
           port = relay.port,
         } = options;
         const secret = ["-psk_identity", identity, "-psk", key.toString("hex"), "-cipher", `${cipher}:@SECLEVEL=0`];
+        // Without -nbio it blocks after a datagram that it discards, and no longer reads its input.
         const client = spawn("openssl", [
           "s_client",
           "-quiet",
+          "-nbio",
           version,
           ...secret,
           ...(options.more ?? []),
@@ -185,7 +187,7 @@ describe("DTLS", function () {
         await start();
         const client = await echoes(connect("lamp"), "once");
         const recorded = [...relay.fromClient];
-        // s_client blocks in its read after a datagram that it discards, such as the answer to a changed hello.
+        // Answers to changed hellos would test the client.
         relay.loses = (datagram, from) => from === "server" && datagram[0] !== APPLICATION_DATA;
         expect(recorded.at(-1)?.[0]).to.equal(APPLICATION_DATA);
         for (const datagram of recorded) await relay.inject(datagram);
