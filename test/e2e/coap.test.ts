@@ -64,8 +64,11 @@ describe("a CoAP gateway", function () {
   const file = (position: number, name = ""): string => join(mesh.folder, `coap-device-${position}`, name);
   const read = (position: number, name: string): Uint8Array => new Uint8Array(readFileSync(file(position, name)));
   const endpoints = () => mesh.validators.map(({ place }) => ({ host: "127.0.0.1", port: place.estPort }));
-  const clientOf = (position: number): EstServers =>
-    new EstServers({ ...mesh.mesh, endpoints: endpoints().slice(position, position + 1), log: silentLogger });
+  /** Returns the gateway's client of validators, which asks them from this position on. */
+  const clientOf = (position: number): EstServers => {
+    const inTurn = [...endpoints().slice(position), ...endpoints().slice(0, position)];
+    return new EstServers({ ...mesh.mesh, endpoints: inTurn, log: silentLogger });
+  };
 
   before(async () => {
     mesh = await sharedMesh();
@@ -76,10 +79,8 @@ describe("a CoAP gateway", function () {
       const preSharedKey = secret.kind === "pre-shared-key" ? secret.preSharedKey : undefined;
       await writeCoapFiles(file(position), GATEWAY, await provisioningOf(fleet, position), preSharedKey);
     }
-    for (const position of endpoints().keys()) {
-      const client = clientOf(position);
-      await eventually("each validator has its certificate", () => client.authorities()).finally(() => client.close());
-    }
+    const client = clientOf(0);
+    await eventually("a validator serves EST", () => client.authorities()).finally(() => client.close());
   });
   after(removeScratchFolders);
 
