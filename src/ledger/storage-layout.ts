@@ -79,6 +79,4 @@ export const ATTESTATION_SLOTS = {
     const first = mappingSlot(fleetId, 3n);
     return [first, first + 1n];
   },
-  held: (word: number): bigint => mappingSlot(BigInt(word), 4n),
-  deadlines: 5n,
 } as const;

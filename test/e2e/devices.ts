@@ -61,6 +61,7 @@ export async function makeFleet(
   mesh: LocalMesh,
   lots: readonly DeviceLot[],
   policy: Partial<FleetPolicy> = {},
+  deviceClass = 0,
 ): Promise<Fleet> {
   const folder = join(mesh.folder, "registrar");
   const { endpoint } = mesh.ledger;
@@ -76,7 +77,7 @@ export async function makeFleet(
     ...told,
     lots,
     base: await nextBase(mesh.ledger),
-    deviceClass: 0,
+    deviceClass,
     scope: SCOPE,
     lifetimeSeconds: 3_600,
     accounts: clients.members.map(({ account }) => `0x${Buffer.from(account).toString("hex")}`),

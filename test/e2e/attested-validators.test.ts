@@ -1,0 +1,101 @@
+/** Scenario: once the operators require attested validators, the committee passes to gateways that have a record. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { SOFTWARE } from "../../src/attestation/kinds/software.js";
+import { encodePolicy } from "../../src/attestation/policy.js";
+import { policyFor } from "../../src/attestation/policy-file.js";
+import { softwareSource } from "../../src/device/evidence/software.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/device/identity.js";
+import { openDevice } from "../../src/device/open.js";
+import { freePorts } from "../../src/net/free-ports.js";
+import { setAppraisalPolicy } from "../../src/operator/attestation-log.js";
+import { withSender } from "../../src/operator/ledger.js";
+import { KEY_TYPE } from "../../src/statements/cose.js";
+import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
+import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { command, succeed } from "./processes.js";
+import type { ValidatorProcess } from "./validator-process.js";
+import { PASSPHRASE, eventually } from "./waiting.js";
+
+const SEATS = 4;
+/** Class of devices that may be candidates. */
+const GATEWAY = 2;
+
+describe("a mesh that requires attested validators", function () {
+  this.timeout(900_000);
+  let mesh: LocalMesh;
+  let fleet: Fleet;
+  let image: string;
+  tellLogsOnFailure(() => mesh);
+
+  before(async function () {
+    if (process.env["SWARMKEEP_E2E_LONG"] === undefined) {
+      console.log("      waits for epochs with eight validators, which takes minutes: set SWARMKEEP_E2E_LONG=1");
+      this.skip();
+    }
+    mesh = await LocalMesh.found({
+      validators: SEATS,
+      parameters: { epochSeconds: 60, phaseSeconds: 15, headSeconds: 4 },
+    });
+    image = join(mesh.folder, "image");
+    await writeFile(image, "validator 1.0");
+    fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: SEATS }], {}, GATEWAY);
+    const source = softwareSource([image], softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519)));
+    const claims = SOFTWARE.verify((await source(new Uint8Array(32))).evidence, 0);
+    const receipt = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
+      setAppraisalPolicy(mesh.ledger, sender, fleet.fleetId, encodePolicy(policyFor(SOFTWARE, claims, 3_600))),
+    );
+    await untilRead(mesh, receipt?.blockNumber ?? 0);
+  });
+  after(() => mesh?.close());
+
+  /** Enrols a gateway with evidence, and starts its validator. */
+  async function gateway(position: number, ports: number[]): Promise<ValidatorProcess> {
+    const { path, agent: created } = await openFrom(fleet, position);
+    await created.close();
+    const { agent } = await openDevice(path, PASSPHRASE, { evidence: { kind: "software", files: [image] } });
+    await agent.enrol().finally(() => agent.close());
+    const validator = await mesh.makeValidator(SEATS + position + 1, ports);
+    const { account, folder } = validator.place;
+    await mesh.fund([account]);
+    await succeed(["validator", "apply", `--data=${folder}`, `--mesh=${mesh.meshFile}`, `--device=${path}`]);
+    mesh.validators.push(validator);
+    await validator.start();
+    return validator;
+  }
+
+  it("hands over to its attested gateways, whatever the draw", async () => {
+    const { registry, groupKeys } = mesh.ledger.contracts;
+    const statement = join(mesh.folder, "attested.json");
+    const decide = ["mesh", "attested-validators", `--data=${join(mesh.folder, "operator")}`];
+    const propose = [...decide, `--fleet=${fleet.fleetId}`, `--out=${statement}`];
+    expect((await command(propose).ended).stderr).to.include("has 0 candidates");
+
+    const ports = await freePorts(3 * SEATS);
+    const accounts: string[] = [];
+    for (let position = 0; position < SEATS; position++) accounts.push((await gateway(position, ports)).place.account);
+    await eventually("the gateways are candidates", async () =>
+      (await registry.eligibleAmong(accounts)) === 0b1111n ? true : undefined,
+    );
+    await succeed(propose);
+    await Promise.all(
+      mesh.validators.map(({ place }) =>
+        succeed(["validator", "approve", `--data=${place.folder}`, `--statement=${statement}`, "--yes"]),
+      ),
+    );
+    await succeed([...decide, `--statement=${statement}`]);
+
+    // A handover that is under way may have its seats already.
+    const isDrawn = await mesh.ledger.contracts.rotation.isFrozen();
+    const epoch = (await groupKeys.epoch()) + (isDrawn ? 2n : 1n);
+    await eventually(
+      `epoch ${epoch} has begun`,
+      async () => ((await groupKeys.epoch()) >= epoch ? true : undefined),
+      600,
+    );
+    expect([...(await groupKeys.committee())]).to.have.members(accounts);
+  });
+});
