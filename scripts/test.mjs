@@ -133,7 +133,12 @@ async function runAll() {
   for (const { text, isShown } of outcomes) if (!isShown) process.stdout.write(text);
 
   const { totals } = record;
-  for (const { text } of outcomes) count(text, totals);
+  for (const { text, ok } of outcomes) {
+    const { failing } = totals;
+    count(text, totals);
+    // A run that crashed or was killed has no summary.
+    if (!ok && totals.failing === failing) totals.failing++;
+  }
   const isOk = record.isOk && outcomes.every(({ ok }) => ok);
   if (mode === "quick") {
     mkdirSync(dirname(RECORD), { recursive: true });
