@@ -40,6 +40,7 @@ export function mergeLogs(plan: KeyPlan, logs: readonly (readonly AuditEntry[] |
     .flatMap((entries = [], custodian) => entries.map((entry) => ({ entry, custodian })))
     .sort((a, b) => a.entry.time - b.entry.time);
   const groups: Group[] = [];
+  const groupsOf = logs.map(() => new Set<Group>());
   /** Groups that a further entry may belong to, by its content. */
   const open = new Map<string, Group[]>();
   for (const { entry, custodian } of all) {
@@ -57,9 +58,10 @@ export function mergeLogs(plan: KeyPlan, logs: readonly (readonly AuditEntry[] |
     }
     open.set(name, recent);
     group.by.set(own, { custodian, seat });
+    groupsOf[custodian]?.add(group);
     for (const one of seats) group.named.add(one);
   }
-  const events = groups.map(({ first, by: entries }): AuditedEvent => {
+  const events = inOrder(groupsOf).map(({ first, by: entries }): AuditedEvent => {
     const { time, action, version, user, digest, refusal } = first;
     const found = [...entries.values()];
     const seats = found.flatMap(({ seat }) => (seat === undefined ? [] : [seat]));
@@ -67,6 +69,27 @@ export function mergeLogs(plan: KeyPlan, logs: readonly (readonly AuditEntry[] |
     return { time, action, version, user, digest, refusal, custodians: by, seats };
   });
   return { events, findings: contradictions(plan, logs, groups) };
+}
+
+/**
+ * Merges the groups of all logs so that the order of each log is kept: times are whole seconds of different clocks. If
+ * logs contradict each other, as they may for simultaneous operations, the time decides.
+ */
+function inOrder(groupsOf: readonly ReadonlySet<Group>[]): Group[] {
+  const merged = new Set<Group>();
+  const stacks = groupsOf.map((groups) => [...groups].reverse());
+  for (;;) {
+    const next = stacks.map((stack) => {
+      while (merged.has(stack.at(-1) as Group)) stack.pop();
+      return stack.at(-1);
+    });
+    const candidates = next.filter((group) => group !== undefined).sort((a, b) => a.first.time - b.first.time);
+    const isNextInAll = (group: Group): boolean =>
+      [...group.by.values()].every(({ custodian }) => next[custodian] === group);
+    const chosen = candidates.find(isNextInAll) ?? candidates[0];
+    if (chosen === undefined) return [...merged];
+    merged.add(chosen);
+  }
 }
 
 /** Only for operations of the plan's version: shares of others may have had other custodians. */

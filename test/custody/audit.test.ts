@@ -94,6 +94,14 @@ describe("merged logs of custodians", () => {
     ]);
   });
 
+  it("keep the order of each log within a second, and every event if the orders contradict", () => {
+    const [signed, deleted] = [entryOf(100, [2, 3]), entryOf(100, [], { action: "request-deletion" })];
+    const actions = (...logs: AuditEntry[][]) => mergeLogs(plan, logs).events.map(({ action }) => action);
+    const byThird = { ...signed, seats: [3, 2] };
+    expect(actions([deleted], [signed, deleted], [byThird, deleted])).to.deep.equal(["sign", "request-deletion"]);
+    expect(actions([deleted], [signed, deleted], [deleted, byThird])).to.have.members(["sign", "request-deletion"]);
+  });
+
   it("name a custodian that omits a signature, and operations that too few have recorded", () => {
     const stored = entryOf(1, [], { action: "store-shares" });
     const signed = [entryOf(100, [1, 2]), entryOf(200, [2, 1])];
