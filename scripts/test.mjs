@@ -16,10 +16,11 @@ const SCENARIOS = join("test", "e2e", sep);
 /** The scenario of `npm test`: a mesh from its founding to a device that authenticates. */
 const FIRST_SCENARIO = join(SCENARIOS, "up.test.ts");
 /**
- * The longest scenario, with a third of the total time. It runs after the contracts' tests, in parallel with the
- * others.
+ * Long scenarios with meshes of their own, which mostly wait for epochs. They run after the contracts' tests and after
+ * the remaining tests, in parallel with the other scenarios.
  */
-const LONGEST = join(SCENARIOS, "rotation.test.ts");
+const AFTER_CONTRACTS = [join(SCENARIOS, "rotation.test.ts")];
+const AFTER_OTHERS = ["anonymous-credentials", "attested-validators"].map((name) => join(SCENARIOS, `${name}.test.ts`));
 /** Files that take more than ten seconds of processor time, if other files test the same parts. */
 const LONG = new Set(
   [
@@ -27,6 +28,7 @@ const LONG = new Set(
     "cli/fleet/fleet.test.ts",
     "cli/keys/explain.test.ts",
     "cli/keys/keys.test.ts",
+    "cli/keys/killed-client.test.ts",
     "cli/keys/killed-client.test.ts",
     "cli/keys/refusals.test.ts",
     "cli/mesh/mesh.test.ts",
@@ -40,6 +42,8 @@ const LONG = new Set(
     "contracts/KeyCeremony.test.ts",
     "contracts/Recovery.test.ts",
     "contracts/Rotation.gas.test.ts",
+    "credentials/device.test.ts",
+    "credentials/key-keeper.test.ts",
     "crypto/decoders.test.ts",
     "custody/messages.test.ts",
     "device/commands.test.ts",
@@ -119,15 +123,17 @@ async function runAll() {
     if (!areCompiled()) ended.push(await compile());
     if (mode !== "quick") ended.push(await hardhat(["solidity"], options));
     ended.push(await mocha(onContracts, options));
-    return mocha(scenarios.filter((path) => path === LONGEST));
+    return mocha(scenarios.filter((path) => AFTER_CONTRACTS.includes(path)));
+  };
+  const second = async () => {
+    const withoutContracts = others.filter((path) => !onContracts.includes(path));
+    ended.push(await mocha(withoutContracts, { niceness: NICENESS }));
+    return mocha(scenarios.filter((path) => AFTER_OTHERS.includes(path)));
   };
   const runs = await Promise.all([
     first(),
-    mocha(
-      others.filter((path) => !onContracts.includes(path)),
-      { niceness: NICENESS },
-    ),
-    mocha(scenarios.filter((path) => path !== LONGEST)),
+    second(),
+    mocha(scenarios.filter((path) => !AFTER_CONTRACTS.includes(path) && !AFTER_OTHERS.includes(path))),
   ]);
   const outcomes = [...ended, ...runs].filter((run) => run !== undefined);
   for (const { text, isShown } of outcomes) if (!isShown) process.stdout.write(text);

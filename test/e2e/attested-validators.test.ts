@@ -31,11 +31,7 @@ describe("a mesh that requires attested validators", function () {
   let image: string;
   tellLogsOnFailure(() => mesh);
 
-  before(async function () {
-    if (process.env["SWARMKEEP_E2E_LONG"] === undefined) {
-      console.log("      waits for epochs with eight validators, which takes minutes: set SWARMKEEP_E2E_LONG=1");
-      this.skip();
-    }
+  before(async () => {
     mesh = await LocalMesh.found({
       validators: SEATS,
       parameters: { epochSeconds: 60, phaseSeconds: 15, headSeconds: 4 },
