@@ -6,6 +6,7 @@
  * one point of the prime-order subgroup, so that this point is multiplied, by a quarter of the scalar.
  */
 import { ed25519, ristretto255, ristretto255_hasher } from "@noble/curves/ed25519.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { bytesToNumberLE, concatBytes, toBytes } from "./bytes.js";
 import { edwards } from "./edwards.js";
@@ -28,8 +29,29 @@ export interface Element {
   readonly fourfold: Uint8Array;
 }
 
+/** Entries of each cache below. An operation converts its input, its parts and the keys of their shares more than once. */
+const MAXIMUM_KNOWN = 256;
+const decodedElements = new Map<string, Uint8Array>();
+const encodedKeys = new Map<string, Uint8Array>();
+
+function cached(
+  known: Map<string, Uint8Array>,
+  bytes: Uint8Array,
+  convert: (bytes: Uint8Array) => Uint8Array,
+): Uint8Array {
+  const name = bytesToHex(bytes);
+  const converted = known.get(name) ?? convert(bytes);
+  if (known.size >= MAXIMUM_KNOWN) known.clear();
+  known.set(name, converted);
+  return converted;
+}
+
 /** @throws CryptoError `point` unless the bytes are the canonical encoding of an element other than the identity */
 export function decodeElement(encoded: Uint8Array): Element {
+  return { encoded, fourfold: cached(decodedElements, encoded, fourfoldOf) };
+}
+
+function fourfoldOf(encoded: Uint8Array): Uint8Array {
   let element: InstanceType<typeof Point> | undefined;
   try {
     element = Point.fromBytes(encoded);
@@ -41,7 +63,7 @@ export function decodeElement(encoded: Uint8Array): Element {
   }
   // The library has no public conversion.
   const { ep: point } = element as unknown as { readonly ep: InstanceType<typeof ed25519.Point> };
-  return { encoded, fourfold: point.double().double().toBytes() };
+  return point.double().double().toBytes();
 }
 
 /** A point of the prime-order subgroup of edwards25519 as an element, 32 bytes. */
@@ -67,7 +89,7 @@ export function multiplyAndProve(
   nonce: bigint,
 ): { readonly element: Uint8Array; readonly proof: Uint8Array } {
   const { multiply, multiplyBase } = edwards();
-  const [encodedKey, product] = [encodeElement(key), multiply(given.fourfold, quarterOf(secret))];
+  const [encodedKey, product] = [cached(encodedKeys, key, encodeElement), multiply(given.fourfold, quarterOf(secret))];
   const element = encodeElement(product);
   const weight = compositeWeight(encodedKey, given.encoded, element);
   const m = multiply(given.fourfold, quarterOf(weight));
@@ -81,7 +103,7 @@ export function isProven(key: Uint8Array, given: Element, product: Element, proo
   const { combine, multiply } = edwards();
   const scalars = [bytesToNumberLE(proof.subarray(32)), bytesToNumberLE(proof.subarray(0, 32))];
   if (proof.length !== 64 || !scalars.every((scalar) => Fn.isValid(scalar))) return false;
-  const encodedKey = encodeElement(key);
+  const encodedKey = cached(encodedKeys, key, encodeElement);
   const weight = quarterOf(compositeWeight(encodedKey, given.encoded, product.encoded));
   const composites = [multiply(given.fourfold, weight), multiply(product.fourfold, weight)];
   const announced = [combine([], [BASE, key], scalars), combine([], composites, scalars)];
