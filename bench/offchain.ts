@@ -14,7 +14,11 @@ import { drlProofBytes1048576 } from "./offchain/drlProofBytes1048576.js";
 import { drlProofBytes131072 } from "./offchain/drlProofBytes131072.js";
 import { enrolOverHandshake } from "./offchain/enrolOverHandshake.js";
 import { estOverCfssl } from "./offchain/estOverCfssl.js";
-import { explorerIndexOverGetLogs } from "./offchain/explorerIndexOverGetLogs.js";
+import {
+  explorerIndexOverGetLogs,
+  explorerWithoutCallsOverGetLogs,
+  explorerWriteOverGetLogs,
+} from "./offchain/explorerIndexOverGetLogs.js";
 import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/explorerPerSecond.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
@@ -84,6 +88,8 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...verdictFigures,
   ...anonymousCredentials,
   explorerIndexOverGetLogs,
+  explorerWithoutCallsOverGetLogs,
+  explorerWriteOverGetLogs,
   explorerBlocksPerSecond,
   explorerEventsPerSecond,
   firstStartSeconds,

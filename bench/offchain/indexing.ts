@@ -11,7 +11,7 @@ import { Wallet, keccak256, toBeHex, toUtf8Bytes } from "ethers";
 import { Chain } from "../../src/explorer/chain.js";
 import { Database } from "../../src/explorer/database.js";
 import { Decoder } from "../../src/explorer/decoding.js";
-import { Indexer } from "../../src/explorer/indexer.js";
+import { Indexer, type IndexerOptions } from "../../src/explorer/indexer.js";
 import { CORE_TABLES } from "../../src/explorer/schema.js";
 import { loadViews } from "../../src/explorer/views/index.js";
 import { sendAll } from "../../src/ledger/batch.js";
@@ -43,8 +43,9 @@ export interface Indexed {
 }
 
 export interface IndexingBench {
-  /** Builds the complete index again. */
-  index(): Promise<Indexed>;
+  readonly chain: Chain;
+  /** Builds the complete index again. @param chain by default the node */
+  index(chain?: IndexerOptions["chain"]): Promise<Indexed>;
   /** Calls `eth_getLogs` once for all indexed blocks. */
   getLogs(): Promise<void>;
 }
@@ -60,8 +61,10 @@ export async function withIndexedChain<T>(work: (bench: IndexingBench) => Promis
     await fill(endpoint, addresses.fleets, registrar);
     const head = await endpoint.send("eth_blockNumber");
     let databases = 0;
+    const chain = new Chain(endpoint);
     return await work({
-      index: () => index(join(folder, `index-${databases++}.sqlite`), endpoint, addresses, Number(head)),
+      chain,
+      index: (source = chain) => index(join(folder, `index-${databases++}.sqlite`), source, addresses, Number(head)),
       async getLogs() {
         const filter = { address: Object.values(addresses), fromBlock: "0x0", toBlock: head };
         await endpoint.send("eth_getLogs", [filter]);
@@ -126,13 +129,18 @@ async function fill(endpoint: Endpoint, fleets: string, registrar: Wallet | Retu
   }
 }
 
-async function index(path: string, endpoint: Endpoint, addresses: MeshAddresses, head: number): Promise<Indexed> {
+async function index(
+  path: string,
+  chain: IndexerOptions["chain"],
+  addresses: MeshAddresses,
+  head: number,
+): Promise<Indexed> {
   const database = await Database.open(path);
   try {
     const views = await loadViews();
     database.exec(CORE_TABLES);
     for (const { tables } of views) if (tables !== undefined) database.exec(tables);
-    const options = { chain: new Chain(endpoint), database, decoder: new Decoder(addresses), views, firstBlock: 0 };
+    const options = { chain, database, decoder: new Decoder(addresses), views, firstBlock: 0 };
     const indexer = new Indexer(options);
     let [blocks, events] = [0, 0];
     const taken = await seconds(async () => {
