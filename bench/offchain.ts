@@ -24,11 +24,7 @@ import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
 import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain/installedMegabytes.js";
-import {
-  idleValidatorCpuPercent,
-  idleValidatorCpuPercentPublic,
-  validatorResidentMegabytes,
-} from "./offchain/idleValidator.js";
+import { idleValidator } from "./offchain/idleValidator.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
 import { issuedOverCfssl } from "./offchain/issuedOverCfssl.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
@@ -96,8 +92,6 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   agentInstalledMegabytes,
   validatorInstalledMegabytes,
   agentResidentMegabytes,
-  validatorResidentMegabytes,
-  idleValidatorCpuPercent,
-  idleValidatorCpuPercentPublic,
+  ...idleValidator,
   floodedValidatorCpuPercent,
 ];

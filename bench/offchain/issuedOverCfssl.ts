@@ -25,10 +25,11 @@ import { provisionDevices } from "./provisioned-devices.js";
 const LOADS = [
   { clients: 1, from: 0, count: 10 },
   { clients: 10, from: 10, count: 20 },
+  { clients: 100, from: 30, count: 100 },
 ] as const;
 type Load = (typeof LOADS)[number];
-const DEVICES = 30;
-const VALIDATORS = 4;
+const DEVICES = 130;
+const VALIDATORS = [4, 7] as const;
 const WHAT = { x509: "certificates in both forms", compact: "renewals of the compact form" } as const;
 
 type Form = "x509" | "compact";
@@ -77,11 +78,11 @@ function transportFrom(position: number): Transport {
     });
 }
 
-const operationOf = (form: Form, clients: number): string =>
-  `${form === "x509" ? "issued" : "renewed"}OverCfssl${clients}Clients`;
+const operationOf = (form: Form, clients: number, validators: number): string =>
+  `${form === "x509" ? "issued" : "renewed"}OverCfssl${clients}Clients${validators}Validators`;
 
-/** Measures all figures in one run. */
-function measure(): Promise<Record<string, number>> {
+/** Measures all figures of a committee in one run. */
+function measure(validators: number): Promise<Record<string, number>> {
   return withCfssl(true, (ask, pid) =>
     withMesh(
       {},
@@ -96,24 +97,26 @@ function measure(): Promise<Record<string, number>> {
           for (const load of LOADS) {
             const swarm = await turn(load, form, timeOfSwarm);
             const other = await timeOfCfssl(() => inParallel(range(load.count), load.clients, ask));
-            values[operationOf(form, load.clients)] = other / swarm;
+            values[operationOf(form, load.clients, validators)] = other / swarm;
           }
         }
         return values;
       },
-      VALIDATORS,
+      validators,
     ),
   );
 }
 
 export const issuedOverCfssl: readonly OffchainFigure[] = (["x509", "compact"] as const).flatMap((form) =>
-  LOADS.map(({ clients }) => ({
-    operation: operationOf(form, clients),
-    requires: "cfssl",
-    unit: `${WHAT[form]} for each certificate of \`cfssl serve\` in the same processor time: ${VALIDATORS} validators, ${clients} at a time, over TLS`,
-    goal: undefined,
-    best: undefined,
-    source: "golang-cfssl of Debian: one machine holds the key",
-    measure,
-  })),
+  VALIDATORS.flatMap((validators) =>
+    LOADS.map(({ clients }) => ({
+      operation: operationOf(form, clients, validators),
+      requires: "cfssl",
+      unit: `${WHAT[form]} for each certificate of \`cfssl serve\` in the same processor time: ${validators} validators, ${clients} at a time, over TLS`,
+      goal: undefined,
+      best: undefined,
+      source: "golang-cfssl of Debian: one machine holds the key",
+      measure: () => measure(validators),
+    })),
+  ),
 );
