@@ -51,6 +51,7 @@ const LONG = new Set(
     "device/round-trips.test.ts",
     "device/tpm.test.ts",
     "explorer/pages.test.ts",
+    "explorer/scale.test.ts",
     "explorer/staged-pages.test.ts",
     "fuzz.test.ts",
     "ledger/block-ranges.test.ts",

@@ -5,6 +5,7 @@ import { publicKeyStruct, signatureStruct } from "../../ledger/points.js";
 import type { Projection } from "../../ledger/projection.js";
 import { VOTE_KIND } from "../../protocol/member-messages.js";
 import type { CeremonyEffect } from "../../protocol/ceremony/effects.js";
+import { placeInTurn } from "../../protocol/turns.js";
 import type { Clock } from "../../runtime/clock.js";
 import type { Logger } from "../../runtime/log.js";
 import type { Committee } from "./committee.js";
@@ -48,6 +49,8 @@ export class Activating {
   readonly attempt: number;
   readonly voting: Voting;
   readonly #options: ActivatingOptions;
+  /** Empty seats are the last ones, and get no turn: waiting for them could outlast the phase. */
+  readonly #members: number;
   readonly #stop = new AbortController();
   #signature: Uint8Array | undefined;
   /** Signature by the previous keys, in a re-key. */
@@ -62,6 +65,7 @@ export class Activating {
     this.ceremony = effect.ceremony;
     this.attempt = effect.attempt;
     this.#options = options;
+    this.#members = committee.accounts.size;
     const peers = registeredPeers(projection, committee.accounts, signer.seat, channel);
     this.voting = new Voting({ committee, signer, peers, record, bls, clock, log });
     const number = activationNumber(effect.ceremony, effect.attempt);
@@ -80,7 +84,7 @@ export class Activating {
   }
 
   /** Returns the activating call if it is this member's turn to send it. */
-  due(effect: ActivationEffect, seats: number, now: number): ActivationCall | undefined {
+  due(effect: ActivationEffect, now: number): ActivationCall | undefined {
     if (this.#signature === undefined || !effect.ready) return undefined;
     const { succession } = this.#options;
     if (succession !== undefined && this.#succession === undefined) {
@@ -88,7 +92,7 @@ export class Activating {
       return undefined;
     }
     this.#readySince ??= now;
-    const turn = (effect.receiver + effect.attempt) % seats;
+    const turn = placeInTurn(effect.receiver, effect.attempt, this.#members);
     if (now < this.#readySince + turn * this.#options.turnSeconds) return undefined;
     const outcome = {
       verificationRoot: effect.verificationRoot,

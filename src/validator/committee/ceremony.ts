@@ -281,7 +281,7 @@ export class CeremonyRunner {
       };
       this.#activating = new Activating(effect, committee, signer, options);
     }
-    const call = this.#activating.due(effect, view.n, finalised.timestamp);
+    const call = this.#activating.due(effect, finalised.timestamp);
     if (call !== undefined) this.#send("activate the committee", call, running, finalised);
   }
 
