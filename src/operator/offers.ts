@@ -22,7 +22,8 @@ export async function readOffers(ledger: MeshLedger, fleetId?: number): Promise<
   const offers = new Map<string, Offer>();
   for (const offer of [...(await validatorOffers(ledger)), ...(await gatewayOffers(ledger, fleetId))]) {
     const pin = hexlify(offer.tlsPin);
-    offers.set(pin, { ...offers.get(pin), ...offer });
+    // A registrar can offer any pin. Outside its own fleet, that must not change the offer of the pin's owner.
+    if (fleetId !== undefined || !offers.has(pin)) offers.set(pin, { ...offers.get(pin), ...offer });
   }
   return [...offers.values()];
 }

@@ -15,6 +15,7 @@ import {
   reachableHolders,
   registeredHolders,
 } from "../../../src/operator/shards/shard-holders.js";
+import { readOffers } from "../../../src/operator/offers.js";
 import { offeredCandidates } from "../../../src/operator/custody/candidates.js";
 import { newKeyFor } from "../../../src/operator/custody/choosing.js";
 import { createKey } from "../../../src/operator/custody/custody-keys.js";
@@ -179,6 +180,13 @@ describe("a gateway as a shard holder", function () {
     } finally {
       for (const one of others) await one.stop();
     }
+  });
+
+  it("keeps its offer as a custodian if a registrar offers its pin with another address", async () => {
+    const before = await readOffers(ledger);
+    await mesh.shards.connect(mesh.registrar).addHolder(BATCH, GATEWAY + 4, holders.list[0]!.tlsPin, "other:1");
+    expect(await readOffers(ledger)).to.deep.equal(before);
+    expect((await readOffers(ledger, 1)).map((offer) => offer.endpoint)).to.contain("other:1");
   });
 
   it("returns samples to its registrar, also after a restart, and enforces its quota", async () => {
