@@ -24,7 +24,7 @@ export function datesOf(path: string, body: Uint8Array): Dates {
 }
 
 /**
- * Returns a pair that is higher for newer data. The generation comes first for bundles: whoever has stolen replaced keys
+ * Returns a pair that is higher for newer data. The generation comes first for bundles: a thief of replaced keys
  * can sign a list of any tick.
  * @throws Refusal `malformed`
  */
