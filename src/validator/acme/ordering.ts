@@ -1,12 +1,13 @@
 /** Has names verified and certificates signed by the committee, for ACME clients of this validator. */
 import { requestedNames } from "../../certificate/csr-names.js";
 import { HttpError } from "../../net/error-body.js";
-import { typed } from "../../net/server-errors.js";
+import { overloaded, typed } from "../../net/server-errors.js";
 import { encodeAcmeChallenge, encodeAcmeOrder } from "../../protocol/acme.js";
 import { PATH } from "../../protocol/api.js";
 import { checkPolicy, expectDevice } from "../../protocol/issuance-rules.js";
 import { FROST_KIND } from "../../protocol/member-messages.js";
 import type { Clock } from "../../runtime/clock.js";
+import { WorkQueue } from "../../runtime/work-queue.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import type { InOfficeParts } from "../committee/office.js";
 import { collectCertificate, withQuotaRetry } from "../issuing/collecting.js";
@@ -14,7 +15,6 @@ import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";
 import type { Proofs } from "./proofs.js";
 import type { Subscriber } from "./subscriber.js";
-import { WorkQueue } from "./work-queue.js";
 
 /** Attempts at a challenge, since a client's records and servers may take a moment, and the milliseconds between them. */
 const ATTEMPTS = { number: 4, pause: 2_000 } as const;
@@ -26,6 +26,8 @@ const STRAGGLER_MILLISECONDS = 1_000;
 const SIGNING = { milliseconds: 12_000, repeatedFor: 20_000 } as const;
 /** Challenges and signatures in progress. */
 const AT_ONCE = { challenges: 8, signatures: 3 } as const;
+/** For clients whose order finds a queue full. */
+const RETRY_SECONDS = 60;
 
 export interface OrderingOptions extends Pick<IssuingOptions, "signingStatus" | "issued" | "nowSeconds"> {
   readonly proofs: Proofs;
@@ -46,8 +48,8 @@ interface Terms {
 
 export class Ordering {
   readonly #options: OrderingOptions;
-  readonly #challenges = new WorkQueue(AT_ONCE.challenges);
-  readonly #signatures = new WorkQueue(AT_ONCE.signatures);
+  readonly #challenges = new WorkQueue(AT_ONCE.challenges, () => overloaded(RETRY_SECONDS));
+  readonly #signatures = new WorkQueue(AT_ONCE.signatures, () => overloaded(RETRY_SECONDS));
 
   constructor(options: OrderingOptions) {
     this.#options = options;

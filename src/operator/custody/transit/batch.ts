@@ -2,6 +2,7 @@
 import { statusOf } from "../../../net/error-body.js";
 import { SwarmkeepError } from "../../../runtime/errors.js";
 import { inParallel } from "../../../runtime/in-parallel.js";
+import { WorkQueue } from "../../../runtime/work-queue.js";
 import type { Operation, Perform } from "./operations.js";
 import { type Fields, TransitError, integerOf, isFields, textOf } from "./values.js";
 
@@ -9,22 +10,9 @@ export const MAXIMUM_BATCH = 1_024;
 /** Of all requests together: custodians serve 64 shares of one client at a time. */
 const AT_ONCE = 4;
 
-/** Operations in progress, and those that wait for them. */
-export class Turns {
-  #free = AT_ONCE;
-  readonly #waiting: (() => void)[] = [];
-
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free === 0) await new Promise<void>((begin) => this.#waiting.push(begin));
-    else this.#free -= 1;
-    try {
-      return await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free += 1;
-      else next();
-    }
-  }
+/** Returns the queue for the operations of all requests. */
+export function operationQueue(): WorkQueue {
+  return new WorkQueue(AT_ONCE, () => new TransitError("too many operations are waiting: try again later", 503));
 }
 
 export interface Answer {
@@ -44,10 +32,10 @@ export async function performAll(
   perform: Perform,
   operation: Operation,
   fields: Fields,
-  turns: Turns,
+  queue: WorkQueue,
 ): Promise<Answer> {
   const items = fields["batch_input"] ?? undefined;
-  if (items === undefined) return { status: 200, data: await turns.run(() => perform(operation, fields)) };
+  if (items === undefined) return { status: 200, data: await queue.run(() => perform(operation, fields)) };
   if (!Array.isArray(items) || !items.every(isFields)) {
     throw new TransitError("failed to parse batch input: it must be a list of objects");
   }
@@ -61,7 +49,7 @@ export async function performAll(
     operation.signal.throwIfAborted();
     try {
       const reference = textOf(item, "reference") ?? "";
-      return { ...(await turns.run(() => perform(operation, withAlgorithm(item, fields)))), reference };
+      return { ...(await queue.run(() => perform(operation, withAlgorithm(item, fields)))), reference };
     } catch (error) {
       const { status, message } = describeFailure(error);
       statuses.push(status);

@@ -8,7 +8,8 @@ import type { Duplex } from "node:stream";
 
 import { type HttpListener, listen } from "../../../net/http-listener.js";
 import type { Logger } from "../../../runtime/log.js";
-import { type Answer, Turns, describeFailure, performAll } from "./batch.js";
+import type { WorkQueue } from "../../../runtime/work-queue.js";
+import { type Answer, describeFailure, operationQueue, performAll } from "./batch.js";
 import { DEFAULT_TYPE, type TransitKey, type TransitKeys } from "./keys.js";
 import { OPERATIONS, SIGNING } from "./operations.js";
 import { type Grant, grantOf, prepareTokens } from "./tokens.js";
@@ -23,7 +24,7 @@ export interface TransitServerOptions {
 }
 
 interface Service extends TransitServerOptions {
-  readonly turns: Turns;
+  readonly queue: WorkQueue;
 }
 
 export const MAXIMUM_BODY_BYTES = 4 << 20;
@@ -47,7 +48,7 @@ interface Request {
 export async function startTransitServer(options: TransitServerOptions): Promise<HttpListener> {
   const { port, tokens, log } = options;
   await prepareTokens(tokens);
-  const service = { ...options, turns: new Turns() };
+  const service = { ...options, queue: operationQueue() };
 
   const server = createServer({ requestTimeout: REQUEST_MILLISECONDS }, (message, response) => {
     const gone = new AbortController();
@@ -177,7 +178,7 @@ function envelope(data: Fields): Fields {
   return { request_id: randomUUID(), ...empty, data };
 }
 
-async function route(request: Request, grant: Grant, { keys, turns }: Service): Promise<Answer> {
+async function route(request: Request, grant: Grant, { keys, queue }: Service): Promise<Answer> {
   const { method, path, signal } = request;
   const [engine, first = "", ...rest] = path.slice(PREFIX.length).split("/");
   if (path === `${PREFIX}auth/token/lookup-self`)
@@ -220,7 +221,7 @@ async function route(request: Request, grant: Grant, { keys, turns }: Service): 
   expectMethod(method, "POST");
   expectGranted(grant, name);
   const key = await keys.read(checkedName(name));
-  return performAll(perform, { keys, key, algorithm, signal }, await request.body(), turns);
+  return performAll(perform, { keys, key, algorithm, signal }, await request.body(), queue);
 }
 
 function ok(data: Fields): Answer {

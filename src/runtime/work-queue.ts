@@ -1,14 +1,14 @@
-/** Limits the work that runs at the same time, so that a burst waits here and does not time out at other members. */
-import { overloaded } from "../../net/server-errors.js";
-
+/** Limits the work that runs at the same time, so that a burst waits here and does not time out at other machines. */
 const MAXIMUM_WAITING = 4_096;
-const RETRY_SECONDS = 60;
 
 export class WorkQueue {
   #free: number;
+  readonly #whenFull: () => Error;
   readonly #waiting: (() => void)[] = [];
 
-  constructor(atOnce: number) {
+  /** @param whenFull returns the error for work that would have to wait behind 4,096 others */
+  constructor(atOnce: number, whenFull: () => Error) {
+    this.#whenFull = whenFull;
     this.#free = atOnce;
   }
 
@@ -17,9 +17,9 @@ export class WorkQueue {
     return this.#free === 0;
   }
 
-  /** Runs `work` in the order of the calls. @throws HttpError `overloaded`; errors of `work` */
+  /** Runs `work` in the order of the calls. @throws the errors of `whenFull` and `work` */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length >= MAXIMUM_WAITING) throw overloaded(RETRY_SECONDS);
+    if (this.#waiting.length >= MAXIMUM_WAITING) throw this.#whenFull();
     if (this.isBusy) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#free--;
     try {
