@@ -63,7 +63,7 @@ export async function evidenceSettings(options: EvidenceOptions): Promise<Eviden
   const wanted = evidence ?? (file === undefined ? TPM2.name : SOFTWARE.name);
   const kind = choose({ [TPM2.name]: TPM2, [SOFTWARE.name]: SOFTWARE }, wanted, "--evidence");
   if (kind === SOFTWARE) {
-    if (file !== undefined) return { kind: "software", files: file };
+    if (file !== undefined) return { kind: "software", files: file, folder: process.cwd() };
     throw new SwarmkeepError("--file is missing: software evidence consists of measured files", {
       kind: "usage",
       code: "option-missing",

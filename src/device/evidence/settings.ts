@@ -23,6 +23,8 @@ export interface EvidenceSettings {
   readonly authorities?: readonly string[];
   /** Files that software evidence measures. */
   readonly files?: readonly string[];
+  /** Where relative paths of `files` begin; by default the working directory. */
+  readonly folder?: string;
   /** Shell command that writes evidence. */
   readonly command?: string;
 }
@@ -51,11 +53,11 @@ export function decodeEvidenceSettings(content: Uint8Array, path: string): Evide
       details: { path },
     });
   const { fields } = parseJsonObject(decodeText(content), refuse);
-  const { kind, registers = [], authorities, files, tcti, command } = fields;
+  const { kind, registers = [], authorities, files, folder, tcti, command } = fields;
   const isKnown = kind === "tpm2" || (kind === "software" && files !== undefined) || (kind === "command" && command);
   const areRegisters =
     Array.isArray(registers) && registers.every((one) => Number.isInteger(one) && one >= 0 && one < 24);
-  const areTexts = [authorities, files].every(isTexts) && [tcti, command].every(isText);
+  const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command].every(isText);
   if (!isKnown || !areRegisters || !areTexts) throw refuse("does not describe how to collect evidence");
   return fields as unknown as EvidenceSettings;
 }
@@ -69,10 +71,10 @@ export interface MachineEvidence {
 
 /** Returns the source of evidence that no certificate of the hardware's manufacturer endorses. */
 export function sourceOf(settings: EvidenceSettings, signer: DeviceIdentity): EvidenceSource {
-  const { kind, registers, tcti, files = [], command = "" } = settings;
+  const { kind, registers, tcti, files = [], folder, command = "" } = settings;
   if (kind === "command") return commandSource(command);
   return kind === "software"
-    ? softwareSource(files, signer)
+    ? softwareSource(files, signer, folder)
     : tpm2Source({ ...tpmOptions(tcti), ...(registers && { registers }) });
 }
 

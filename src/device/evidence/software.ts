@@ -1,6 +1,7 @@
 /** Measures files with this program. Shows the procedure on machines without suitable hardware; proves nothing about them. */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
+import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 
 import { SOFTWARE, signSoftware } from "../../attestation/kinds/software.js";
@@ -20,10 +21,13 @@ async function digestOf(path: string, signal: AbortSignal | undefined): Promise<
   return hash.digest();
 }
 
-export function softwareSource(files: readonly string[], { key, sign }: DeviceIdentity): EvidenceSource {
+/** @param folder in which relative paths begin. A measurement is named by its path as it is given */
+export function softwareSource(files: readonly string[], { key, sign }: DeviceIdentity, folder = "."): EvidenceSource {
   return async (nonce, signal) => {
     const names = [...new Set(files)];
-    const measured = await Promise.all(names.map(async (name) => ({ name, digest: await digestOf(name, signal) })));
+    const measured = await Promise.all(
+      names.map(async (name) => ({ name, digest: await digestOf(resolve(folder, name), signal) })),
+    );
     const evidence = await signSoftware({ nonce, key, files: measured }, (message) => sign(message));
     return { kind: SOFTWARE.number, evidence };
   };
