@@ -74,7 +74,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     progress,
     async begin(running) {
       const local = await bringUp(workspace, running, progress, {
-        afterFounding: () => startExplorerProcess(workspace, running, progress),
+        afterStart: () => startExplorerProcess(workspace, running, progress),
       });
       const registrar = await grantRegistrar(local, scopes, progress);
       next = await firstDeviceSteps(local, registrar, scopes);

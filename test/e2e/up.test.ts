@@ -71,13 +71,17 @@ describe("swarmkeep up", function () {
     });
     const settings = JSON.parse(await readFile(join(folder, "validators", "1", "validator.json"), "utf8")) as object;
     expect(settings, "and on no other interface").to.have.deep.property("announce", ["127.0.0.1"]);
-    const attest = (words: string): Promise<string> => pasted(enrol.replace("device enroll", `attest ${words}`));
+    const attest = (words: string, within = "/etc"): Promise<string> =>
+      pasted(`cd ${within} && ${enrol.replace("device enroll", `attest ${words}`)}`);
     const [evidence, policy] = [join(await scratchFolder(), "evidence"), join(await scratchFolder(), "policy")];
-    await attest(`evidence --evidence software --file /etc/passwd --out ${evidence}`);
+    await attest(`evidence --evidence software --file passwd --out ${evidence}`);
     await attest(`policy init --from ${evidence} --out ${policy}`);
-    expect(await attest(`--evidence software --file /etc/passwd --policy ${policy}`)).to.contain(
-      "satisfies the policy",
-    );
+    expect(await attest(`--evidence software --file passwd --policy ${policy}`)).to.contain("satisfies the policy");
+    expect(await attest("", "/"), "from another folder").to.contain("satisfies the policy");
+    await eventually("the explorer shows the record", async () => {
+      const { items } = (await (await fetch(`${explorer}/api/attestation/devices`)).json()) as { items: unknown[] };
+      return items.length === 1 || undefined;
+    });
     first.child.kill("SIGINT");
     expect(await first.ended).to.include({ code: 0, stderr: "" });
     const mesh = await readFile(join(folder, "operator", "mesh.json"), "utf8");

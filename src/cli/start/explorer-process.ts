@@ -19,6 +19,9 @@ export async function startExplorerProcess(
   return progress.step("explorer", async () => {
     const port = await portOrFree(PREFERRED_PORT);
     const words = ["explorer", "--mesh", folder.file("operator", "mesh.json"), "--listen", `127.0.0.1:${port}`];
+    // Validators of a mesh that an earlier version created have no side port.
+    const sides = running.validators.flatMap(({ ready }) => ready["side"] ?? []);
+    if (sides.length > 0) words.push("--metrics", ...sides.map((side) => `http://${String(side)}/metrics`));
     const daemon = await startDaemon({
       name: "the explorer",
       words: [...words, "--data", folder.file("explorer")],

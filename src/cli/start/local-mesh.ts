@@ -100,8 +100,8 @@ async function hasGateway(workspace: Workspace, { contracts }: MeshLedger): Prom
 export interface LocalMeshOptions {
   /** Differences from the parameters of local chains. */
   readonly parameters?: Partial<MeshParameters>;
-  /** Called when the mesh is on the ledger, while its validators start. */
-  readonly afterFounding?: () => Promise<unknown>;
+  /** Called when the validators run, while they generate the group keys. */
+  readonly afterStart?: () => Promise<unknown>;
   /** Pins of clients whose keys the validators take into custody. */
   readonly customers?: readonly string[];
   /** Settings of new validators for ACME. */
@@ -112,7 +112,7 @@ export async function bringUp(
   workspace: Workspace,
   running: Running,
   progress: Progress,
-  { parameters, afterFounding = async () => undefined, customers, acme }: LocalMeshOptions = {},
+  { parameters, afterStart = async () => undefined, customers, acme }: LocalMeshOptions = {},
 ): Promise<LocalMesh> {
   const { folder } = workspace;
   await makeFolder(folder.file("logs"));
@@ -150,8 +150,8 @@ export async function bringUp(
   const ledger = await openMeshLedger(mesh);
   running.closers.push(() => ledger.close());
 
-  await together(afterFounding(), startAll(workspace, running, ledger, members, progress));
-  await generateKeys(running, ledger, progress);
+  await startAll(workspace, running, ledger, members, progress);
+  await together(afterStart(), generateKeys(running, ledger, progress));
   const clients = new Map<bigint, Promise<Validators>>();
   const validators = async (): Promise<Validators> => {
     const epoch = await ledger.contracts.groupKeys.epoch();
@@ -178,8 +178,8 @@ async function initialiseAll(
       const folder = await openDataFolder(path, "validator");
       try {
         const listen = `127.0.0.1:${port}`;
-        // A free port is chosen when the validator starts, and passed to EST clients.
-        const local = { estListen: "127.0.0.1:0", announce: ["127.0.0.1"] };
+        // Free ports are chosen when the validator starts, and passed to EST clients and the explorer.
+        const local = { estListen: "127.0.0.1:0", sidePort: 0, announce: ["127.0.0.1"] };
         const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...given };
         const initialise = (before?: ValidatorSettings): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, {

@@ -73,7 +73,7 @@ async function tell(workspace: Workspace, running: Running, progress: Progress):
   const local = await bringUp(workspace, running, progress, {
     parameters: ROTATING,
     customers: [await createCustomer(workspace)],
-    afterFounding: () => startExplorerProcess(workspace, running, progress),
+    afterStart: () => startExplorerProcess(workspace, running, progress),
   });
   const kiosk = createKiosk(workspace, running);
   const fleet = await bringFleet(local, progress);

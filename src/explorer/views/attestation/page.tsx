@@ -108,6 +108,7 @@ function All(): JSX.Element {
   const devices = useTable<RecordLine>("/attestation/devices", { freshness: "blocks" });
   const policies = useTable<FleetPolicyLine>("/attestation/policies", { freshness: "blocks", prefix: "policies" });
   const batches = useTable<BatchLine>("/attestation/batches", { prefix: "batches" });
+  const isComplete = totals.value?.unread === 0;
   return (
     <>
       <Title>Attestation</Title>
@@ -127,7 +128,7 @@ function All(): JSX.Element {
           keyOf={({ id }) => id}
           list={failed}
           filters={["fleet"]}
-          empty="No device fails."
+          empty={isComplete ? "No device fails." : "No device fails according to the records that were read."}
         />
       </Card>
       <Card title="All devices">
@@ -137,7 +138,7 @@ function All(): JSX.Element {
           keyOf={({ id }) => id}
           list={devices}
           filters={["fleet"]}
-          empty="There are no records yet."
+          empty={isComplete ? "There are no records yet." : "No record was read."}
         />
       </Card>
       <Card title="Policies of fleets">
