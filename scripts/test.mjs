@@ -15,12 +15,10 @@ import { runWatched } from "./watched-process.mjs";
 const SCENARIOS = join("test", "e2e", sep);
 /** The scenario of `npm test`: a mesh from its founding to a device that authenticates. */
 const FIRST_SCENARIO = join(SCENARIOS, "up.test.ts");
-/**
- * Long scenarios with meshes of their own, which mostly wait for epochs. They run after the contracts' tests and after
- * the remaining tests, in parallel with the other scenarios.
- */
-const AFTER_CONTRACTS = [join(SCENARIOS, "rotation.test.ts")];
-const AFTER_OTHERS = ["anonymous-credentials", "attested-validators"].map((name) => join(SCENARIOS, `${name}.test.ts`));
+/** The longest scenario. It runs after the contracts' tests, in parallel with the others. */
+const LONGEST = join(SCENARIOS, "rotation.test.ts");
+/** Long scenarios that run after the others, whose shared mesh has stopped then: two cores are too few for three meshes. */
+const LAST = ["anonymous-credentials", "attested-validators"].map((name) => join(SCENARIOS, `${name}.test.ts`));
 /** Files that take more than ten seconds of processor time, if other files test the same parts. */
 const LONG = new Set(
   [
@@ -124,18 +122,17 @@ async function runAll() {
     if (!areCompiled()) ended.push(await compile());
     if (mode !== "quick") ended.push(await hardhat(["solidity"], options));
     ended.push(await mocha(onContracts, options));
-    return mocha(scenarios.filter((path) => AFTER_CONTRACTS.includes(path)));
-  };
-  const second = async () => {
-    const withoutContracts = others.filter((path) => !onContracts.includes(path));
-    ended.push(await mocha(withoutContracts, { niceness: NICENESS }));
-    return mocha(scenarios.filter((path) => AFTER_OTHERS.includes(path)));
+    return mocha(scenarios.filter((path) => path === LONGEST));
   };
   const runs = await Promise.all([
     first(),
-    second(),
-    mocha(scenarios.filter((path) => !AFTER_CONTRACTS.includes(path) && !AFTER_OTHERS.includes(path))),
+    mocha(
+      others.filter((path) => !onContracts.includes(path)),
+      { niceness: NICENESS },
+    ),
+    mocha(scenarios.filter((path) => path !== LONGEST && !LAST.includes(path))),
   ]);
+  runs.push(await mocha(scenarios.filter((path) => LAST.includes(path))));
   const outcomes = [...ended, ...runs].filter((run) => run !== undefined);
   for (const { text, isShown } of outcomes) if (!isShown) process.stdout.write(text);
 
