@@ -17,8 +17,13 @@ const SCENARIOS = join("test", "e2e", sep);
 const FIRST_SCENARIO = join(SCENARIOS, "up.test.ts");
 /** The longest scenario. It runs after the contracts' tests, in parallel with the others. */
 const LONGEST = join(SCENARIOS, "rotation.test.ts");
-/** Long scenarios that run after the others, whose shared mesh has stopped then: two cores are too few for three meshes. */
-const LAST = ["anonymous-credentials", "attested-validators"].map((name) => join(SCENARIOS, `${name}.test.ts`));
+/**
+ * Scenarios whose meshes change their committee all the time. They run alone, when the shared meshes of the others have
+ * stopped: once a rotation outlasts an epoch on busy cores, everything else slows down several times.
+ */
+const LAST = ["anonymous-credentials", "attested-validators", "start", "stored-mesh"].map((name) =>
+  join(SCENARIOS, `${name}.test.ts`),
+);
 /** Files that take more than ten seconds of processor time, if other files test the same parts. */
 const LONG = new Set(
   [
