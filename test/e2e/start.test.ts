@@ -10,7 +10,7 @@ import { command, processesOf } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 describe("swarmkeep start", function () {
-  this.timeout(900_000);
+  this.timeout(600_000);
   after(removeScratchFolders);
 
   before(function () {
