@@ -26,7 +26,7 @@ export interface ApprovalTimes {
   readonly rule: ChangeRule;
 }
 
-/** What a change takes, by the policy in force. */
+/** Requirements of a change, by the policy in force. */
 export interface ChangeRule {
   /** Of other users. */
   readonly approvals: number;

@@ -64,7 +64,7 @@ function fieldsOf({ keyId, record, input, coordinator, attempts, time, nonce, ce
   return [keyId, record, input, coordinator, attempts, time, nonce, certificate, grant];
 }
 
-/** What the client signs. */
+/** Content that the client signs. */
 export function orderBytes(order: Order): Uint8Array {
   return concatBytes(utf8ToBytes(TAG.custodyOrder), encodeCbor(fieldsOf(order)));
 }

@@ -153,7 +153,7 @@ export function hasCustomerNonce({ nonce }: KeyPlan): boolean {
 
 /**
  * Whether a version replaces another one once it is complete: it has a higher number, or the same number and is the customer's later one.
- * All custodians agree on this order, so that the last complete version is erased by none, whatever each of them is told.
+ * All custodians agree on this order, so that the last complete version is erased by none, whatever each of them receives.
  */
 export function supersedes(plan: KeyPlan, other: KeyPlan): boolean {
   if (plan.version !== other.version) return plan.version > other.version;

@@ -62,7 +62,7 @@ export const GRANT_SECONDS = 366 * 86_400;
 export const GRANT_BYTES = 80;
 const LATEST = 253_402_300_799;
 
-/** What the account signs, and its wallet shows. @param client pin of the client's key */
+/** Message that the account signs, and its wallet shows. @param client pin of the client's key */
 export function grantText(client: Uint8Array, until: number): string {
   return `The client 0x${bytesToHex(client)} may use keys in the custody of Swarmkeep as this account until ${when(until)}.`;
 }

@@ -42,7 +42,7 @@ export interface KnownHealth {
   readonly health: Health;
   /** Whether node or server have become unavailable since. */
   readonly isStale: boolean;
-  /** What the server does about an unavailable node; undefined if the server itself is unavailable. */
+  /** The server's reaction to an unavailable node; undefined if the server itself is unavailable. */
   readonly next: string | undefined;
 }
 

@@ -19,7 +19,7 @@ const TTL = 120;
 const LEGACY_TTL = 10;
 /** Minimum time between multicasts of a record (RFC 6762, section 6), and length of a pause. */
 const INTERVAL_MILLISECONDS = 1_000;
-/** What it spends on received datagrams within a second before it pauses. */
+/** Budget for received datagrams within a second before it pauses. */
 const BUDGET = { datagrams: 200, milliseconds: 10 } as const;
 /** Answers by unicast, to all senders together: their addresses may be forged. */
 const UNICAST_RATE = { perSecond: 10, burst: 10 } as const;

@@ -3,7 +3,7 @@
 export const SERVICE_TYPE = "_swarmkeep._tcp.local";
 export const ROLES = ["validator", "neighbour"] as const;
 
-/** What a server says about itself. None of it is authenticated. */
+/** A server's description of itself. None of it is authenticated. */
 export interface Service {
   readonly meshId: Uint8Array;
   readonly role: (typeof ROLES)[number];
