@@ -38,6 +38,7 @@ import type { DeadlineTable } from "../../protocol/attestation-deadlines.js";
 import { placeInTurn } from "../../protocol/turns.js";
 import type { Clock } from "../../runtime/clock.js";
 import type { Logger } from "../../runtime/log.js";
+import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
 import { domainSeparator } from "../../statements/eip712.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { Turns } from "../chain/turns.js";
@@ -152,13 +153,14 @@ export class LogKeeper {
    * @throws SwarmkeepError `other-head`, and those of `SigningStatus.inOffice`; Refusal `malformed`
    */
   async sign(body: Uint8Array): Promise<Uint8Array> {
-    const { signingStatus, files, deadlines } = this.#options;
+    const { signingStatus, files, deadlines, pending } = this.#options;
     const { signer, finalised } = signingStatus.inOffice();
     const { payloads, ...batch } = decodeBatchProposal(body);
     const head = this.#head();
     const { table } = deadlines;
     const isNext = batch.number === head.number + 1 && equalBytes(batch.previousHead, head.digest);
-    if (!isNext || batch.policyBlock > finalised.number || !equalBytes(table.root, head.deadlines)) {
+    const isSettled = pending.logged >= head.number && equalBytes(table.root, head.deadlines);
+    if (!isNext || !isSettled || batch.policyBlock > finalised.number) {
       throw new SwarmkeepError(
         `batch ${batch.number} does not follow what this member has read: batch ${head.number}, and block ${finalised.number}`,
         {
@@ -186,6 +188,7 @@ export class LogKeeper {
   async #advance(finalised: FinalisedBlock): Promise<void> {
     const { projection, office } = this.#options.signingStatus;
     if (office === undefined || projection.genesis === undefined) return;
+    if (this.#committees === undefined) await this.#recall(finalised);
     if (this.#committees?.office !== office) {
       for (const { peers } of this.#committees?.witnesses ?? []) peers.close();
       this.#committees = { office, witnesses: this.#options.witnesses(office) };
@@ -240,10 +243,27 @@ export class LogKeeper {
       isFull = payloads.length === MAXIMUM_BATCH;
       if (payloads.length > 0) await files.write(number, payloads);
       await files.settle(number, batch.root.slice(2), timestamp);
-      const leaves = payloads.map((payload) => bytesToHex(attestationLeaf(payload)));
-      await pending.remove(number, leaves, timestamp);
+      await pending.remove(number, payloads, timestamp);
+      pending.recent.forget(number, this.#oldestHead(timestamp));
     }
     return isFull;
+  }
+
+  /** Reads the leaves of recent batches from their files, after a start. */
+  async #recall({ timestamp }: FinalisedBlock): Promise<void> {
+    const { signingStatus, pending, files } = this.#options;
+    const settled = signingStatus.projection.attestation.batchesAfter(0n).filter((one) => one.number <= pending.logged);
+    for (const { number, root } of settled.toReversed()) {
+      const stored = await files.read(Number(number), getBytes(root));
+      const payloads = (stored && contentWith(stored, getBytes(root))) ?? [];
+      if (pending.recent.add(Number(number), payloads) < this.#oldestHead(timestamp)) return;
+    }
+  }
+
+  /** Returns the time of the oldest revocation head on which a request may still be based. */
+  #oldestHead(now: number): number {
+    const lifetime = this.#options.signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n;
+    return now - Number(lifetime) - CLOCK_SKEW_SECONDS;
   }
 
   /** Returns the payloads of a batch; none if its members deleted it, undefined if too few of them answer. */
@@ -281,14 +301,15 @@ export class LogKeeper {
     if (turn > 0 && pending.size === 0) return true;
     const head = this.#head();
     // Another batch became final while the deadlines were enforced.
-    if (!equalBytes(table.root, head.deadlines)) return false;
+    if (pending.logged < head.number || !equalBytes(table.root, head.deadlines)) return false;
     if (!this.#turns.hasCome(`${interval}/${head.number}`, turn, finalised.timestamp)) return false;
     const [endpoint] = source.endpoints;
     const newest = await AttestationLog__factory.connect(address, endpoint?.provider).head();
     // Another member's batch is in a block that is not final yet.
     if (Number(newest.number) > head.number) return true;
-    const records = new Map([...pending.payloads(), ...(await this.#reported())]);
-    const chosen = [...records].slice(0, MAXIMUM_BATCH).toSorted(([a], [b]) => (a < b ? -1 : 1));
+    const known = new Map([...pending.payloads(), ...(await this.#reported())]);
+    const records = [...known].filter(([leaf]) => !pending.recent.has(leaf));
+    const chosen = records.slice(0, MAXIMUM_BATCH).toSorted(([a], [b]) => (a < b ? -1 : 1));
     if (chosen.length === 0) return true;
     const batch = { number: head.number + 1, previousHead: head.digest, policyBlock: finalised.number };
     const signed = await signBatch(
@@ -354,11 +375,14 @@ export class LogKeeper {
     return payloads.flatMap((one, position) => (termAt(one, policyBlock) === termAt(one, block) ? [] : [position]));
   }
 
-  /** Returns the positions of records that neither this member nor more than f others have signed. */
+  /** Returns the positions of records that neither this member nor more than f others have signed, or that are logged. */
   async #unknown(leaves: readonly string[]): Promise<readonly number[]> {
     const { pending } = this.#options;
     const missing = (reported?: ReadonlyMap<string, unknown>): readonly number[] =>
-      leaves.flatMap((leaf, position) => (pending.has(leaf) || reported?.has(leaf) === true ? [] : [position]));
+      leaves.flatMap((leaf, position) => {
+        const isSigned = pending.has(leaf) || reported?.has(leaf) === true;
+        return isSigned && !pending.recent.has(leaf) ? [] : [position];
+      });
     const unsigned = missing();
     return unsigned.length === 0 ? unsigned : missing(await this.#reported());
   }

@@ -8,6 +8,7 @@ import { MAXIMUM_BATCH, attestationLeaf } from "../../protocol/attestation-chain
 import { decodeAttestationPayload } from "../../certificate/attestation-record.js";
 import type { PendingPage } from "../../protocol/attestation-batches.js";
 import type { Journal } from "../../runtime/journal.js";
+import { LoggedLeaves } from "./logged-leaves.js";
 
 interface Pending {
   readonly payload: Uint8Array;
@@ -26,6 +27,8 @@ const LEAF = 32;
 const MAXIMUM_OF_DEVICE = 32;
 
 export class PendingRecords {
+  /** Records that are not pending again. */
+  readonly recent = new LoggedLeaves();
   readonly #journal: Journal;
   /** By leaf in hexadecimal, the oldest first. */
   readonly #records = new Map<string, Pending>();
@@ -82,12 +85,14 @@ export class PendingRecords {
     return { payloads, next: null };
   }
 
-  /** Stores a record that this member is about to sign. Resolves once it is on disk. */
+  /** Stores a record that this member is about to sign, unless a recent batch has it. Resolves once it is on disk. */
   async add(payload: Uint8Array): Promise<void> {
-    const known = this.#records.get(bytesToHex(attestationLeaf(payload)));
+    const leaf = bytesToHex(attestationLeaf(payload));
+    if (this.recent.has(leaf)) return;
+    const known = this.#records.get(leaf);
     if (known !== undefined) return void (await known.stored);
     const stored = this.#journal.append(Buffer.concat([Uint8Array.of(ENTRY.signed), payload]));
-    const leaf = this.#remember(payload, stored);
+    this.#remember(payload, stored);
     try {
       await stored;
     } catch (error) {
@@ -98,8 +103,9 @@ export class PendingRecords {
   }
 
   /** Removes the records of a batch that is final on the ledger, and those that have expired. @param now seconds since 1970 */
-  async remove(number: number, leaves: readonly string[], now: number): Promise<void> {
-    const own = leaves.filter((leaf) => this.#records.has(leaf));
+  async remove(number: number, payloads: readonly Uint8Array[], now: number): Promise<void> {
+    this.recent.add(number, payloads);
+    const own = [...this.#records.keys()].filter((leaf) => this.recent.has(leaf));
     const entry = Buffer.alloc(9 + LEAF * own.length);
     entry.writeUInt8(ENTRY.logged);
     entry.writeBigUInt64BE(BigInt(number), 1);
@@ -114,13 +120,12 @@ export class PendingRecords {
     await this.#journal.prune(Math.min(this.#logged.sequence, (await oldest?.stored) ?? Infinity));
   }
 
-  #remember(payload: Uint8Array, stored: Promise<number>): string {
+  #remember(payload: Uint8Array, stored: Promise<number>): void {
     const { index, expires } = decodeAttestationPayload(payload);
     const leaf = bytesToHex(attestationLeaf(payload));
     const ofDevice = (this.#ofDevice.get(index) ?? []).filter((one) => this.#records.has(one));
     if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#records.delete(ofDevice.shift() as string);
     this.#ofDevice.set(index, [...ofDevice, leaf]);
     this.#records.set(leaf, { payload, expires, stored });
-    return leaf;
   }
 }

@@ -63,6 +63,32 @@ describe("the log of attestation records", function () {
     expect((await world.log.head()).number).to.equal(2n);
   });
 
+  it("has a record once although members sign it again after its batch, also after a restart", async () => {
+    const record = await world.attest([1, 2, 3]);
+    await world.interval();
+    for (const member of world.members.slice(2)) await member.restart();
+    await world.read();
+    for (const { pending } of world.members) await pending.add(record);
+    await world.interval();
+    await expectLogged([record]);
+  });
+
+  it("has a record once although members that are behind still report it, or one proposes it again", async () => {
+    const record = await world.attest([1, 2, 3, 4]);
+    await world.interval();
+    for (const member of world.members) {
+      member.lie = (honest) => async (path, body) =>
+        path.startsWith(PATH.attestationPending)
+          ? encodePendingPage({ payloads: [record], next: null })
+          : honest(path, body);
+    }
+    await world.interval();
+    await expectLogged([record]);
+    const previousHead = getBytes((await world.log.head()).digest);
+    const proposal = encodeBatchProposal({ number: 2, previousHead, policyBlock: 1, payloads: [record] });
+    expect(decodeBatchAnswer(await world.member(2).keeper.sign(proposal))).to.deep.equal({ unknown: [0] });
+  });
+
   it("has no record that only f members report, and logs the others", async () => {
     const invented = await world.record();
     const liar = world.member(1);
