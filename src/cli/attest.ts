@@ -27,7 +27,7 @@ import { systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { readMeshFile } from "../runtime/mesh-file.js";
 import { parseCount, parseDuration } from "../runtime/option-values.js";
-import { KEY_TYPE } from "../statements/cose.js";
+import { HANDOVER_SECONDS, KEY_TYPE } from "../statements/cose.js";
 import { refused } from "../statements/errors.js";
 import { when } from "../statements/time.js";
 import { registerClaims } from "./attest/claims.js";
@@ -129,7 +129,9 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
       const facts = describeRecord(record);
       context.print(facts, `device ${record.index} until ${when(record.expires)}: ${facts.verdict}`);
       if (record.issued <= failed) return RETRY_SECONDS;
-      return Math.max(RETRY_SECONDS, (record.issued + record.expires) / 2 - nowSeconds());
+      // After a re-key, a record is valid only until the end of the handover.
+      const lifetime = Math.min(record.expires - record.issued, HANDOVER_SECONDS);
+      return Math.max(RETRY_SECONDS, record.issued + lifetime / 2 - nowSeconds());
     };
     if (options.watch !== true) return void (await once());
     while (!signal.aborted) {

@@ -43,7 +43,7 @@ export interface AnonymousCredentials {
   held(): Promise<readonly AnonymousClaim[]>;
   /**
    * Obtains and stores a credential for the policy of the device's attestation record, unless it has one under the newest key.
-   * If the record ends too early or is negative, the machine attests again with its stored policy.
+   * If the record ends too early, is negative or is from before a re-key, the machine attests again with its stored policy.
    */
   obtain(options?: ObtainOptions): Promise<AnonymousClaim>;
   /** Obtains each period's credential at a random time before it starts, until `signal` is aborted. */
@@ -109,7 +109,11 @@ export function createAnonymousCredentials(options: AnonymousOptions): Anonymous
   const recordUntil = async (end: number, signal: AbortSignal | undefined): Promise<Uint8Array> => {
     const stored = await store.attestation();
     const found = stored && decodeAttestationRecord(stored);
-    const isEnough = found?.reason === ATTESTATION_REASON.accepted && found.expires >= end;
+    // Records of replaced group keys are valid for a day at most, whatever their expiry.
+    const isEnough =
+      found?.reason === ATTESTATION_REASON.accepted &&
+      found.expires >= end &&
+      found.generation === mesh.trust.generation;
     // Without a policy of its own, a device gets records with its certificates.
     const isRenewed = !isEnough && (stored === undefined || (await store.attestationPolicy()) !== undefined);
     if (isRenewed) await attest(signal);

@@ -25,7 +25,7 @@ export function attestingOptions(
     get signingStatus() {
       return Object.assign(new SigningStatus(mesh.projection()), {
         finalised: { number: 1, timestamp: now() },
-        committee: { generation: 1, keys: mesh.trust.keys },
+        committee: { generation: mesh.trust.generation, keys: mesh.trust.keys },
         signer,
         silence: undefined,
         doubts: () => undefined,

@@ -1,13 +1,24 @@
 import { expect } from "chai";
 import { AbiCoder, ZeroHash, getBytes, hexlify, keccak256 } from "ethers";
 
+import type { HeldCredential } from "../../src/certificate/anonymous-presentation.js";
 import { concatBytes, toBytes } from "../../src/crypto/bytes.js";
 import { claimOf, decodeCredential, proofForLedger, proveCredential } from "../../src/crypto/credential.js";
 import { seed } from "../certificate/fixtures.js";
 import { Dealer, PERIOD_SECONDS, POLICY, random } from "../credentials/dealer.js";
 import { forgeries } from "../credentials/forgeries.js";
 import { DEALINGS_HASH, withCredentials } from "./credentials-fixture.js";
-import { NO_SIGNATURE, connection, g1OutsideSubgroup, gasOf, officeOf, passProbation, secretOf } from "./mesh.js";
+import {
+  GROUP_SECRET,
+  NO_SIGNATURE,
+  connection,
+  g1OutsideSubgroup,
+  gasOf,
+  officeOf,
+  passProbation,
+  secretOf,
+} from "./mesh.js";
+import { move, use } from "./move-fixture.js";
 
 const { ethers, networkHelpers } = connection;
 const [dealer, successor] = [new Dealer(), new Dealer()];
@@ -138,6 +149,30 @@ describe("AnonymousCredentials", () => {
       }
     });
   });
+
+  for (const change of ["re-key", "move"] as const) {
+    it(`takes the next key after a ${change}, and the previous one until its period ends`, async () => {
+      const { mesh, credentials, counter, setKey, present, account } = await networkHelpers.loadFixture(keyed);
+      await use(mesh);
+      const period = Math.floor((await networkHelpers.time.latest()) / PERIOD_SECONDS) + 1;
+      await networkHelpers.time.increaseTo(period * PERIOD_SECONDS);
+      const secret = change === "move" ? GROUP_SECRET : secretOf(8n);
+      if (change === "move") await move(mesh);
+      else await mesh.ceremony.install(officeOf(mesh, 2n, 2n, secret));
+      const admit = (held: HeldCredential) => counter.admit(account, present(held, account.address));
+      await admit(dealer.held({ period }));
+      const outdated = setKey(successor, { number: 2, epoch: change === "move" ? 1n : 2n });
+      await expect(outdated).to.be.revertedWithCustomError(credentials, "InvalidSwarmSignature");
+      await setKey(successor, { number: 2, epoch: 2n, secret });
+      await admit(dealer.held({ period }));
+      await networkHelpers.time.increaseTo((period + 1) * PERIOD_SECONDS);
+      await admit(successor.held({ period: period + 1, keyNumber: 2 }));
+      await expect(admit(dealer.held({ period: period + 1 }))).to.be.revertedWithCustomError(
+        credentials,
+        "CredentialKeyNotInForce",
+      );
+    });
+  }
 
   describe("after a change of the committee", () => {
     /** @param share of the period that has passed when the next committee takes office */

@@ -152,7 +152,8 @@ export class CredentialMembers implements KeyLedger {
   get committee() {
     const { n, keys, trust, validators } = this.mesh;
     const accounts = new Map(validators.map(({ seat, account }) => [seat, hexlify(account)]));
-    return { generation: 1, epoch: this.epoch, quorum: quorumOf(n), keys: trust.keys, blsKey: keys.bls, accounts };
+    const { generation } = trust;
+    return { generation, epoch: this.epoch, quorum: quorumOf(n), keys: trust.keys, blsKey: keys.bls, accounts };
   }
 
   /** The round of the next key. */

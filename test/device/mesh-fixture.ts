@@ -66,6 +66,8 @@ import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../../src/statements
 import { sharedKeys } from "../crypto/shared-key-fixture.js";
 import * as certificates from "../certificate/fixtures.js";
 import { type TestFleet, ledgerEvent, registerFleet } from "../ledger/support/events.js";
+import type { LedgerEvent } from "../../src/ledger/events.js";
+import { publicKeyStruct } from "../../src/ledger/points.js";
 import { Projection } from "../../src/ledger/projection.js";
 import { issuanceLedger } from "../../src/validator/issuing/issuing.js";
 
@@ -370,10 +372,10 @@ export function refused(code: string, message: string, details: Record<string, n
 
 export class TestMesh {
   readonly n: number;
-  readonly keys: ReturnType<typeof sharedKeys>;
+  keys: ReturnType<typeof sharedKeys>;
   readonly clock: LeapingClock;
   readonly validators: readonly Validator[];
-  readonly trust: Omit<typeof certificates.trust, "keys"> & { readonly keys: { bls: Uint8Array; ed25519: Uint8Array } };
+  trust: Omit<typeof certificates.trust, "keys"> & { readonly keys: { bls: Uint8Array; ed25519: Uint8Array } };
   readonly revoked = new Set<number>();
   /** Digests that the ledger accepted, each of which is valid once. */
   readonly used = new Set<string>();
@@ -400,6 +402,8 @@ export class TestMesh {
   readonly #crls = new Map<number, Uint8Array>();
   #root = new Uint8Array();
   #tick = 1;
+  /** Events of a re-key. */
+  #succession: readonly LedgerEvent[] = [];
 
   #validity(): typeof certificates.validity {
     const now = Math.floor(this.clock.now() / 1000);
@@ -503,6 +507,20 @@ export class TestMesh {
     });
   }
 
+  /** Continues with the keys of `rekeyedBundle`. */
+  async rekey(): Promise<void> {
+    this.bundles.push(await this.rekeyedBundle(this.#tick++));
+    const { bls, ed25519 } = this.trust.keys;
+    this.#succession = [
+      ledgerEvent("groupKeys", "OfficeTaken", { generation: 1n, blsKey: publicKeyStruct(bls), edKey: ed25519 }),
+      ledgerEvent("generations", "KeysSucceeded", { generation: 2n, since: Math.floor(this.clock.now() / 1000) }),
+    ];
+    this.keys = sharedKeys(this.n, `second keys of mesh ${this.n}`);
+    const keys = { bls: this.keys.bls.groupKey, ed25519: this.keys.ed25519.groupKey };
+    this.trust = { ...this.trust, generation: 2, keys };
+    this.nextHead();
+  }
+
   /**
    * The ledger of a validator that checks a request. Batches of one test may overlap: the request identifies its batch.
    */
@@ -522,6 +540,7 @@ export class TestMesh {
     const projection = new Projection();
     const parameters = { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), headLifetimeSeconds: BigInt(HEAD_SECONDS) };
     projection.apply(ledgerEvent("anchor", "GenesisAccepted", { parameters }));
+    for (const event of this.#succession) projection.apply(event);
     if (batch !== undefined) {
       const policy = {
         scopes: ["geo:u33"],

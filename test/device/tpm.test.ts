@@ -9,6 +9,7 @@ import { TPM2, decodeTpm2, encodeTpm2 } from "../../src/attestation/kinds/tpm2.j
 import { formatPolicyFile, policyFor } from "../../src/attestation/policy-file.js";
 import { type AttestationPolicy, encodePolicy } from "../../src/attestation/policy.js";
 import { ATTESTATION_REASON } from "../../src/certificate/attestation-record.js";
+import { verifyClaimDisclosure } from "../../src/certificate/claim-disclosure.js";
 import { parseSinglePem } from "../../src/certificate/pem.js";
 import { SoftwareTpm, missingForTpm } from "../../src/cli/start/software-tpm.js";
 import { type EvidenceSettings, storeEvidenceSettings } from "../../src/device/evidence/settings.js";
@@ -16,7 +17,9 @@ import { createAgent } from "../../src/device/agent.js";
 import { concatBytes } from "../../src/crypto/bytes.js";
 import { Tpm } from "../../src/device/evidence/tpm.js";
 import { tpm2Source } from "../../src/device/evidence/tpm2.js";
-import { letMembersAttest } from "../attestation/attesting-members.js";
+import { claimRoute } from "../../src/validator/credentials/claim-signing.js";
+import { attestingOptions, letMembersAttest } from "../attestation/attesting-members.js";
+import { answerBy } from "../credentials/members.js";
 import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice } from "./device-fixture.js";
 import { TestMesh, checks } from "./mesh-fixture.js";
@@ -119,6 +122,28 @@ describe("a machine with a TPM", function () {
       await machine.boot(APPROVED);
       mesh.nextHead();
       expect((await agent.renew()).key).to.deep.equal(key);
+    });
+
+    it("discloses single registers and its manufacturer, but not its attestation key", async () => {
+      const { agent } = device;
+      for (const member of mesh.validators) {
+        const routes = [claimRoute(attestingOptions(mesh, member))];
+        member.credentials = (call) => answerBy(routes, call, { kind: "anyone" });
+      }
+      const { key } = await agent.enrol();
+      const disclosure = await agent.disclose(["pcr7", "endorsementAuthority"]);
+      const claims = verifyClaimDisclosure(disclosure, mesh.trust, Math.floor(mesh.clock.now() / 1_000), checks.bls);
+      expect(claims).to.deep.include({ kind: TPM2.number, key });
+      expect([...claims.measurements]).to.deep.equal([
+        ["endorsementAuthority", sha256(machine.authority)],
+        ["pcr7", sha256(concatBytes(new Uint8Array(32), APPROVED[7]))],
+      ]);
+      const { measurements } = TPM2.verify((await (await agent.evidence()).source(stage(0))).evidence, 0);
+      for (const hidden of ["attestationKey", "pcr4"]) {
+        expect(Buffer.from(disclosure).includes(Buffer.from(measurements.get(hidden) ?? [])), hidden).to.equal(false);
+      }
+      await machine.boot({ ...APPROVED, 4: stage(0xbb) });
+      await expectFailure(agent.disclose(["pcr7"]), "other-measurements");
     });
 
     it("is activated again once it has the certificate of the authority that the policy names", async () => {

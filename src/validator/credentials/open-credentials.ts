@@ -67,11 +67,16 @@ function keyLedger(address: string, { context, source, sender, log }: OpenCreden
 }
 
 /** The keys at the start of the term, so that all members use the same ones whenever they read them. */
-function identitiesOf({ projection, office }: SigningStatus, { accounts, quorum }: Committee): KeyRound["identities"] {
+export function identitiesOf(
+  { projection, office }: Pick<SigningStatus, "projection" | "office">,
+  { accounts, quorum }: Committee,
+): KeyRound["identities"] {
   const block = office && projection.takeoverOf(office)?.blockNumber;
   if (block === undefined) throw notInOffice();
   return Array.from({ length: quorum.n }, (_, i) => {
-    const key = projection.memberAt(accounts.get(i + 1) ?? "", block)?.contact?.blsKey;
+    const keyAt = (at: number) => projection.memberAt(accounts.get(i + 1) ?? "", at)?.contact?.blsKey;
+    // A move needs only t members at the new contracts. The others register later, with the keys that they had.
+    const key = keyAt(block) ?? keyAt(block - 1);
     return key && g1FromEip2537(g1Bytes(key));
   });
 }
