@@ -362,7 +362,15 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       await mesh.ensureCurrent([], signal);
       const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm);
       const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal));
-      checkNotRevoked(decodeDrlProof(proof), index);
+      try {
+        checkNotRevoked(decodeDrlProof(proof), index);
+      } catch (error) {
+        // The refusal's own advice is for verifiers.
+        if (index !== provisioning.index || !(error instanceof Refusal) || error.code !== "revoked") throw error;
+        const advice =
+          "If its machine failed an attestation or missed one, repair it and run `swarmkeep device renew`. Otherwise ask the fleet's registrar.";
+        throw new Refusal("revoked", error.message, { advice, cause: error });
+      }
       if (index === provisioning.index) await store.saveProof(proof);
       return proof;
     },

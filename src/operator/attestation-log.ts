@@ -43,18 +43,30 @@ export async function withAttestationLog<T>(mesh: MeshFile, work: (log: OpenLog)
   });
 }
 
+/** @throws SwarmkeepError `unknown-fleet` */
+export async function expectFleet({ fleets }: MeshLedger["contracts"], fleetId: number): Promise<void> {
+  if ((await fleets.fleetOf(fleetId)).grantId !== 0n) return;
+  throw new SwarmkeepError(`this mesh has no fleet ${fleetId}`, {
+    kind: "usage",
+    code: "unknown-fleet",
+    advice: "Give --fleet the number that `swarmkeep fleet register` printed. The explorer lists all fleets.",
+    details: { fleet: fleetId },
+  });
+}
+
 /**
  * Sets the appraisal policy of a fleet; an empty one for none.
  * @returns undefined if the fleet has this policy already
- * @throws LedgerError `reverted` if the account is not the fleet's registrar
+ * @throws SwarmkeepError `unknown-fleet`; LedgerError `reverted` if the account is not the fleet's registrar
  */
 export async function setAppraisalPolicy(
-  { mesh, endpoint }: Pick<MeshLedger, "mesh" | "endpoint">,
+  { mesh, endpoint, contracts }: Pick<MeshLedger, "mesh" | "endpoint" | "contracts">,
   sender: TransactionSender,
   fleetId: number,
   encoded: Uint8Array,
 ): Promise<Receipt | undefined> {
   const to = attestationLogOf(mesh);
+  await expectFleet(contracts, fleetId);
   const wanted = encoded.length === 0 ? new Uint8Array(32) : policyDigest(encoded);
   const { digest } = await AttestationLog__factory.connect(to, endpoint.provider).policyOf(fleetId);
   if (digest === hexlify(wanted)) return undefined;

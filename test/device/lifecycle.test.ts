@@ -200,7 +200,10 @@ describe("a device with a certificate", () => {
     expect(mesh.validators.filter(({ submitted }) => submitted > 0).length).to.be.at.least(2);
     mesh.headNumber += 1;
     await expectFailure(device.agent.renew(), "revoked");
-    await expectFailure(device.agent.prove(CHALLENGE), "revoked");
+    const refusal = await expectFailure(device.agent.prove(CHALLENGE), "revoked");
+    expect(refusal, "for the device, not for a verifier")
+      .to.have.property("advice")
+      .that.contains("swarmkeep device renew");
   });
 
   it("can be revoked before it has a certificate, with its manifest key", async () => {

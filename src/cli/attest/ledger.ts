@@ -5,7 +5,7 @@ import { getBytes, hexlify } from "ethers";
 import { decodePolicy, encodePolicy, policyDigest } from "../../attestation/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../../attestation/policy-file.js";
 import { type LogHead, readBatches, readFleetAppraisalPolicy } from "../../ledger/attestation-log.js";
-import { setAppraisalPolicy, withAttestationLog } from "../../operator/attestation-log.js";
+import { expectFleet, setAppraisalPolicy, withAttestationLog } from "../../operator/attestation-log.js";
 import { withLedger, withSender } from "../../operator/ledger.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -86,6 +86,7 @@ async function showPolicy(context: CommandContext, options: ShowOptions): Promis
   await withAttestationLog(await meshFileOf(context, options.mesh), async (log) => {
     const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block);
     if (found === undefined) {
+      await expectFleet(log.ledger.contracts, fleetId);
       throw refused(
         "no-policy",
         `fleet ${fleetId} has no appraisal policy on the ledger`,
