@@ -4,14 +4,24 @@ pragma solidity ^0.8.37;
 import {MeshCompanion} from "./MeshCompanion.sol";
 import {IAttestationLog} from "./interfaces/IAttestationLog.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
+import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
+import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {AttestationStatements} from "./libraries/AttestationStatements.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {Deadlines} from "./libraries/Deadlines.sol";
+import {Operators} from "./libraries/Operators.sol";
 import {RevocationEntries} from "./libraries/RevocationEntries.sol";
 
 /// @title Implements {IAttestationLog}
 contract AttestationLog is IAttestationLog, MeshCompanion {
+    /// @dev The device of a candidate, which had a good record in this term of its fleet's policy.
+    struct Confirmation {
+        uint64 index;
+        uint64 fleetId;
+        uint64 term;
+    }
+
     uint256 private constant MAXIMUM_POLICY_LENGTH = 65_536;
     uint256 private constant MAXIMUM_PROOFS = 64;
     uint64 private constant WORD_BITS = 256;
@@ -26,6 +36,7 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
     uint64 public validatorFleet;
     /// @inheritdoc IAttestationLog
     uint64 public decisions;
+    mapping(address account => Confirmation) private _confirmations;
 
     constructor(ITrustAnchor anchor_) MeshCompanion(anchor_) {}
 
@@ -96,6 +107,48 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
 
         (validatorFleet, decisions) = (fleetId, decision);
         emit ValidatorFleetChanged(fleetId);
+
+        // Earlier contracts cannot follow the log. They are recognised by a getter: if a failure of the call itself were
+        // tolerated, a sender could cause it with too little gas.
+        IRotation rotation = IRotation(_currentAnchor().rotation());
+        (bool canFollow, ) = address(rotation).staticcall(abi.encodeCall(IRotation.attestations, ()));
+        if (canFollow) rotation.followAttestations(fleetId, decision, expiry, signature);
+    }
+
+    /// @inheritdoc IAttestationLog
+    function confirmCandidates(WordProof calldata proof, uint8[] calldata bits) external {
+        if (Deadlines.rootOf(proof) != deadlines) revert WrongDeadlines(proof.word, deadlines);
+        (uint64 fleetId, uint64 term) = (proof.fleetId, proof.term);
+        if (fleetId != validatorFleet || term != _policies[fleetId].term) revert NothingToEnforce();
+        uint256 fresh =
+            Deadlines.passed(proof.deadlines, type(uint32).max) & ~Deadlines.passed(proof.deadlines, block.timestamp);
+        IValidatorRegistry registry = IValidatorRegistry(_currentAnchor().registry());
+
+        bool isChanged = false;
+        for (uint256 i = 0; i < bits.length; i++) {
+            uint64 index = uint64(proof.word) * WORD_BITS + bits[i];
+            address account = registry.candidateOf(Operators.ofDevice(index));
+            if (account == address(0) || (fresh >> bits[i]) & 1 == 0) continue;
+            Confirmation memory known = _confirmations[account];
+            if (known.index == index && known.term == term) continue;
+
+            isChanged = true;
+            _confirmations[account] = Confirmation(index, fleetId, term);
+            emit CandidateConfirmed(account, index, fleetId, term);
+        }
+        if (!isChanged) revert NothingToEnforce();
+    }
+
+    /// @inheritdoc IAttestationLog
+    function requiresAttestedValidators() external view returns (bool) {
+        return _policies[validatorFleet].term != 0;
+    }
+
+    /// @inheritdoc IAttestationLog
+    function attestedOperatorOf(address account) external view returns (bytes32) {
+        Confirmation memory known = _confirmations[account];
+        if (known.term == 0 || known.fleetId != validatorFleet || known.term != _policies[known.fleetId].term) return 0;
+        return isHeld(known.index) ? bytes32(0) : Operators.ofDevice(known.index);
     }
 
     /// @inheritdoc IAttestationLog
@@ -109,7 +162,7 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
     }
 
     /// @inheritdoc IAttestationLog
-    function isHeld(uint64 index) external view returns (bool) {
+    function isHeld(uint64 index) public view returns (bool) {
         uint64 word = index / WORD_BITS;
         return word <= type(uint32).max && (held[uint32(word)] >> (index % WORD_BITS)) & 1 == 1;
     }

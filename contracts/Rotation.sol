@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
+import {MessageHashUtils} from "@openzeppelin/contracts/utils/cryptography/MessageHashUtils.sol";
+
 import {Measurement} from "./Measurement.sol";
 import {Reputation} from "./Reputation.sol";
 import {RewardPool} from "./RewardPool.sol";
 import {SwarmGoverned} from "./SwarmStatements.sol";
+import {IAttestationLog} from "./interfaces/IAttestationLog.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IMeasurement} from "./interfaces/IMeasurement.sol";
 import {IReputation} from "./interfaces/IReputation.sol";
@@ -12,6 +15,7 @@ import {IRewardPool} from "./interfaces/IRewardPool.sol";
 import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
+import {AttestationStatements} from "./libraries/AttestationStatements.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {CandidateWeight} from "./libraries/CandidateWeight.sol";
 import {Quorum} from "./libraries/Quorum.sol";
@@ -45,6 +49,7 @@ contract Rotation is IRotation, SwarmGoverned {
     bytes32 private _lastBeacon;
     Turn private _turn;
     SumTree.Tree private _tree;
+    IAttestationLog private _attestations;
 
     /// @dev Creates {Measurement}, {Reputation} and {RewardPool}, in this order, from which their addresses follow.
     constructor(
@@ -62,10 +67,11 @@ contract Rotation is IRotation, SwarmGoverned {
     function refresh(uint256[] calldata ranks) external {
         if (isFrozen()) revert WeightsFrozen(_turn.epoch, _turn.blockNumber);
         uint256 minimum = anchor.minimumStake();
+        IAttestationLog log = _requiredLog();
 
         bool isChanged = false;
         for (uint256 i = 0; i < ranks.length; i++) {
-            (address account, uint256 weight) = _currentWeight(ranks[i], minimum);
+            (address account, uint256 weight) = _currentWeight(ranks[i], minimum, log);
             uint256 previous = _tree.set(ranks[i], weight);
             if (weight == previous) continue;
 
@@ -132,10 +138,25 @@ contract Rotation is IRotation, SwarmGoverned {
     }
 
     /// @inheritdoc IRotation
+    function followAttestations(
+        uint64 fleetId,
+        uint64 decision,
+        uint64 expiry,
+        BLS12381.G2Point calldata signature
+    ) external {
+        // The swarm signs in the domain of the mesh's log, which identifies the caller.
+        bytes32 statement = AttestationStatements.attestedValidators(fleetId, decision, expiry);
+        _consumeDigest(MessageHashUtils.toTypedDataHash(_separatorOfCaller(), statement), expiry, signature);
+
+        _attestations = IAttestationLog(msg.sender);
+        emit AttestationsFollowed(msg.sender);
+    }
+
+    /// @inheritdoc IRotation
     function drawn(uint256 from, uint256 count) external view returns (address[] memory) {
         Turn storage turn_ = _turn;
         if (!turn_.isDrawn) revert BeaconMissing(turn_.epoch);
-        return registry.candidatesAt(Sortition.draw(_tree, turn_.candidates, _lastBeacon, from, count));
+        return _attestedAt(Sortition.draw(_tree, turn_.candidates, _lastBeacon, from, count));
     }
 
     /// @inheritdoc IRotation
@@ -154,7 +175,15 @@ contract Rotation is IRotation, SwarmGoverned {
             // Shortens the array in place.
             mstore(ranks, found)
         }
-        return registry.candidatesAt(ranks);
+        return _attestedAt(ranks);
+    }
+
+    /// @inheritdoc IRotation
+    function attestations() public view returns (address) {
+        if (address(_attestations) != address(0) || _predecessor == address(0)) return address(_attestations);
+        // Earlier contracts have no such function.
+        (bool success, bytes memory answer) = _predecessor.staticcall(abi.encodeCall(IRotation.attestations, ()));
+        return success ? abi.decode(answer, (address)) : address(0);
     }
 
     /// @inheritdoc IRotation
@@ -192,7 +221,7 @@ contract Rotation is IRotation, SwarmGoverned {
 
     /// @inheritdoc IRotation
     function currentWeightOf(uint256 rank) external view returns (address account, uint256 weight) {
-        return _currentWeight(rank, anchor.parameters().minimumStake);
+        return _currentWeight(rank, anchor.parameters().minimumStake, _requiredLog());
     }
 
     /// @inheritdoc IRotation
@@ -200,11 +229,46 @@ contract Rotation is IRotation, SwarmGoverned {
         return _tree.total();
     }
 
-    /// @dev The weight is zero for candidates that are not eligible.
-    function _currentWeight(uint256 rank, uint256 minimum) private view returns (address account, uint256 weight) {
+    function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
+        return otherAnchor.rotation();
+    }
+
+    /// @dev The EIP-712 domain of the caller, as a contract of this mesh. Never asked of the caller, which could lie.
+    function _separatorOfCaller() private view returns (bytes32) {
+        (bytes1 fields, string memory name, string memory version, , , , ) = this.eip712Domain();
+        return MessageHashUtils.toDomainSeparator(fields, name, version, block.chainid, msg.sender, _meshId);
+    }
+
+    /// @dev The log if validators have to be attested, otherwise zero.
+    function _requiredLog() private view returns (IAttestationLog log) {
+        log = IAttestationLog(attestations());
+        if (address(log) != address(0) && !log.requiresAttestedValidators()) log = IAttestationLog(address(0));
+    }
+
+    /// @dev The log outlasts registries, so the account must still be the candidate of its device.
+    function _isAttested(IAttestationLog log, address account) private view returns (bool) {
+        bytes32 operator = log.attestedOperatorOf(account);
+        return operator != 0 && registry.candidateOf(operator) == account;
+    }
+
+    /// @dev The candidates at `ranks`, with zero for those that lack a required attestation.
+    function _attestedAt(uint16[] memory ranks) private view returns (address[] memory accounts) {
+        accounts = registry.candidatesAt(ranks);
+        IAttestationLog log = _requiredLog();
+        if (address(log) == address(0)) return accounts;
+        for (uint256 i = 0; i < accounts.length; i++) if (!_isAttested(log, accounts[i])) accounts[i] = address(0);
+    }
+
+    /// @dev The weight is zero for candidates that are not eligible, or lack a required attestation.
+    /// @param log Result of {_requiredLog}.
+    function _currentWeight(
+        uint256 rank,
+        uint256 minimum,
+        IAttestationLog log
+    ) private view returns (address account, uint256 weight) {
         uint256 stake;
         (account, stake) = registry.stakeAt(rank);
-        if (stake == 0) return (account, 0);
+        if (stake == 0 || (address(log) != address(0) && !_isAttested(log, account))) return (account, 0);
         weight = CandidateWeight.weightOf(stake, minimum, measurement.qualityOf(rank), reputation.scoreOf(account));
     }
 

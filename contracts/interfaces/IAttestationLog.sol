@@ -93,6 +93,8 @@ interface IAttestationLog is ISwarmStatements {
     event AttestationReleased(bytes entries);
     /// @notice Validators have to be attested devices of this fleet; 0 if they need not be attested any longer.
     event ValidatorFleetChanged(uint64 indexed fleetId);
+    /// @notice The device `index` of a candidate has had a good record in this term of its fleet's policy.
+    event CandidateConfirmed(address indexed account, uint64 index, uint64 fleetId, uint64 term);
 
     /// @notice The next batch has number `expected`, not `number`: another one came first. Read the log again.
     error WrongNumber(uint64 number, uint64 expected);
@@ -110,7 +112,7 @@ interface IAttestationLog is ISwarmStatements {
     error WrongDeadlines(uint32 word, bytes32 root);
     /// @notice One call enforces the deadlines of at most 64 words, not `count`.
     error TooManyProofs(uint256 count);
-    /// @notice The holds of these devices already agree with their deadlines.
+    /// @notice The ledger already agrees with the deadlines of these devices.
     error NothingToEnforce();
     /// @notice Fleet `fleetId` has no appraisal policy: its registrar has to set one first.
     error NoAppraisalPolicy(uint64 fleetId);
@@ -138,10 +140,19 @@ interface IAttestationLog is ISwarmStatements {
     function enforce(WordProof[] calldata proofs) external;
 
     /// @notice Sets {validatorFleet} by the swarm's AttestedValidators statement with the number {decisions} + 1. Anyone
-    /// may submit it. Members apply it, not the contracts of the mesh (docs/protocol.md, section 22.8).
+    /// may submit it. The mesh's {IRotation} then follows this log, if it can (docs/protocol.md, section 22.8).
     /// @param fleetId A fleet with an appraisal policy, or 0.
     function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
+    /// @notice Confirms candidates whose devices are in {validatorFleet} and before their deadline. A candidate needs
+    /// this once in a term of the policy; from then on, holds show whether it is attested. Anyone may call it.
+    /// @param bits Positions of the devices in the word. Those that are not such candidates are ignored.
+    function confirmCandidates(WordProof calldata proof, uint8[] calldata bits) external;
+
+    /// @notice Whether validators have to be attested: {validatorFleet} is a fleet with an appraisal policy.
+    function requiresAttestedValidators() external view returns (bool);
+    /// @notice The operator of a candidate that is confirmed and not on hold, which names its device; otherwise zero.
+    function attestedOperatorOf(address account) external view returns (bytes32);
     /// @notice The newest batch; all zero before the first.
     function head() external view returns (Head memory);
     /// @notice The appraisal policy of a fleet; all zero if it never had one.

@@ -37,6 +37,8 @@ interface IRotation {
     event BeaconPosted(uint64 indexed epoch, bytes32 beacon, bytes32 previous, BLS12381.G2Point signature);
     /// @notice Committees have `seats` seats from the next freeze on.
     event CommitteeResized(uint8 seats);
+    /// @notice Draws exclude candidates that lack an attestation, whenever the attestation log `log` requires one.
+    event AttestationsFollowed(address log);
 
     /// @notice Rotation is off: the genesis has 0 for the parameter epochSeconds.
     error RotationOff();
@@ -80,7 +82,21 @@ interface IRotation {
     /// decision, expiry) (order-free), where `decision` is one more than {decisions}.
     function resize(uint8 seats, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
-    /// @notice Members `from` to `from + count - 1` of the turn's permutation; fewer where it ends.
+    /// @notice Makes the caller {attestations}. The attestation log calls it with each AttestedValidators statement,
+    /// which the swarm signs in the domain of that log.
+    function followAttestations(
+        uint64 fleetId,
+        uint64 decision,
+        uint64 expiry,
+        BLS12381.G2Point calldata signature
+    ) external;
+
+    /// @notice The attestation log that decides whether candidates have to be attested, and which ones are; zero for
+    /// none. After a move it is that of the previous contracts.
+    function attestations() external view returns (address);
+
+    /// @notice Members `from` to `from + count - 1` of the turn's permutation; fewer where it ends. A candidate that
+    /// lacks a required attestation is zero, here and in {undrawn}, so that the key ceremony does not invite it.
     function drawn(uint256 from, uint256 count) external view returns (address[] memory accounts);
 
     /// @notice The first candidates, at most `count`, that the turn's permutation lacks: those without a weight at its

@@ -252,6 +252,8 @@ const EVENTS: Readonly<Record<string, Tell>> = {
     text(args["fleetId"]) === "0"
       ? say`Validators need not be attested any longer`
       : say`Validators have to be attested gateways of ${fleet(args)}`,
+  CandidateConfirmed: (args) => say`${deviceIn(args)} was confirmed as an attested candidate`,
+  AttestationsFollowed: () => say`Draws follow the decision whether validators have to be attested`,
   HolderRemoved: (args) => say`${deviceIn(args)} no longer offers to keep shards of ${fleet(args)}`,
 };
 
@@ -317,6 +319,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   append: (args) => say`submitted batch ${text(args["number"])} of attestation records, which the swarm has signed`,
   changePolicy: (args) => say`changed the appraisal policy of ${fleet(args)}`,
   enforce: () => say`enforced the deadlines by which devices have to attest`,
+  confirmCandidates: () => say`confirmed attested candidates for the draw`,
   requireAttestedValidators: () => say`submitted the swarm's decision whether validators have to be attested`,
   removeHolder: (args) => say`removed ${deviceIn(args)} as a holder of shards of ${fleetIn(args)}`,
 };

@@ -37,16 +37,22 @@ export function dueWords(table: DeadlineTable, state: HoldState, time: number): 
   return due.toSorted((a, b) => Number(b.toRelease !== 0n) - Number(a.toRelease !== 0n));
 }
 
-/** Returns the data of a call of `enforce`. */
-export function enforceCall(table: DeadlineTable, due: readonly Pick<DueWord, "word">[]): string {
-  const proofs = due.map(({ word }) => {
-    const proof = table.proofOf(word);
-    return { ...proof, deadlines: chunks(proof.deadlines, 32).map((element) => bytesToNumberBE(element)) };
-  });
-  return INTERFACES.attestations.encodeFunctionData("enforce", [proofs]);
+function proofStruct(table: DeadlineTable, word: DeadlineWord) {
+  const proof = table.proofOf(word);
+  return { ...proof, deadlines: chunks(proof.deadlines, 32).map((element) => bytesToNumberBE(element)) };
 }
 
-/** Whether the ledger refused a call of `enforce` with one of these errors of the contract. */
+/** Returns the data of a call of `enforce`. */
+export function enforceCall(table: DeadlineTable, due: readonly Pick<DueWord, "word">[]): string {
+  return INTERFACES.attestations.encodeFunctionData("enforce", [due.map(({ word }) => proofStruct(table, word))]);
+}
+
+/** Returns the data of a call of `confirmCandidates`. @param bits positions of devices in the word */
+export function confirmCall(table: DeadlineTable, word: DeadlineWord, bits: readonly number[]): string {
+  return INTERFACES.attestations.encodeFunctionData("confirmCandidates", [proofStruct(table, word), bits]);
+}
+
+/** Whether the ledger refused one of these calls with one of these errors of the contract. */
 export function isRefusedWith(error: unknown, ...names: readonly ("NothingToEnforce" | "WrongDeadlines")[]): boolean {
   return error instanceof LedgerError && names.some((name) => name === error.details["error"]);
 }

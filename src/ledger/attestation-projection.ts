@@ -12,8 +12,9 @@ export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];
 const REMEMBERED_BATCHES = 5_000;
 
 export class AttestationProjection {
-  /** The fleet whose attested devices validators have to be; 0 if they need not be attested. */
-  validatorFleet = 0n;
+  readonly #validatorFleet = new History<bigint>();
+  /** By account in lower case. */
+  readonly #confirmations = new Map<string, History<LedgerEventNamed<"CandidateConfirmed">["args"]>>();
   readonly #batches: LoggedBatch[] = [];
   readonly #policies = new Map<bigint, ChangedPolicy>();
   readonly #changes = new Map<bigint, History<Omit<ChangedPolicy, "policy">>>();
@@ -28,7 +29,32 @@ export class AttestationProjection {
       const changes = this.#changes.get(change.fleetId) ?? new History();
       this.#changes.set(change.fleetId, changes);
       changes.set(event.blockNumber, change);
-    } else if (event.name === "ValidatorFleetChanged") this.validatorFleet = event.args.fleetId;
+    } else if (event.name === "CandidateConfirmed") {
+      const key = event.args.account.toLowerCase();
+      const history = this.#confirmations.get(key) ?? new History();
+      this.#confirmations.set(key, history);
+      history.set(event.blockNumber, event.args);
+    } else if (event.name === "ValidatorFleetChanged") this.#validatorFleet.set(event.blockNumber, event.args.fleetId);
+  }
+
+  /** The fleet whose attested devices validators have to be; 0 if they need not be attested. */
+  get validatorFleet(): bigint {
+    return this.#validatorFleet.latest ?? 0n;
+  }
+
+  /** Fleet and term in which validators have to be attested at the end of `block`; undefined if they need not be. */
+  requirementAt(block = Infinity): { readonly fleetId: bigint; readonly term: bigint } | undefined {
+    const fleetId = this.#validatorFleet.at(block) ?? 0n;
+    const term = this.#changes.get(fleetId)?.at(block)?.term ?? 0n;
+    return term === 0n ? undefined : { fleetId, term };
+  }
+
+  /** Whether the log has confirmed that the candidate's device had a record as required at the end of `block`. */
+  isConfirmed(account: string, device: number, block = Infinity): boolean {
+    const required = this.requirementAt(block);
+    const known = this.#confirmations.get(account.toLowerCase())?.at(block);
+    if (required === undefined || known === undefined) return false;
+    return known.index === BigInt(device) && known.fleetId === required.fleetId && known.term === required.term;
   }
 
   /** The newest batch; undefined before the first. */

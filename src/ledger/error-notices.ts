@@ -182,7 +182,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   NothingOwed: ["`account` is owed nothing."],
   NothingPaid: ["No wei was sent."],
   NothingStale: ["The weights of these candidates have not changed."],
-  NothingToEnforce: ["The holds of these devices already agree with their deadlines."],
+  NothingToEnforce: ["The ledger already agrees with the deadlines of these devices."],
   OfficeStays: [
     "The office reverts only after `until`, and only while head `head` is missing (0: the committee is not in probation).",
   ],

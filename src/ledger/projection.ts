@@ -291,15 +291,16 @@ export class Projection {
   }
 
   /**
-   * Reason why a candidate is not eligible; undefined if it is (`ValidatorRegistry.eligibleAmong`).
+   * Reason why a candidate has no weight; undefined if it has one (`Rotation.currentWeightOf`).
    * @param block at whose end; the latest state if not given
    */
-  barOf({ state, jailedUntil, stake, operator }: Member, block?: number): string | undefined {
+  barOf({ account, state, jailedUntil, stake, operator }: Member, block?: number): string | undefined {
     if (state === "admitted") return "it was admitted but had not registered";
     if (state !== "active") return `it was ${state}`;
     if (jailedUntil !== 0n) return "it was in jail";
     const device = deviceOfOperator(operator);
     if (device !== undefined && this.bitmap.isBarred(device, block)) return `its device ${device} was revoked or held`;
+    if (this.#lacksAttestation(account, device, block)) return "it was not attested";
     const minimumStake = this.genesis?.parameters.minimumStake ?? 1n;
     return 2n * stake < minimumStake ? "it had less than half of the minimum stake" : undefined;
   }
@@ -365,6 +366,13 @@ export class Projection {
     for (const [id, events] of this.ceremonies) {
       if (!events.some(({ name }) => name === "Activated")) this.ceremonies.delete(id);
     }
+  }
+
+  #lacksAttestation(account: string, device: number | undefined, block = Infinity): boolean {
+    const from = this.rotation.followsAttestationsFrom;
+    if (from === undefined || from > block || this.attestation.requirementAt(block) === undefined) return false;
+    if (device === undefined) return true;
+    return !this.attestation.isConfirmed(account, device, block) || this.bitmap.isUnattested(device, block);
   }
 
   /** Follows the `OfficeTaken` of the same transaction. */

@@ -40,6 +40,8 @@ export class RotationProjection {
    * The previous beacon for the next one; undefined for the mesh id, before the first beacon of a Rotation contract.
    */
   lastBeacon: string | undefined;
+  /** Block from which draws exclude candidates that lack a required attestation. It outlasts moves. */
+  followsAttestationsFrom: number | undefined;
   readonly #weights: number[] = [];
   readonly #weighedBy: (WeightInputs | undefined)[] = [];
   readonly #inputsOf: (rank: number, account: string) => WeightInputs;
@@ -60,6 +62,9 @@ export class RotationProjection {
       }
       case "CommitteeResized":
         this.seats = Number(event.args.seats);
+        return;
+      case "AttestationsFollowed":
+        this.followsAttestationsFrom ??= event.blockNumber;
         return;
       case "Frozen": {
         const { epoch, blockNumber, prevrandao, seats, candidates } = event.args;

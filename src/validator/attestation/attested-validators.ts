@@ -1,6 +1,6 @@
 /**
- * Rules for meshes whose validators have to be attested (docs/protocol.md, section 22.8). Members apply them, since the contracts
- * that draw committees do not read the log of attestation records.
+ * Rules for meshes whose validators have to be attested (docs/protocol.md, section 22.8). Members apply them beside the draw,
+ * which knows of a passed deadline only by its hold, and in earlier contracts not at all.
  */
 import type { Projection } from "../../ledger/projection.js";
 import type { DeadlineTable } from "../../protocol/attestation-deadlines.js";
@@ -27,8 +27,8 @@ export function isAttestedValidator(
 }
 
 /**
- * Whether this validator takes a step in a handover. It declines a seat unless it is attested, and does not activate a committee
- * in which more than f members accepted one without being attested.
+ * Whether this validator takes a step in a handover. It declines a seat unless it is attested. It neither deals to a committee
+ * nor activates it if more than f members accepted one without being attested: with f dishonest members they would have the keys.
  * @param next seats of the next committee, and the accounts in those that are taken
  */
 export function mayTakeStep(
@@ -38,7 +38,7 @@ export function mayTakeStep(
   isAttested: IsAttested,
 ): boolean {
   if (step === "accept") return isAttested(own);
-  if (step !== "sign-activation") return true;
+  if (step !== "deal" && step !== "sign-activation") return true;
   return next.seated.filter((account) => !isAttested(account)).length <= quorumOf(next.n).f;
 }
 

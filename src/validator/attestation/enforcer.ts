@@ -1,6 +1,6 @@
 /**
- * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol.md, section 22.7). Any account
- * may send the transaction; members take turns after each batch and in each interval, so that nobody else has to.
+ * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol.md, section 22.7). Confirms
+ * attested candidates for the draw. Any account may send the transactions; members take turns after each batch and in each interval, so that nobody else has to.
  */
 import { ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../../ledger/attestation-holds.js";
 import type { TransactionSender } from "../../ledger/sender.js";
@@ -9,6 +9,7 @@ import { placeInTurn } from "../../protocol/turns.js";
 import type { Logger } from "../../runtime/log.js";
 import { Turns } from "../chain/turns.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
+import { dueConfirmation } from "./confirmations.js";
 
 export interface EnforcerOptions {
   /** The AttestationLog. */
@@ -32,13 +33,12 @@ export class Enforcer {
   }
 
   /**
-   * Sends at most one transaction for each interval and batch, which limits what silent devices can cost a member.
+   * Sends at most one transaction of each kind for each interval and batch, which limits what silent devices can cost a member.
    * @param table that of the newest final batch
    * @throws the signal's reason
    */
   async advance(table: DeadlineTable, finalised: FinalisedBlock, interval: number, signal: AbortSignal): Promise<void> {
-    const { signingStatus, sender, address, log } = this.#options;
-    const { committee, signer, projection } = signingStatus;
+    const { committee, signer, projection } = this.#options.signingStatus;
     const { attestation, bitmap } = projection;
     const name = `${interval}/${attestation.newest?.number}`;
     if (committee === undefined || signer === undefined || name === this.#done) return;
@@ -49,12 +49,16 @@ export class Enforcer {
       termOf: (fleetId: number): number => Number(attestation.policyOf(BigInt(fleetId))?.term ?? 0n),
     };
     const due = dueWords(table, state, finalised.timestamp).slice(0, ENFORCED_AT_ONCE);
-    if (due.length === 0) return;
-    const action = "enforce deadlines of attestations";
+    if (due.length > 0) await this.#send("enforce deadlines of attestations", enforceCall(table, due), signal);
+    const confirmation = dueConfirmation(projection, table, finalised.timestamp);
+    if (confirmation !== undefined) await this.#send("confirm attested candidates", confirmation, signal);
+  }
+
+  async #send(action: string, data: string, signal: AbortSignal): Promise<void> {
+    const { sender, address, log } = this.#options;
     try {
-      const sent = await sender.send({ to: address, data: enforceCall(table, due), action, signal });
-      const { transactionHash, gasUsed } = sent;
-      log.info({ action, words: due.length, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+      const { transactionHash, gasUsed } = await sender.send({ to: address, data, action, signal });
+      log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     } catch (error) {
       signal.throwIfAborted();
       // Another member's transaction or the next batch is in a block that is not final yet.

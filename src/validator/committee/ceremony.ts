@@ -122,9 +122,14 @@ export class CeremonyRunner {
     // move.
     const isMoving = this.#options.context.places.next !== undefined;
     const due = isMoving ? effects.filter(({ name }) => name !== "accept") : effects;
+    // A missing dealing costs stake, so members still deal in an attempt that began before attestation was required.
+    const began = projection.ceremonies
+      .get(id)
+      ?.find((event) => event.name === "Invited" && Number(event.args.attempt) === view.attempt);
+    const wasRequired = projection.attestation.requirementAt(began?.blockNumber) !== undefined;
     for (const effect of due) {
-      const isPermitted =
-        view.kind !== "resharing" || mayTakeStep(effect.name, this.calls.address, view, this.#options.isAttested);
+      const isExempt = view.kind !== "resharing" || (effect.name === "deal" && !wasRequired);
+      const isPermitted = isExempt || mayTakeStep(effect.name, this.calls.address, view, this.#options.isAttested);
       if (isPermitted) this.#carryOut(effect, running, finalised);
     }
   }

@@ -104,14 +104,15 @@ export class RotationRunner {
       case "serving": {
         const end = since + Number(epochSeconds);
         const isTime = now > since + Number(epochSeconds) / 2 && (now >= end || !isMeasuring(projection));
+        const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
+        const canFreeze = weighted >= (rotation.seats ?? Number(committeeSize));
         // A candidate that keeps changing its own weight cannot keep the committee in office.
-        const stale = isTime && now < end + Number(phaseSeconds) ? staleRanks(projection) : [];
+        const stale = isTime && (!canFreeze || now < end + Number(phaseSeconds)) ? staleRanks(projection) : [];
         if (stale.length > 0) {
           const values = [stale.slice(0, REFRESHED_AT_ONCE)];
           return { name: "refresh", contract: "rotation", action: "update weights", values };
         }
-        const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
-        if (now < end || weighted < (rotation.seats ?? Number(committeeSize))) return undefined;
+        if (now < end || !canFreeze) return undefined;
         return { name: "freeze", contract: "rotation", action: "end the epoch", values: [] };
       }
       case "frozen": {

@@ -55,12 +55,14 @@ describe("validators that have to be attested", () => {
     expect(await codeOf((async () => expectValidatorFleet(projection, 256))())).to.equal("other-fleet");
   });
 
-  it("decline a seat without a record, and activate no committee with more than f others", () => {
+  it("decline a seat without a record, and neither deal to nor activate a committee with more than f others", () => {
     const isAttested = (account: string): boolean => account === "good";
     const may = (step: string, own: string, ...seated: string[]): boolean =>
       mayTakeStep(step, own, { n: 4, seated }, isAttested);
     expect([may("accept", "good"), may("accept", "bad")]).to.deep.equal([true, false]);
     expect(may("deal", "bad"), "a member in office still hands over").to.equal(true);
+    expect(may("deal", "good", "good", "good", "good", "bad")).to.equal(true);
+    expect(may("deal", "good", "good", "good", "bad", "bad")).to.equal(false);
     expect(may("sign-activation", "good", "good", "good", "good", "bad")).to.equal(true);
     expect(may("sign-activation", "good", "good", "good", "good"), "with an empty seat").to.equal(true);
     expect(may("sign-activation", "good", "good", "good", "bad", "bad")).to.equal(false);

@@ -137,9 +137,10 @@ describe("outdated weights", () => {
     expect(staleRanks(weighed(admitted, event("revocations", "Revoked", { entries, reason: 1n })))).to.deep.equal([0]);
   });
 
-  it("are updated before the epoch ends; a candidate with constant changes does not delay the end", async () => {
+  /** Returns the calls of a member with one stale weight, up to a phase after the end of the epoch. */
+  async function callsWith(committeeSize: bigint): Promise<readonly string[]> {
     const since = 1_000;
-    const parameters = { epochSeconds: 40n, phaseSeconds: 8n, committeeSize: 1n };
+    const parameters = { epochSeconds: 40n, phaseSeconds: 8n, committeeSize };
     const projection = weighedIn(parameters, event("registry", "StakeAdded", { account, stake: 3n * ETHER }));
     const taken = { generation: 1n, epoch: 1n, ceremony: 1n, committee: [account] };
     projection.apply(event("groupKeys", "OfficeTaken", taken));
@@ -159,7 +160,15 @@ describe("outdated weights", () => {
     for (const after of [10, 30, 47, 48]) {
       await runner.advance({ number: 1, timestamp: since + after } as unknown as FinalisedBlock);
     }
-    expect(sent).to.deep.equal(["refresh", "refresh", "freeze"]);
+    return sent;
+  }
+
+  it("are updated before the epoch ends; a candidate with constant changes does not delay the end", async () => {
+    expect(await callsWith(1n)).to.deep.equal(["refresh", "refresh", "freeze"]);
+  });
+
+  it("are still updated later while too few candidates have a weight for a draw", async () => {
+    expect(await callsWith(4n)).to.deep.equal(["refresh", "refresh", "refresh"]);
   });
 
   it("are those of candidates with a new quality or reputation", () => {
