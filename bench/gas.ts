@@ -8,7 +8,13 @@ import { deployment } from "./gas/deployment.js";
 import { dispute17, disputeEd25519 } from "./gas/dispute.js";
 import { draw16of10000 } from "./gas/draw16of10000.js";
 import { genesis7 } from "./gas/genesis7.js";
-import { anchorLogs1, anchorLogs8, updateKeyDirectory1, updateKeyDirectory100000 } from "./gas/key-directory.js";
+import {
+  anchorLogs1,
+  anchorLogs8,
+  updateKeyDirectory1,
+  updateKeyDirectory100000,
+  updateKeyDirectoryFirst,
+} from "./gas/key-directory.js";
 import { keyGeneration16, keyGeneration7 } from "./gas/key-generation.js";
 import { MEASUREMENT } from "./gas/measurement.js";
 import { postBeacon } from "./gas/postBeacon.js";
@@ -37,6 +43,7 @@ export const GAS: readonly GasFigure[] = [
   rotateFleetShards1000,
   rotateFleetShards,
   shardMapPerDevice,
+  updateKeyDirectoryFirst,
   updateKeyDirectory1,
   updateKeyDirectory100000,
   anchorLogs1,

@@ -18,23 +18,24 @@ contract KeyDirectory is IKeyDirectory, MeshCompanion {
     /// @inheritdoc IKeyDirectory
     function changeRecords(
         bytes32 customer,
-        uint64 version,
+        uint32 version,
+        bytes32 previousRoot,
         bytes32 root,
         bytes calldata records,
         BLS12381.G2Point calldata signature
     ) external {
-        Directory storage directory = _directories[customer];
-        (uint64 last, uint64 previousBlock) = (directory.version, directory.blockNumber);
-        if (version != last + 1) revert WrongUpdate(version, last + 1);
-        if (root == 0) revert InvalidRoot();
+        Directory memory last = _directories[customer];
+        if (version != uint64(last.version) + 1) revert WrongUpdate(version, uint64(last.version) + 1);
+        if (bytes23(previousRoot) != last.rootPrefix) revert WrongPreviousRoot(previousRoot);
+        if (bytes23(root) == 0) revert InvalidRoot();
         if (records.length == 0 || records.length > MAXIMUM_RECORDS_LENGTH) revert InvalidRecords(records.length);
         _requireSwarmSignature(
-            CustodyStatements.keyDirectoryRoot(customer, version, directory.root, root, keccak256(records)),
+            CustodyStatements.keyDirectoryRoot(customer, version, previousRoot, root, keccak256(records)),
             signature
         );
 
-        (directory.version, directory.blockNumber, directory.root) = (version, uint64(block.number), root);
-        emit RecordsChanged(customer, version, root, previousBlock, records);
+        _directories[customer] = Directory(version, uint40(block.number), bytes23(root));
+        emit RecordsChanged(customer, version, root, last.blockNumber, records);
     }
 
     /// @inheritdoc IKeyDirectory

@@ -43,6 +43,23 @@ function updateWith(operation: string, keys: number): GasFigure {
   };
 }
 
+/** A customer's first update pays for new storage. */
+export const updateKeyDirectoryFirst: GasFigure = {
+  operation: "updateKeyDirectoryFirst",
+  goal: 250_000,
+  best: undefined,
+  source: undefined,
+
+  async measure() {
+    const record = inventedRecord([1, 1, 1, 1, 1], 3);
+    const { customer } = record.plan;
+    const { records, root } = changeOf(customer, 1, [recordChange(KeyTree.of([]), record, [])]);
+    const { mesh, directory } = await withDirectory(await network.create());
+    const update = updateOf({ customer: hexlify(customer), root: hexlify(root), records });
+    return Number(await gasOf(post(mesh, directory, update)));
+  },
+};
+
 export const updateKeyDirectory1 = updateWith("updateKeyDirectory1", 1);
 export const updateKeyDirectory100000 = updateWith("updateKeyDirectory100000", 100_000);
 

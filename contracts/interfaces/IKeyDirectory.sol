@@ -11,14 +11,15 @@ import {ISwarmStatements} from "./ISwarmStatements.sol";
 /// @dev The directory belongs to the first anchor of a mesh and outlasts its moves: the group keys that verify an update
 /// are always those of the mesh's current contracts.
 interface IKeyDirectory is ISwarmStatements {
-    /// @notice The state of one customer's records.
+    /// @notice The state of one customer's records, in one storage slot.
     /// @param version Number of updates.
     /// @param blockNumber Block of the newest update. Its event names the block of the previous one.
-    /// @param root SHA-256 Merkle root over the digests of the records by key id; zero before the first update.
+    /// @param rootPrefix First 184 bits of the SHA-256 Merkle root over the digests of the records by key id; zero
+    /// before the first update. Statements and events have the whole root.
     struct Directory {
-        uint64 version;
-        uint64 blockNumber;
-        bytes32 root;
+        uint32 version;
+        uint40 blockNumber;
+        bytes23 rootPrefix;
     }
 
     /// @notice Records of a customer changed.
@@ -36,6 +37,9 @@ interface IKeyDirectory is ISwarmStatements {
     /// @notice The customer's next update is `expected`, not `version`: read the directory again, and sign the change
     /// for it.
     error WrongUpdate(uint64 version, uint64 expected);
+    /// @notice The customer's records do not have the root `previousRoot`: read the directory again, and sign the
+    /// change for it.
+    error WrongPreviousRoot(bytes32 previousRoot);
     /// @notice An update has 1 to 16,384 bytes of changed records, not `length`.
     error InvalidRecords(uint256 length);
     /// @notice The root of a customer's records cannot be zero.
@@ -46,7 +50,8 @@ interface IKeyDirectory is ISwarmStatements {
     /// @param records The changed records in short form, which the statement covers.
     function changeRecords(
         bytes32 customer,
-        uint64 version,
+        uint32 version,
+        bytes32 previousRoot,
         bytes32 root,
         bytes calldata records,
         BLS12381.G2Point calldata signature

@@ -18,6 +18,7 @@ import {
   type Update,
   deployDirectory,
   post,
+  rootOf,
   signUpdate,
   updateOf,
   withDirectory,
@@ -30,34 +31,34 @@ const { loadFixture } = networkHelpers;
 
 /** Complete transactions with 300 bytes of records: those of one key. */
 const UPDATE_CEILING = 250_000n;
-/** The first one of a customer pays for storage. */
-const FIRST_UPDATE_CEILING = 270_000n;
 
+const prefixOf = (root: string): string => root.slice(0, 2 + 2 * 23);
 const fixture = () => withDirectory(connection);
-const second = (rest: Partial<Update> = {}) => updateOf({ version: 2n, previousRoot: word(1), root: word(2), ...rest });
+const second = (rest: Partial<Update> = {}) =>
+  updateOf({ version: 2n, previousRoot: rootOf(1), root: rootOf(2), ...rest });
 
 describe("KeyDirectory", () => {
   it("replaces a customer's root, and emits the changed records with the block of the previous update", async () => {
     const { mesh, directory } = await loadFixture(fixture);
-    expect([...(await directory.directoryOf(CUSTOMER))]).to.deep.equal([0n, 0n, word(0)]);
+    expect([...(await directory.directoryOf(CUSTOMER))]).to.deep.equal([0n, 0n, prefixOf(word(0))]);
     await expect(post(mesh, directory, updateOf()))
       .to.emit(directory, "RecordsChanged")
-      .withArgs(CUSTOMER, 1n, word(1), 0n, "0x81");
+      .withArgs(CUSTOMER, 1n, rootOf(1), 0n, "0x81");
     const block = BigInt(await ethers.provider.getBlockNumber());
-    expect([...(await directory.directoryOf(CUSTOMER))]).to.deep.equal([1n, block, word(1)]);
+    expect([...(await directory.directoryOf(CUSTOMER))]).to.deep.equal([1n, block, prefixOf(rootOf(1))]);
     await expect(post(mesh, directory, second()))
       .to.emit(directory, "RecordsChanged")
-      .withArgs(CUSTOMER, 2n, word(2), block, "0x81");
+      .withArgs(CUSTOMER, 2n, rootOf(2), block, "0x81");
   });
 
   it("takes an update once, and in order", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     const signature = await signUpdate(mesh, directory, updateOf());
-    await directory.changeRecords(CUSTOMER, 1, word(1), "0x81", signature);
-    await expect(directory.changeRecords(CUSTOMER, 1, word(1), "0x81", signature))
+    await directory.changeRecords(CUSTOMER, 1, word(0), rootOf(1), "0x81", signature);
+    await expect(directory.changeRecords(CUSTOMER, 1, word(0), rootOf(1), "0x81", signature))
       .to.be.revertedWithCustomError(directory, "WrongUpdate")
       .withArgs(1n, 2n);
-    for (const version of [0n, 3n, 2n ** 64n - 1n]) {
+    for (const version of [0n, 3n, 2n ** 32n - 1n]) {
       await expect(post(mesh, directory, second({ version })))
         .to.be.revertedWithCustomError(directory, "WrongUpdate")
         .withArgs(version, 2n);
@@ -70,18 +71,26 @@ describe("KeyDirectory", () => {
     const signed = second();
     const refused = async (sent: ReturnType<typeof post>, what: string) =>
       expect(sent, what).to.be.revertedWithCustomError(directory, "InvalidSwarmSignature");
-    await refused(post(mesh, directory, second({ root: word(3) }), signed), "another root");
+    await refused(post(mesh, directory, second({ root: rootOf(3) }), signed), "another root");
     await refused(post(mesh, directory, second({ records: "0x82" }), signed), "other records");
-    await refused(post(mesh, directory, signed, second({ previousRoot: word(9) })), "another previous root");
+    await refused(post(mesh, directory, signed, second({ previousRoot: rootOf(9) })), "another previous root");
+    const longer = `${prefixOf(rootOf(1))}${"02".repeat(9)}`;
+    await refused(post(mesh, directory, second({ previousRoot: longer }), signed), "another end of the previous root");
+    await expect(post(mesh, directory, second({ previousRoot: rootOf(9) })), "signed for another state")
+      .to.be.revertedWithCustomError(directory, "WrongPreviousRoot")
+      .withArgs(rootOf(9));
     await refused(post(mesh, directory, updateOf({ customer: word(5) }), updateOf()), "another customer");
 
     const other = await deployDirectory(mesh);
-    const { customer, version, root, records } = signed;
+    const { customer, version, previousRoot, root, records } = signed;
     const elsewhere = await signUpdate(mesh, other, signed);
-    await refused(directory.changeRecords(customer, version, root, records, elsewhere), "another directory");
+    await refused(
+      directory.changeRecords(customer, version, previousRoot, root, records, elsewhere),
+      "another directory",
+    );
     const otherMesh = await openMesh(connection, 2n);
     const byOthers = await signUpdate(otherMesh, await deployDirectory(otherMesh), signed);
-    await refused(directory.changeRecords(customer, version, root, records, byOthers), "another mesh");
+    await refused(directory.changeRecords(customer, version, previousRoot, root, records, byOthers), "another mesh");
     await post(mesh, directory, signed);
   });
 
@@ -109,10 +118,10 @@ describe("KeyDirectory", () => {
     await post(mesh, directory, updateOf());
   });
 
-  it("costs no more than the ceilings", async () => {
+  it("costs no more than the ceiling, also for a customer's first update", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     const records = `0x${"ab".repeat(300)}`;
-    expect(await gasOf(post(mesh, directory, updateOf({ records })))).to.be.lessThan(FIRST_UPDATE_CEILING);
+    expect(await gasOf(post(mesh, directory, updateOf({ records })))).to.be.lessThan(UPDATE_CEILING);
     expect(await gasOf(post(mesh, directory, second({ records })))).to.be.lessThan(UPDATE_CEILING);
   });
 
@@ -126,7 +135,7 @@ describe("KeyDirectory", () => {
       // The next generation of keys exists only there.
       const secret = secretOf(99n);
       await next.ceremony.install(officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secret));
-      const third = second({ version: 3n, previousRoot: word(2), root: word(3) });
+      const third = second({ version: 3n, previousRoot: rootOf(2), root: rootOf(3) });
       expect(GROUP_SECRET).not.to.deep.equal(secret);
       await expect(post(mesh, directory, third)).to.be.revertedWithCustomError(directory, "InvalidSwarmSignature");
     });

@@ -1,5 +1,5 @@
 /** Updates of a KeyDirectory, signed by the swarm. */
-import { type BytesLike, getBytes, keccak256 } from "ethers";
+import { type BytesLike, getBytes, hexlify, keccak256 } from "ethers";
 
 import type { KeyDirectory } from "../../typechain-types/index.js";
 import { type Connection, type Mesh, openMesh, word } from "./mesh.js";
@@ -15,9 +15,12 @@ export interface Update {
   readonly records: BytesLike;
 }
 
+/** A root of which no byte is zero. */
+export const rootOf = (byte: number): string => hexlify(new Uint8Array(32).fill(byte));
+
 /** The first update of a customer; `rest` replaces parts of it. */
 export function updateOf(rest: Partial<Update> = {}): Update {
-  return { customer: CUSTOMER, version: 1n, previousRoot: word(0), root: word(1), records: RECORDS, ...rest };
+  return { customer: CUSTOMER, version: 1n, previousRoot: word(0), root: rootOf(1), records: RECORDS, ...rest };
 }
 
 export async function deployDirectory(mesh: Mesh): Promise<KeyDirectory> {
@@ -43,7 +46,7 @@ export async function signUpdate(signer: Mesh, directory: KeyDirectory, update: 
 
 /** Sends an update from an account without a role. */
 export async function post(mesh: Mesh, directory: KeyDirectory, update: Update, signed = update) {
-  const { customer, version, root, records } = update;
+  const { customer, version, previousRoot, root, records } = update;
   const signature = await signUpdate(mesh, directory, signed);
-  return directory.connect(mesh.stranger).changeRecords(customer, version, root, records, signature);
+  return directory.connect(mesh.stranger).changeRecords(customer, version, previousRoot, root, records, signature);
 }

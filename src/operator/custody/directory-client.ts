@@ -164,8 +164,9 @@ export class DirectoryClient {
   }
 }
 
-function updateCall({ customer, version, root, records }: DirectoryChange, signature: Uint8Array): string {
-  const values = [customer, version, root, records, signatureStruct(signature)];
+function updateCall(change: DirectoryChange, signature: Uint8Array): string {
+  const { customer, version, previousRoot, root, records } = change;
+  const values = [customer, version, previousRoot, root, records, signatureStruct(signature)];
   return INTERFACES.directory.encodeFunctionData("changeRecords", values);
 }
 

@@ -48,6 +48,11 @@ function listingIn({ entries }: DirectoryState, record: KeyRecord): Listing {
   return equalBytes(entry.digest, recordDigest(record)) ? "current" : "other";
 }
 
+/** @param prefix the part of the root that the contract stores */
+function hasRoot(entries: DirectoryState["entries"], prefix: string): boolean {
+  return hexlify(KeyTree.of(entries.values()).root).startsWith(prefix);
+}
+
 export class DirectoryReader {
   readonly #mesh: DirectoryMesh;
   readonly #folder: string;
@@ -116,8 +121,8 @@ export class DirectoryReader {
     if (listingIn(state, record) !== "current") return false;
     const { endpoint, block } = await this.#read(hexlify(customer));
     const final = finalityBlocks === 0 ? "finalized" : hexNumber(Math.max(0, block - finalityBlocks));
-    const { root } = await this.#contract(endpoint).directoryOf(customer, { blockTag: final });
-    return root === hexlify(KeyTree.of(state.entries.values()).root);
+    const { rootPrefix } = await this.#contract(endpoint).directoryOf(customer, { blockTag: final });
+    return hasRoot(state.entries, rootPrefix);
   }
 
   close(): void {
@@ -177,7 +182,7 @@ export class DirectoryReader {
     for (const records of updates.toReversed()) {
       for (const entry of decodeShortEntries(records)) entries.set(hexlify(entry.keyId), entry);
     }
-    if (hexlify(KeyTree.of(entries.values()).root) !== directory.root) return undefined;
+    if (!hasRoot(entries, directory.rootPrefix)) return undefined;
     return version === before.version ? before : { version, entries };
   }
 
