@@ -153,7 +153,7 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "a thief of the customer's client, or of another user's, moves a custody key to its own machines": {
     "operator/custody/replacement.test.ts": [
-      "is replaced by the customer alone only after the delay, during which every user can cancel",
+      "is replaced only after the delay of that change, which custodians cannot hide",
       "accepts a new one in no other way",
     ],
     "custody/policy.test.ts": [

@@ -27,6 +27,8 @@ export interface Candidate {
 
 export interface ChoiceInputs {
   readonly count: number;
+  /** Shares in all, if they are more than the custodians (`weights.ts`). */
+  readonly shares?: number;
   readonly threshold: number;
   readonly candidates: readonly Candidate[];
   readonly trust: TrustInputs;
@@ -68,7 +70,7 @@ const FULL_LOAD = 0.95;
  * so that a new identity does not replace a known custodian by being fast.
  */
 export function chooseCustodians(inputs: ChoiceInputs): Choice {
-  const { count, threshold, candidates, trust } = inputs;
+  const { count, shares = count, threshold, candidates, trust } = inputs;
   const scores = trustIn(
     trust,
     candidates.map(({ pin }) => pin),
@@ -85,7 +87,7 @@ export function chooseCustodians(inputs: ChoiceInputs): Choice {
       (a.pin < b.pin ? -1 : 1),
   );
   const usable = ranked.filter(({ verdict }) => verdict === undefined);
-  const limit = Math.max(1, Math.min(threshold - 1, count - threshold));
+  const limit = Math.max(1, Math.min(threshold - 1, shares - threshold));
   // If too few are left, first the limit for regions is dropped, and then that for operators rises.
   const attempts = [
     { operator: limit, region: limit },
@@ -102,6 +104,22 @@ export function chooseCustodians(inputs: ChoiceInputs): Choice {
   const result = ranked.map((one) => ({ ...one, verdict: one.verdict ?? (verdicts.get(one.pin) as Verdict) }));
   const operators = result.filter(({ verdict }) => verdict === "chosen").map(({ operator }) => operator);
   return { candidates: result, limit, concentration: Math.max(0, ...countsOf(operators).values()) };
+}
+
+/** Custodians on standby that a key gets unless its customer names them. */
+const STANDBY = 3;
+
+/**
+ * The best candidates that were not chosen, to take the place of others. Each has an operator of its own, so that no replacement gives
+ * an operator more shares than one place has.
+ */
+export function runnersUp({ candidates }: Choice): readonly Judged[] {
+  const taken = candidates.filter(({ verdict }) => verdict === "chosen");
+  const count = taken.length;
+  for (const one of candidates.filter(({ verdict }) => verdict === "behind" || verdict === "region")) {
+    if (one.operator === undefined || taken.every(({ operator }) => operator !== one.operator)) taken.push(one);
+  }
+  return taken.slice(count, count + STANDBY);
 }
 
 function timeOf({ latency = 0, load = 0 }: Candidate): number {

@@ -29,7 +29,7 @@ export interface Mandate {
 
 /** In seconds. A shorter silence would replace custodians that restart, and a longer one would replace none. */
 export const SILENCE = { minimum: 3_600, maximum: 366 * 86_400, standard: 86_400 } as const;
-export const REFRESH = { minimum: 3_600, maximum: 10 * 366 * 86_400 } as const;
+export const REFRESH = { minimum: 3_600, maximum: 10 * 366 * 86_400, standard: 30 * 86_400 } as const;
 
 export const readEndpoint: Reader<string> = text("an endpoint of 3 to 255 printable characters", (endpoint) =>
   /^[!-~]{3,255}$/.test(endpoint),

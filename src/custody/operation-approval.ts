@@ -162,11 +162,12 @@ export function approvalsOf(request: OperationRequest | undefined, users: readon
 
 /** @param missing approvals */
 export function awaitingApprovals(action: string, missing: number): SwarmkeepError {
-  const what = action === "delete" ? "the deletion" : "the operation";
-  return new SwarmkeepError(`${what} awaits ${missing} ${missing === 1 ? "approval" : "approvals"} of other users`, {
+  const [what, of] = action === "delete" ? ["the deletion", "approvers"] : ["the operation", "users"];
+  return new SwarmkeepError(`${what} awaits ${missing} ${missing === 1 ? "approval" : "approvals"} of other ${of}`, {
     kind: "refused",
     code: "custody-unapproved",
-    advice: "Have them run `swarmkeep keys approve` with the key's name, then try the same again within a day.",
+    advice:
+      "Have them run `swarmkeep keys approve` with the key's name (a deletion also with --recovery FILE), then try the same again within a day.",
     details: { missing },
   });
 }

@@ -40,7 +40,7 @@ export interface KeyPlan {
   readonly nonce: Uint8Array;
   /** Digest of the record whose shares are replaced; null for a new key. */
   readonly previous: Uint8Array | null;
-  /** Pin of the TLS key of the customer's client, which alone may replace shares and delete the key. */
+  /** Pin of the TLS key of the customer's client, which carries out changes and deletions once they are approved. */
   readonly customer: Uint8Array;
   /** Shares that make a signature. */
   readonly threshold: number;
@@ -271,7 +271,7 @@ export function checkSuccessor(next: KeyPlan, before: KeyPlan, digest: Uint8Arra
       : next.kind !== before.kind ||
           !isSameOrigin(next, before) ||
           !equalBytes(next.keyId, before.keyId) ||
-          !equalBytes(next.customer, before.customer)
+          (!equalBytes(next.customer, before.customer) && before.policy.approvers === undefined)
         ? "it is for another key or customer"
         : staying < before.threshold
           ? `custodians that stay have ${staying} of the ${before.threshold} shares that are needed`
@@ -286,17 +286,16 @@ export function checkSuccessor(next: KeyPlan, before: KeyPlan, digest: Uint8Arra
   });
 }
 
+/** All of a plan that a refresh keeps, encoded. */
+export function termsOf(plan: KeyPlan): Uint8Array {
+  const custodians = plan.custodians.toSorted((a, b) => (bytesToNumberBE(a.pin) < bytesToNumberBE(b.pin) ? -1 : 1));
+  return encodePlan({ ...plan, version: 1, nonce: new Uint8Array(16), previous: null, custodians });
+}
+
 /**
- * Whether a resharing gives a custodian more shares, another address or another device, or changes the policy or the mandate, which needs an approval
- * (`approval.ts`). Otherwise a thief of the customer's client could move the key to its own machines, use it beyond its
- * policy, or hide its custodians from other users.
+ * Whether a resharing is more than a refresh, and so needs approvals and the delay (`approval.ts`). Otherwise a thief of the customer's
+ * client could move the key to its own machines, use it beyond its policy, or leave it with too few custodians.
  */
 export function needsApproval(next: KeyPlan, before: KeyPlan): boolean {
-  const terms = ({ policy, mandate }: KeyPlan): Uint8Array =>
-    encodeCbor([policyValue(policy), mandate === undefined ? null : mandateValue(mandate)]);
-  const isAsBefore = ({ pin, endpoint, device, shares }: Custodian): boolean => {
-    const was = before.custodians[positionOf(before, pin) ?? -1];
-    return was !== undefined && shares <= was.shares && endpoint === was.endpoint && device === was.device;
-  };
-  return !equalBytes(terms(next), terms(before)) || !next.custodians.every(isAsBefore);
+  return !equalBytes(termsOf(next), termsOf(before));
 }

@@ -3,7 +3,7 @@
  * checks it by itself before it commits to a signature.
  */
 import type { CborValue } from "../certificate/cbor.js";
-import { type Reader, bytes, extendedTuple, list, oneOf, uint } from "../certificate/reader.js";
+import { type Reader, bytes, extendedTuple, list, oneOf, tuple, uint } from "../certificate/reader.js";
 import { malformed } from "../certificate/refusal.js";
 import { equalBytes } from "../crypto/bytes.js";
 import { SwarmkeepError } from "../statements/errors.js";
@@ -23,16 +23,18 @@ export interface KeyPolicy {
   readonly dailyLimit: number;
   /** Seconds since 1970 after which the key signs nothing; 0 for never. */
   readonly expires: number;
-  /** Seconds between the request to delete the key and its deletion. */
+  /** Seconds between the approval of a deletion or a change and its effect. */
   readonly deletionDelay: number;
   /** When the key may be used; at any time if there are none. */
   readonly hours?: readonly PermittedHours[];
   /** Other users that have to approve each operation (`operation-approval.ts`). */
   readonly approvals?: number;
-  /** Other users that have to approve a deletion before the delay begins. */
+  /** Approvers that a deletion takes besides the customer; one at least. */
   readonly deletionApprovals?: number;
-  /** Other users that have to approve a change, which then also waits for the delay. Without them, either is enough (`approval.ts`). */
+  /** Approvers that a change takes besides the first; one at least. */
   readonly changeApprovals?: number;
+  /** Those that decide on deletions and changes with the customer (`approval.ts`). Being one gives no right to use the key. */
+  readonly approvers?: readonly Uint8Array[];
 }
 
 export const MAXIMUM_USERS = 32;
@@ -42,7 +44,22 @@ export const DELETION_DELAY = { minimum: 3_600, maximum: 366 * 86_400, standard:
 
 /** The item that policies with one of these rules have. Others omit it, and so keep the digests of earlier versions. */
 type Rules = Required<Pick<KeyPolicy, "hours" | "approvals" | "deletionApprovals">> &
-  Pick<KeyPolicy, "changeApprovals">;
+  Pick<KeyPolicy, "changeApprovals" | "approvers">;
+const RULES = { hours: readHours, approvals: uint(MAXIMUM_USERS), deletionApprovals: uint(MAXIMUM_USERS) };
+const readShortRules = extendedTuple<Omit<Rules, "changeApprovals" | "approvers">, { changeApprovals: number }>(RULES, {
+  changeApprovals: uint(MAXIMUM_USERS),
+});
+const readAllRules = tuple<Required<Rules>>({
+  ...RULES,
+  changeApprovals: uint(MAXIMUM_USERS),
+  approvers: list(bytes(32), 1, MAXIMUM_USERS),
+});
+const readRules: Reader<Rules> = (value, field) => {
+  const isLong = Array.isArray(value) && value.length > 4;
+  const { changeApprovals, ...rules }: Rules = (isLong ? readAllRules : readShortRules)(value, field);
+  if (changeApprovals === 0 && !isLong) throw malformed(`${field}.changeApprovals`, "is omitted if it is 0");
+  return changeApprovals ? { ...rules, changeApprovals } : rules;
+};
 const readParts = extendedTuple<Omit<KeyPolicy, keyof Rules>, { rules: Rules }>(
   {
     users: list(bytes(32), 1, MAXIMUM_USERS),
@@ -51,56 +68,46 @@ const readParts = extendedTuple<Omit<KeyPolicy, keyof Rules>, { rules: Rules }>(
     expires: uint(LATEST),
     deletionDelay: uint(DELETION_DELAY.maximum),
   },
-  {
-    rules: extendedTuple<Omit<Rules, "changeApprovals">, { changeApprovals: number }>(
-      {
-        hours: readHours,
-        approvals: uint(MAXIMUM_USERS),
-        deletionApprovals: uint(MAXIMUM_USERS),
-      },
-      { changeApprovals: uint(MAXIMUM_USERS) },
-    ),
-  },
+  { rules: readRules },
 );
 
 export const readPolicy: Reader<KeyPolicy> = (value, field) => {
   const { rules, ...policy } = readParts(value, field);
   if (rules === undefined) return policy;
-  if (rules.changeApprovals === 0) throw malformed(`${field}.rules.changeApprovals`, "is omitted if it is 0");
   if (hasRules(rules)) return { ...policy, ...rules };
   throw malformed(`${field}.rules`, "is omitted if there are none");
 };
 
-function hasRules({ hours = [], approvals = 0, deletionApprovals = 0, changeApprovals = 0 }: Partial<Rules>): boolean {
-  return hours.length > 0 || approvals > 0 || deletionApprovals > 0 || changeApprovals > 0;
+function hasRules(rules: Partial<Rules>): boolean {
+  const { hours = [], approvals = 0, deletionApprovals = 0, changeApprovals = 0, approvers = [] } = rules;
+  return hours.length + approvals + deletionApprovals + changeApprovals + approvers.length > 0;
 }
 
 export function policyValue(policy: KeyPolicy): CborValue {
   const { users, operations, dailyLimit, expires, deletionDelay, hours = [], changeApprovals = 0 } = policy;
   const parts = [[...users], [...operations], dailyLimit, expires, deletionDelay];
   if (!hasRules(policy)) return parts;
-  return [
-    ...parts,
-    [
-      hoursValue(hours),
-      policy.approvals ?? 0,
-      policy.deletionApprovals ?? 0,
-      ...(changeApprovals === 0 ? [] : [changeApprovals]),
-    ],
-  ];
+  const { approvals = 0, deletionApprovals = 0, approvers = [] } = policy;
+  const last = approvers.length > 0 ? [changeApprovals, [...approvers]] : changeApprovals > 0 ? [changeApprovals] : [];
+  return [...parts, [hoursValue(hours), approvals, deletionApprovals, ...last]];
 }
 
 /** Users who can approve what one of them asks for. */
-export function otherUsers(users: readonly Uint8Array[]): number {
+function otherUsers(users: readonly Uint8Array[]): number {
   return new Set(users.map((pin) => pin.join())).size - 1;
 }
 
 /** Why the approvals of a policy are impossible; undefined if they are not. @param kind of the key */
 export function approvalProblem(policy: KeyPolicy, kind: string): string | undefined {
   const { users, operations, approvals = 0, deletionApprovals = 0, changeApprovals = 0 } = policy;
+  const { approvers } = policy;
   const others = otherUsers(users);
-  const most = Math.max(approvals, deletionApprovals, changeApprovals);
+  const most = approvers === undefined ? Math.max(approvals, deletionApprovals, changeApprovals) : approvals;
   if (most > others) return `it requires ${most} approvals, and names ${others} other users`;
+  const named = new Set([...users, ...(approvers ?? [])].map((one) => one.join())).size;
+  if (Math.max(named, users.length, approvers?.length ?? 0) > MAXIMUM_USERS) {
+    return `it names more than ${MAXIMUM_USERS} users and approvers`;
+  }
   if (approvals === 0) return undefined;
   // The content of both differs each time, so that nothing could be approved beforehand.
   if (kind === "prf") return "custodians do not see what a prf key derives, so that nobody can approve it";

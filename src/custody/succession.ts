@@ -140,7 +140,9 @@ export function isSuccessor(
   const isSameKey =
     next.kind === before.kind &&
     equalBytes(next.keyId, before.keyId) &&
-    equalBytes(next.customer, before.customer) &&
+    // Otherwise a threshold of liars could name a customer of their own, whose directory they control.
+    (equalBytes(next.customer, before.customer) ||
+      before.custodians.every(({ pin }) => positionOf(next, pin) !== undefined)) &&
     equalBytes(record.keys.ed25519, known.keys.ed25519) &&
     equalBytes(record.keys.bls, known.keys.bls);
   const staying = before.custodians.filter(({ pin }) => positionOf(next, pin) !== undefined);

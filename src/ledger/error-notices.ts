@@ -269,6 +269,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "The ceremony is in phase `actual`; this call belongs to phase `expected`.",
     "The round of `epoch` is in phase `phase`; this call belongs to phase `expected`.",
   ],
+  WrongPreviousRoot: [
+    "The customer's records do not have the root `previousRoot`: read the directory again, and sign the change for it.",
+  ],
   WrongReport: ["The report is not the one that the member at `seat` committed to."],
   WrongRequest: ["Request `given` is not the expected one, which is `expected`."],
   WrongStage: ["The request is at stage `stage`; this call requires stage `expected`."],

@@ -219,6 +219,10 @@ describe("the plan of a custody key", () => {
     const rules = { users, hours: [parseHours("sat 10:00-12:00")], approvals: 2, deletionApprovals: 1 };
     const strict = { ...good, policy: { ...good.policy, ...rules } };
     expect(decodePlan(encodePlan(strict))).to.deep.equal(strict);
+    for (const more of [{}, { changeApprovals: 2 }]) {
+      const approved = { ...strict, policy: { ...strict.policy, ...more, approvers: users.slice(1) } };
+      expect(decodePlan(encodePlan(approved))).to.deep.equal(approved);
+    }
     expect(needsApproval(strict, good)).to.equal(true);
     for (const [what, wrong] of Object.entries({
       "more approvals than other users": { policy: { ...strict.policy, approvals: 3 } },
@@ -232,7 +236,7 @@ describe("the plan of a custody key", () => {
     }
   });
 
-  it("permits new shares only of the same key, and requires an approval if a custodian gains influence", () => {
+  it("permits new shares only of the same key, and requires an approval for all but a refresh", () => {
     const before = plan([2, 1, 1, 1, 1], 3);
     const digest = new Uint8Array(32).fill(3);
     const next = { ...before, version: 2, previous: digest };
@@ -253,7 +257,7 @@ describe("the plan of a custody key", () => {
         .with.property("code", "custody-change");
     }
     const fewer = { ...next, custodians: next.custodians.slice(1) };
-    expect([next, fewer].map((one) => needsApproval(one, before))).to.deep.equal([false, false]);
+    expect([next, fewer].map((one) => needsApproval(one, before))).to.deep.equal([false, true]);
     expect(needsApproval({ ...next, policy: { ...next.policy, expires: 5 } }, before), "another policy").to.equal(true);
     const more = next.custodians.map((one) => ({ ...one, shares: 2 }));
     for (const gaining of [more, [...next.custodians.slice(1), ...stranger]]) {

@@ -2,6 +2,7 @@
 import { openAccess } from "../../operator/custody/access.js";
 import type { KeyAccess } from "../../operator/custody/custody-keys.js";
 import { KEYS_ROLE } from "../../operator/custody/key-folder.js";
+import { connectAs } from "../../operator/custody/recovery-files.js";
 import type { CommandContext } from "../shared/command.js";
 
 /** For commands that only read the folder: they work beside an agent, and beside one another. */
@@ -18,4 +19,24 @@ export async function using(context: CommandContext, work: (access: KeyAccess) =
 /** For commands that write to it: one at a time. */
 export async function changing(context: CommandContext, work: (access: KeyAccess) => Promise<void>): Promise<void> {
   await using(context, (access) => access.folder.alone(() => work(access)));
+}
+
+export const RECOVERY = ["--recovery <file>", "act as the approver in this recovery file"] as const;
+
+export interface RecoveryOptions {
+  readonly recovery?: string;
+}
+
+/** For commands of approvers: as the client, or as a recovery file. */
+export async function deciding(
+  context: CommandContext,
+  name: string,
+  { recovery }: RecoveryOptions,
+  work: (access: KeyAccess) => Promise<void>,
+): Promise<void> {
+  await using(context, async (access) => {
+    if (recovery === undefined) return work(access);
+    const custodians = await connectAs(access.folder, name, recovery);
+    await work({ ...access, custodians }).finally(() => custodians.close());
+  });
 }

@@ -1,33 +1,59 @@
-/** `keys approve`: operations that a key's policy permits only with the approval of other users. */
+/** `keys approve`: changes, deletions, and operations that a key's policy permits only with the approval of others. */
 import type { Command } from "commander";
 
+import { equalBytes } from "../../crypto/bytes.js";
 import type { OperationRequest } from "../../custody/operation-approval.js";
+import type { KeyRecord } from "../../custody/record.js";
 import { describeUser } from "../../custody/users.js";
 import { MAXIMUM_FILE_BYTES } from "../../operator/custody/age-files.js";
 import { approveOperation, digestsOf, requestedOperations, requestsFor } from "../../operator/custody/approvals.js";
-import { storedRecord } from "../../operator/custody/custody-keys.js";
+import { type PendingChange, pendingChanges, requestChange } from "../../operator/custody/changes.js";
+import { newestRecord } from "../../operator/custody/custody-keys.js";
 import { when } from "../../statements/time.js";
 import { action, parseHex, readInput } from "../shared/command.js";
-import { using } from "./access.js";
+import { RECOVERY, type RecoveryOptions, deciding } from "./access.js";
+import { changeState, differences } from "./describe.js";
 
 export function registerApprove(group: Command): void {
   group
     .command("approve")
-    .description("approve what another user of a key wants to do with it; without a file, list what users ask for")
+    .description("approve an operation, a change or the deletion of a key; without a file or digest, list the requests")
     .argument("<name>")
     .argument("[file]", "the file to sign or to decrypt; - for standard input")
-    .option("--sha256 <digest>", "approve what has this digest in the list, also a deletion")
+    .option("--sha256 <digest>", "approve what has this digest in the list, also a change or a deletion")
+    .option(...RECOVERY)
     .action(
-      action<{ readonly sha256?: string }>(async (context, options, name = "", file) => {
+      action<RecoveryOptions & { readonly sha256?: string }>(async (context, options, name = "", file) => {
         const content = file === undefined ? undefined : await readInput(file, MAXIMUM_FILE_BYTES);
         const given = options.sha256 === undefined ? [] : [parseHex(options.sha256, "--sha256", 32)];
-        await using(context, async (access) => {
-          const record = await storedRecord(access.folder, name);
+        await deciding(context, name, options, async (access) => {
+          const record = await newestRecord(access, name);
           const requests = await requestedOperations(access, record);
           const digests = content === undefined ? given : [...given, ...digestsOf(record, content)];
+          const changes = await pendingChanges(access, record);
           if (content === undefined && given.length === 0) {
-            const lines = requests.map(lineOf);
-            return context.print({ name, requests: requests.map(describeRequest) }, lines.join("\n") || "no requests");
+            const lines = [...requests.map(lineOf), ...changes.map((one) => linesOf(record, one))];
+            const next = context.next(
+              `keys approve ${name} --sha256 <digest>${options.recovery === undefined ? "" : " --recovery <file>"}`,
+            );
+            return context.print(
+              {
+                name,
+                requests: requests.map(describeRequest),
+                changes: changes.map((one) => describeChange(record, one)),
+              },
+              lines.length === 0 ? "no requests" : [...lines, `next  ${next}`].join("\n"),
+            );
+          }
+          const isGiven = ({ digest }: PendingChange): boolean => given.some((one) => equalBytes(one, digest));
+          const change = changes.find(isGiven);
+          if (change !== undefined) {
+            await requestChange(access, change.plan, record);
+            const now = (await pendingChanges(access, record)).find(isGiven) ?? change;
+            return context.print(
+              { name, approved: [describeChange(record, now)] },
+              `approved  ${linesOf(record, now)}`,
+            );
           }
           const approved = requestsFor(requests, digests, access.custodians.user);
           for (const one of approved) await approveOperation(access, record, one);
@@ -38,6 +64,22 @@ export function registerApprove(group: Command): void {
         });
       }),
     );
+}
+
+function describeChange(record: KeyRecord, { plan, digest, approvers, missing, due }: PendingChange) {
+  return {
+    action: "change",
+    sha256: digest,
+    differences: differences(record.plan, plan),
+    approvals: approvers.map(describeUser),
+    missing,
+    from: missing === 0 ? when(due) : undefined,
+  };
+}
+
+function linesOf(record: KeyRecord, change: PendingChange): string {
+  const head = `change  ${Buffer.from(change.digest).toString("hex")}  ${changeState(change)}`;
+  return [head, ...differences(record.plan, change.plan)].join("\n  ");
 }
 
 function describeRequest({ action, user, digest, asked, approvals }: OperationRequest) {

@@ -11,7 +11,10 @@ import { type KeyPolicy, OPERATION } from "../../custody/policy.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { SSH_ED25519, sshPublicKey } from "../../custody/ssh-format.js";
 import { describeUser } from "../../custody/users.js";
+import type { PendingChange } from "../../operator/custody/changes.js";
+import type { KeyFolder } from "../../operator/custody/key-folder.js";
 import { custodianText } from "../../operator/custody/new-key.js";
+import { recoveryPaths } from "../../operator/custody/recovery-files.js";
 import { ed25519Key } from "../../runtime/device-signatures.js";
 import { when } from "../../statements/time.js";
 import { type CommandContext, type Printable, describe } from "../shared/command.js";
@@ -67,6 +70,7 @@ export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Pri
   const names = Object.entries(OPERATIONS).filter(([, operation]) => policy.operations.includes(operation));
   return {
     users: policy.users.map(describeUser),
+    approvers: policy.approvers?.map(describeUser),
     allow: names.map(([name]) => name),
     daily: policy.dailyLimit === 0 ? undefined : policy.dailyLimit,
     expires: policy.expires === 0 ? undefined : when(policy.expires),
@@ -85,6 +89,48 @@ export function describeMandate({ mandate }: KeyPlan): { readonly [key: string]:
       silence: mandate.silence,
       refresh: mandate.refresh === 0 ? undefined : mandate.refresh,
     }
+  );
+}
+
+/** The recovery files of a key that are still where they were written, and what to do with them. */
+export async function recoveryNote(
+  folder: KeyFolder,
+  name: string,
+  record: KeyRecord,
+  folders: readonly string[] = [],
+) {
+  const files = await recoveryPaths(folder, name, record, folders);
+  if (files.length === 0) return {};
+  const next =
+    "move each recovery file off this machine, to a different person or place: these files approve changes and deletions, and replace this client if it is lost";
+  return { recovery: files, next };
+}
+
+export function changeState({ missing, due }: Pick<PendingChange, "missing" | "due">): string {
+  if (missing === 0) return `can be carried out from ${when(due)} on`;
+  return `awaits ${missing} more ${missing === 1 ? "approval" : "approvals"}, and then the delay`;
+}
+
+/** Lines with each setting that a change removes (-) and adds (+). */
+export function differences(before: KeyPlan, next: KeyPlan): string[] {
+  const [was, is] = [before, next].map(settingsOf) as [string[], string[]];
+  return [
+    ...was.filter((line) => !is.includes(line)).map((line) => `- ${line}`),
+    ...is.filter((line) => !was.includes(line)).map((line) => `+ ${line}`),
+  ];
+}
+
+function settingsOf(plan: KeyPlan): string[] {
+  const settings = forPeople({
+    customer: hexlify(plan.customer),
+    threshold: plan.threshold,
+    custodian: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
+    ...describePolicy(plan.policy),
+    ...describeMandate(plan),
+    mandate: plan.mandate && (plan.mandate.isListed ? "listed on the ledger" : "not listed"),
+  });
+  return Object.entries(settings as object).flatMap(([name, value]) =>
+    [value ?? []].flat().map((one) => `${name} ${String(one)}`),
   );
 }
 

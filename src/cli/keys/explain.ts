@@ -5,9 +5,12 @@ import { hexlify } from "ethers";
 import { type Choice, type ChoiceInputs, type Judged, chooseCustodians } from "../../custody/choice.js";
 import { selectCustodians } from "../../custody/selection.js";
 import type { KeyPlan } from "../../custody/plan.js";
+import type { KeyRecord } from "../../custody/record.js";
+import { type WeightInputs, fewestWith, weighCustodians } from "../../custody/weights.js";
 import { exclusion } from "../../operator/custody/choosing.js";
 import { storedRecord } from "../../operator/custody/custody-keys.js";
 import type { KeyFolder } from "../../operator/custody/key-folder.js";
+import { weighingOf } from "../../operator/custody/weighing.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { when } from "../../statements/time.js";
 import { action, alignColumns } from "../shared/command.js";
@@ -28,6 +31,7 @@ export function registerExplain(group: Command): void {
         await using(context, async ({ folder, custodians: client }) => {
           const { plan } = await storedRecord(folder, name);
           const inputs = await folder.readChoice(name);
+          const weighing = await weighingOf(folder, name, plan);
           const standings = (await client.trust?.standings(plan.custodians.map(({ pin }) => pin))) ?? [];
           const { order, chosen } = selectCustodians(plan, standings, USUAL_BYTES);
           const asked = order.map((position, rank) => ({
@@ -43,10 +47,12 @@ export function registerExplain(group: Command): void {
             {
               name,
               chosen: inputs && choice ? { ...describeInputs(inputs), ...describeChoice(choice, plan) } : null,
+              weights: weighing ? describeWeights(weighing) : null,
               asked,
             },
             [
               ...(inputs && choice ? inWords(inputs, choice, plan) : ["You have named the custodians yourself."]),
+              ...(weighing ? weightsInWords(weighing) : []),
               next,
             ].join("\n"),
           );
@@ -56,17 +62,25 @@ export function registerExplain(group: Command): void {
 }
 
 /** What `keys create` prints of a choice; nothing if the user has named the custodians. */
-export async function choiceNote(folder: KeyFolder, name: string, isChosen: boolean) {
+export async function choiceNote(folder: KeyFolder, name: string, { plan }: KeyRecord, isChosen: boolean) {
   const inputs = isChosen ? await folder.readChoice(name) : undefined;
   if (inputs === undefined) return {};
-  const { candidates, concentration } = replay(inputs);
+  const { candidates } = replay(inputs);
   const chosen = candidates.filter(({ verdict }) => verdict === "chosen");
+  const owners = plan.custodians.map(({ pin }) => chosen.find((one) => `0x${one.pin}` === hexlify(pin))?.operator);
+  const heldBy = (operator: string | undefined): number =>
+    plan.custodians.reduce(
+      (sum, { shares }, i) => sum + (operator !== undefined && owners[i] === operator ? shares : 0),
+      0,
+    );
+  const concentration = Math.max(...owners.map(heldBy));
   return {
     custodians: chosen.map(({ endpoint }) => endpoint),
+    standby: plan.mandate?.standby.map(({ endpoint }) => endpoint),
     warning:
       concentration < inputs.threshold
         ? undefined
-        : `${concentration} custodians have the same operator, who could use the key`,
+        : `${concentration} shares have the same operator, who could use the key`,
   };
 }
 
@@ -117,11 +131,11 @@ function describeChoice({ candidates, limit, concentration }: Choice, plan: KeyP
 }
 
 function inWords(inputs: ChoiceInputs, { candidates, limit, concentration }: Choice, plan: KeyPlan): string[] {
-  const { count, threshold, trust } = inputs;
+  const { count, shares = count, threshold, trust } = inputs;
   const chosen = candidates.filter(({ verdict }) => verdict === "chosen");
   const since = chosen.filter((one) => !isIn(plan, one)).map(({ endpoint }) => endpoint);
   return [
-    `On ${when(trust.time)}, ${count} of ${candidates.length} candidates were chosen for ${count} shares, of which ${threshold} use the key.`,
+    `On ${when(trust.time)}, ${count} of ${candidates.length} candidates were chosen for ${shares} shares, of which ${threshold} use the key.`,
     `Order: trust in tenths, then the expected time of an answer. One operator or region gets at most ${limit} shares while there are others.`,
     ...(concentration > limit
       ? [`One operator has ${concentration} of the shares, because there were too few others.`]
@@ -132,6 +146,34 @@ function inWords(inputs: ChoiceInputs, { candidates, limit, concentration }: Cho
     ),
     "",
     ...(since.length === 0 ? [] : [`Replaced since then: ${since.join(", ")}.`]),
+  ];
+}
+
+function describeWeights(inputs: WeightInputs) {
+  const weights = weighCustodians(inputs);
+  return {
+    time: when(inputs.trust.time),
+    fewest: fewestWith(
+      weights.map(({ shares }) => shares),
+      inputs.threshold,
+    ),
+    custodians: weights.map(({ endpoint, operator, trust, shares }) => ({ endpoint, operator, trust, shares })),
+  };
+}
+
+function weightsInWords(inputs: WeightInputs): string[] {
+  const { time, fewest, custodians } = describeWeights(inputs);
+  return [
+    `On ${time}, ${inputs.shares} shares were divided by trust. It takes at least ${fewest} custodians to use the key.`,
+    "",
+    ...alignColumns(
+      custodians.map(({ endpoint, trust, shares }) => [
+        endpoint,
+        `trust ${trust}`,
+        `${shares} ${shares === 1 ? "share" : "shares"}`,
+      ]),
+    ),
+    "",
   ];
 }
 

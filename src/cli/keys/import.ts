@@ -13,7 +13,7 @@ import { SwarmkeepError } from "../../runtime/errors.js";
 import { readKeyPassphrase } from "../../runtime/passphrase.js";
 import { action, readInput } from "../shared/command.js";
 import { changing } from "./access.js";
-import { printKey } from "./describe.js";
+import { printKey, recoveryNote } from "./describe.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
 
 interface ImportOptions extends NewKeyOptions {
@@ -46,7 +46,11 @@ export function registerImport(group: Command): void {
         await changing(context, async (access) => {
           const record = await withCustodians(access, name, settings, (key) => importKey(access, name, key, secret));
           const copies = file === STANDARD_INPUT ? [] : await copiesOf(file, isDeleted);
-          printKey(context, name, record, { tried: true, otherCopies: [...copies, ...COPIES_ELSEWHERE] });
+          printKey(context, name, record, {
+            ...(await recoveryNote(access.folder, name, record, settings.recoveryTo)),
+            tried: true,
+            otherCopies: [...copies, ...COPIES_ELSEWHERE],
+          });
         });
       } finally {
         secret.scalar.fill(0);

@@ -4,30 +4,21 @@ import { hexlify } from "ethers";
 
 import type { KeyKind } from "../../custody/plan.js";
 import { type KeyRecord, encodeRecord } from "../../custody/record.js";
-import {
-  approveRotation,
-  cancelChange,
-  createKey,
-  deleteKey,
-  inspectKey,
-  isCustomerOf,
-  rotateKey,
-  storedRecord,
-} from "../../operator/custody/custody-keys.js";
+import { createKey, inspectKey, storedRecord } from "../../operator/custody/custody-keys.js";
 import { withCustodians } from "../../operator/custody/choosing.js";
 import { changeClientSettings } from "../../operator/custody/client-settings.js";
 import { addRecord, exportedRecord } from "../../operator/custody/exported-keys.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../operator/custody/key-folder.js";
 import { fundLocally } from "../../operator/dev-account.js";
-import { custodianText, mandateParts, parseCustodian } from "../../operator/custody/new-key.js";
+import { custodianText } from "../../operator/custody/new-key.js";
 import { PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
 import { openDataFolder } from "../../runtime/data-folder.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { readMeshFile } from "../../runtime/mesh-file.js";
 import { when } from "../../statements/time.js";
-import { action, parseHex, readInput } from "../shared/command.js";
+import { action, readInput } from "../shared/command.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
-import { describeKey, describeMandate, describePolicy, printKey, publicLine } from "./describe.js";
+import { describeKey, describeMandate, describePolicy, printKey, publicLine, recoveryNote } from "./describe.js";
 import { changing, using } from "./access.js";
 import { registerAgent } from "./agent.js";
 import { registerApprove } from "./approve.js";
@@ -37,17 +28,8 @@ import { registerDerive } from "./derive.js";
 import { choiceNote, registerExplain } from "./explain.js";
 import { registerIdentify } from "./identify.js";
 import { registerImport } from "./import.js";
-import {
-  type MandateOptions,
-  type NewKeyOptions,
-  type PolicyOptions,
-  parseMandate,
-  parseNewKey,
-  parsePolicy,
-  parseThreshold,
-  withNewKeyOptions,
-  withRules,
-} from "./options.js";
+import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
+import { registerRotate } from "./rotate.js";
 import { registerUse } from "./use.js";
 
 const KINDS = { ed25519: "ed25519", x25519: "x25519", prf: "prf", bls: "bls" } as const;
@@ -56,13 +38,6 @@ const COORDINATORS = { client: "client", custodian: "custodian" } as const;
 interface InitOptions {
   readonly mesh?: string;
   readonly coordinator?: string;
-}
-
-interface RotateOptions extends PolicyOptions, MandateOptions {
-  readonly without?: readonly string[];
-  readonly custodian?: readonly string[];
-  readonly threshold?: string;
-  readonly cancel?: boolean;
 }
 
 export function register(group: Command): void {
@@ -114,7 +89,10 @@ export function register(group: Command): void {
       await changing(context, async (access) => {
         const record = await withCustodians(access, name, settings, (key) => createKey(access, name, key));
         const isChosen = typeof settings.custodians === "number";
-        printKey(context, name, record, await choiceNote(access.folder, name, isChosen));
+        printKey(context, name, record, {
+          ...(await choiceNote(access.folder, name, record, isChosen)),
+          ...(await recoveryNote(access.folder, name, record, settings.recoveryTo)),
+        });
       });
     }),
   );
@@ -162,7 +140,9 @@ export function register(group: Command): void {
           const custodians = await inspectKey(access, record);
           printKey(context, name, record, {
             directory: await access.directory?.reader.listingOf(record),
+            customer: hexlify(record.plan.customer),
             policy: describePolicy(record.plan.policy),
+            ...(await recoveryNote(access.folder, name, record)),
             mandate: describeMandate(record.plan),
             custodians: custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
               pin: hexlify(pin),
@@ -172,10 +152,12 @@ export function register(group: Command): void {
               state,
               problem,
               deletion: deletion === 0 ? undefined : when(deletion),
-              changes: changes.map(({ plan, due }) => ({
+              changes: changes.map(({ plan, missing, due }) => ({
+                customer: hexlify(plan.customer),
                 custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
                 policy: describePolicy(plan.policy),
-                from: when(due),
+                missingApprovals: missing,
+                from: missing === 0 ? when(due) : undefined,
               })),
             })),
           });
@@ -198,73 +180,7 @@ export function register(group: Command): void {
       }),
     );
 
-  withRules(
-    group
-      .command("rotate")
-      .description("replace all shares of a key, and custodians if needed; the public key stays")
-      .argument("<name>")
-      .option("--without <pin...>", "custodians that are to have no share any more")
-      .option("--custodian <pin@host:port...>", "new custodians, which another user of the key has to approve")
-      .option("--threshold <n>", "a higher threshold")
-      .option(
-        "--user <user...>",
-        "the others that may use the key from now on; this and the following need an approval too",
-      )
-      .option("--allow <operation...>", "what the key may sign from now on")
-      .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit")
-      .option("--deletion-delay <duration>", "time in which deletions and changes can be cancelled"),
-  )
-    .option("--cancel", "cancel the changes that were requested")
-    .action(
-      action<RotateOptions>(async (context, options, name = "") => {
-        const policy = parsePolicy(options);
-        const rotation = {
-          without: (options.without ?? []).map((pin) => parseHex(pin, "--without", 32)),
-          custodians: (options.custodian ?? []).map(parseCustodian),
-          threshold: parseThreshold(options.threshold),
-          policy,
-          mandate: mandateParts(parseMandate(options)),
-        };
-        await changing(context, async (access) => {
-          if (options.cancel === true) {
-            await cancelChange(access, await storedRecord(access.folder, name));
-            return context.print({ name, cancelled: true }, `${name} keeps its custodians and its policy`);
-          }
-          const { record } = await access.folder.read(name);
-          const isNew =
-            rotation.custodians.length > 0 || Object.keys(policy).length > 0 || rotation.mandate !== undefined;
-          if (record !== undefined && isNew && !isCustomerOf(access, record)) {
-            await approveRotation(access, record, rotation);
-            context.print(
-              { name, approved: true },
-              "approved     the customer of the key can now run the same command",
-            );
-          } else {
-            printKey(context, name, await rotateKey(access, name, rotation));
-          }
-        });
-      }),
-    );
-
-  group
-    .command("delete")
-    .description("have custodians delete a key after the delay of its policy; until then it does nothing")
-    .argument("<name>")
-    .option("--cancel", "keep the key")
-    .action(
-      action<{ readonly cancel?: boolean }>(async (context, options, name = "") => {
-        await using(context, async (access) => {
-          const deletion = await deleteKey(access, await storedRecord(access.folder, name), options.cancel === true);
-          const time = deletion === 0 ? null : when(deletion);
-          context.print(
-            { name, deletion: time },
-            time === null
-              ? `${name} is kept`
-              : `deleted at   ${time}\nuntil then   ${context.next(`keys delete --cancel ${name}`)}`,
-          );
-        });
-      }),
-    );
+  registerRotate(group);
   registerCustodians(group);
   registerIdentify(group);
   registerExplain(group);

@@ -25,6 +25,7 @@ export interface PolicyOptions {
   readonly approvals?: string;
   readonly deletionApprovals?: string;
   readonly changeApprovals?: string;
+  readonly approver?: readonly string[];
 }
 
 type PolicySettings = Pick<
@@ -37,6 +38,7 @@ type PolicySettings = Pick<
   | "approvals"
   | "deletionApprovals"
   | "changeApprovals"
+  | "approvers"
 >;
 
 type MandateSettings = Pick<KeySettings, "standby" | "silence" | "refresh">;
@@ -52,8 +54,12 @@ export function withRules(command: Command): Command {
   return command
     .option("--hours <hours...>", 'when the key may be used, in UTC: "mon-fri 08:00-18:00"; `any` for always')
     .option("--approvals <n>", "other users that have to approve each operation (`keys approve`)")
-    .option("--deletion-approvals <n>", "other users that have to approve a deletion (default: one, if there is one)")
-    .option("--change-approvals <n>", "other users that have to approve a change, which then also waits for the delay")
+    .option(
+      "--approver <user...>",
+      "all others that decide on changes and deletions; a new key gets recovery files if too few",
+    )
+    .option("--deletion-approvals <n>", "approvers that a deletion takes besides the customer (default: 1)")
+    .option("--change-approvals <n>", "approvers that a change takes besides the first (default: 1)")
     .option("--standby <pin@host:port...>", "custodians that take the place of dishonest, revoked or silent ones")
     .option("--silence <duration>", "time without an answer after which a custodian is replaced, from 1h (default: 1d)")
     .option("--refresh <duration>", "how often custodians replace all shares by themselves; 0 for never");
@@ -90,7 +96,9 @@ export interface NewKeyOptions extends PolicyOptions, MandateOptions, CandidateO
   readonly custodian?: readonly string[];
   readonly custodians?: string;
   readonly threshold?: string;
+  readonly shares?: string;
   readonly lifetime?: string;
+  readonly recoveryTo?: readonly string[];
 }
 
 /** Adds the options of commands that give custodians a key. */
@@ -103,12 +111,18 @@ export function withNewKeyOptions(command: Command): Command {
       "choose among the custodians in this file: pin@host:port and the operator on each line",
     )
     .option("--attested <digest...>", "appraisal policies (`attest policy check`): trust machines that satisfy one")
+    .option("--shares <n>", "shares in all, divided among the custodians by trust (default: one for each)")
     .option("--threshold <n>", "shares that an operation needs (default: more than half)")
     .option("--user <user...>", "others that may use the key: pins of clients, device:<index>, account:<address>")
     .option("--allow <operation...>", `what the key may sign: ${Object.keys(OPERATIONS).join(", ")}`, ["any"])
     .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit", "0")
     .option("--lifetime <duration>", "time after which the key does nothing (default: no end)")
-    .option("--deletion-delay <duration>", "time in which a deletion can be cancelled", `${DELETION_DELAY.standard}s`);
+    .option("--recovery-to <folder...>", "a folder for each recovery file (default: recovery in the data folder)")
+    .option(
+      "--deletion-delay <duration>",
+      "time in which deletions and changes can be cancelled",
+      `${DELETION_DELAY.standard}s`,
+    );
   return withRules(withPolicy);
 }
 
@@ -120,7 +134,9 @@ export async function parseNewKey(options: NewKeyOptions): Promise<Omit<KeySetti
   return {
     custodians: custodian ?? parseCount(custodians as string, "--custodians", MAXIMUM_COMMITTEE, 3),
     ...(await parseCandidateOptions(options)),
+    shares: parseShares(options.shares),
     threshold: parseThreshold(options.threshold),
+    ...(options.recoveryTo && { recoveryTo: options.recoveryTo }),
     expires: lifetime === 0 ? 0 : Math.floor(Date.now() / 1_000) + lifetime,
     ...parsePolicy(options),
     ...parseMandate(options),
@@ -145,9 +161,11 @@ export function parsePolicy({
   approvals,
   deletionApprovals,
   changeApprovals,
+  approver,
 }: PolicyOptions): PolicySettings {
   return {
     ...(user && { users: user.map(parseUser) }),
+    ...(approver && { approvers: approver.map(parseUser) }),
     ...(allow && { operations: [...new Set(allow.map((text): Operation => choose(OPERATIONS, text, "--allow")))] }),
     ...(daily !== undefined && { dailyLimit: parseCount(daily, "--daily", 1_000_000_000) }),
     ...(deletionDelay !== undefined && {
@@ -156,12 +174,16 @@ export function parsePolicy({
     ...(hours && { hours: hours.join() === "any" ? [] : hours.map(parseHours) }),
     ...(approvals !== undefined && { approvals: parseCount(approvals, "--approvals", MAXIMUM_USERS) }),
     ...(deletionApprovals !== undefined && {
-      deletionApprovals: parseCount(deletionApprovals, "--deletion-approvals", MAXIMUM_USERS),
+      deletionApprovals: parseCount(deletionApprovals, "--deletion-approvals", MAXIMUM_USERS - 2, 1),
     }),
     ...(changeApprovals !== undefined && {
-      changeApprovals: parseCount(changeApprovals, "--change-approvals", MAXIMUM_USERS),
+      changeApprovals: parseCount(changeApprovals, "--change-approvals", MAXIMUM_USERS - 2, 1),
     }),
   };
+}
+
+export function parseShares(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : parseCount(text, "--shares", MAXIMUM_COMMITTEE, 3);
 }
 
 export function parseThreshold(text: string | undefined): number | undefined {

@@ -5,7 +5,16 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { decodeBeacon } from "../../custody/beacon.js";
-import { type Candidate, type Choice, type ChoiceInputs, type Judged, chooseCustodians } from "../../custody/choice.js";
+import {
+  type Candidate,
+  type Choice,
+  type ChoiceInputs,
+  type Judged,
+  chooseCustodians,
+  runnersUp,
+} from "../../custody/choice.js";
+import { REFRESH } from "../../custody/mandate.js";
+import type { KeyPlan } from "../../custody/plan.js";
 import type { KeyRecord } from "../../custody/record.js";
 import type { Observation } from "../../custody/trust.js";
 import { seconds, systemClock } from "../../runtime/clock.js";
@@ -15,8 +24,16 @@ import { inParallel } from "../../runtime/in-parallel.js";
 import type { CustodianClient } from "./custodian-client.js";
 import { offeredCandidates } from "./candidates.js";
 import type { KeyAccess, NewKey } from "./custody-keys.js";
-import { type KeySettings, type OfferedCustodian, custodianText, newKeyOf } from "./new-key.js";
+import {
+  type KeySettings,
+  type NamedKeySettings,
+  type OfferedCustodian,
+  custodianText,
+  newKeyOf,
+  parseTarget,
+} from "./new-key.js";
 import type { TrustBook } from "./trust-book.js";
+import { expectUnweighted, weighed } from "./weighing.js";
 
 /** Candidates that are asked at the same time. */
 const AT_ONCE = 16;
@@ -64,9 +81,16 @@ export async function newKeyFor(
   settings: KeySettings,
   failed: ReadonlyMap<string, string> = new Map(),
 ): Promise<NewKey> {
-  const { custodians } = settings;
-  const named = typeof custodians === "number" ? await choose(access, name, custodians, settings, failed) : custodians;
-  return newKeyOf({ ...settings, custodians: named }, access.folder.identity.pin);
+  const { custodians, shares } = settings;
+  const named =
+    typeof custodians === "number" ? await choose(access, name, custodians, settings, failed) : { custodians };
+  const key = newKeyOf({ ...settings, ...named }, access.folder.identity.pin);
+  if (shares === undefined) return key;
+  expectUnweighted(key.custodians);
+  const { record, pending } = (await access.folder.find(name)) ?? {};
+  if (record !== undefined) return { ...key, custodians: record.plan.custodians };
+  const begun = pending === undefined ? [] : [pending.record.plan];
+  return { ...key, custodians: await weighed(access, name, { ...key, shares, begun }) };
 }
 
 /** All candidates as the client judges them now, the best first; the verdict of usable ones is `behind`. @throws SwarmkeepError `no-candidates`, and those of the ledger */
@@ -80,36 +104,52 @@ export async function judgeCandidates(
   return chooseCustodians(inputs).candidates;
 }
 
-/** Returns them as `pin@host:port`, once the inputs of the choice are on the disk. */
+/** Returns the custodians, and a mandate by which they repair the key, once the inputs of the choice are on the disk. */
 async function choose(
   access: KeyAccess,
   name: string,
   count: number,
-  settings: Pick<KeySettings, "threshold" | "candidates" | "policies">,
+  settings: Pick<KeySettings, "shares" | "threshold" | "candidates" | "policies" | "standby" | "refresh">,
   failed: ReadonlyMap<string, string>,
-): Promise<readonly string[]> {
+): Promise<NamedKeySettings> {
   const { folder } = access;
-  const { threshold = Math.floor(count / 2) + 1, policies = [] } = settings;
+  const { shares = count, threshold = Math.floor(shares / 2) + 1, policies = [] } = settings;
+  const { refresh = REFRESH.standard } = settings;
+  const asIn = ({ custodians, mandate }: KeyPlan): NamedKeySettings => ({
+    custodians: custodians.map(custodianText),
+    standby: settings.standby ?? (mandate?.standby ?? []).map(custodianText),
+    refresh,
+  });
   const { record, pending } = (await folder.find(name)) ?? {};
   // An import is repeated to try the key again. For other keys `createKey` refuses the name.
-  if (record !== undefined) return record.plan.custodians.map(custodianText);
+  if (record !== undefined) return asIn(record.plan);
   // All custodians have stored a key whose creation was interrupted: it is completed with them.
   const begun = pending?.receipts === undefined ? undefined : pending.record.plan;
-  if (begun?.custodians.length === count && begun.threshold === threshold) return begun.custodians.map(custodianText);
+  if (begun?.custodians.length === count && begun.threshold === threshold) return asIn(begun);
 
   const trust = access.custodians.trust as TrustBook;
-  const offers = settings.candidates ?? (await onLedger(access, policies));
+  const reserved = new Set(settings.standby?.map((text) => bytesToHex(parseTarget(text).pin)));
+  const offers = (settings.candidates ?? (await onLedger(access, policies))).filter(
+    ({ pin }) => !reserved.has(bytesToHex(pin)),
+  );
   const candidates = (await survey(access.custodians, trust, offers)).map((one) => ({
     ...one,
     problem: failed.get(one.pin) ?? one.problem,
   }));
-  const inputs: ChoiceInputs = { count, threshold, candidates, trust: await trust.inputs() };
+  const inputs: ChoiceInputs = {
+    count,
+    ...(shares > count && { shares }),
+    threshold,
+    candidates,
+    trust: await trust.inputs(),
+  };
   const choice = chooseCustodians(inputs);
   const chosen = choice.candidates.filter(({ verdict }) => verdict === "chosen");
   if (chosen.length < count) throw tooFew(choice, chosen.length, count);
   await folder.writeChoice(name, inputs);
   const byPin = new Map(offers.map((offer) => [bytesToHex(offer.pin), offer]));
-  return chosen.map(({ pin }) => custodianText(byPin.get(pin) as OfferedCustodian));
+  const textOf = ({ pin }: Judged): string => custodianText(byPin.get(pin) as OfferedCustodian);
+  return { custodians: chosen.map(textOf), standby: settings.standby ?? runnersUp(choice).map(textOf), refresh };
 }
 
 async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]): Promise<readonly OfferedCustodian[]> {

@@ -4,9 +4,15 @@
  */
 import { randomBytes } from "node:crypto";
 
-import { awaitingApproval, changeRule } from "../../custody/approval.js";
-import { type DealImported, dealKey, remedyOf, storeKey } from "../../custody/ceremony.js";
-import { type Mandate, SILENCE, type Target } from "../../custody/mandate.js";
+import {
+  approvalsFor,
+  awaitingApproval,
+  changeDigest,
+  expectSpareApprover,
+  missingApprovals,
+} from "../../custody/approval.js";
+import { type DealImported, dealKey, storeKey } from "../../custody/ceremony.js";
+import { type Mandate, SILENCE } from "../../custody/mandate.js";
 import {
   type Custodian,
   type KeyKind,
@@ -18,16 +24,20 @@ import {
   encodePlan,
   needsApproval,
   positionOf,
+  shareCount,
 } from "../../custody/plan.js";
-import { type KeyPolicy, otherUsers } from "../../custody/policy.js";
+import type { KeyPolicy } from "../../custody/policy.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { describeUser } from "../../custody/users.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
+import { pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
 import { storeSuccessor, toldOf } from "./following.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
+import { type RecoveryFile, withRecovery, writeRecoveryFile } from "./recovery-files.js";
+import { expectUnweighted, weighed, weighingOf } from "./weighing.js";
 
 export interface KeyAccess {
   readonly folder: KeyFolder;
@@ -42,18 +52,20 @@ export interface NewKey {
   readonly custodians: readonly Custodian[];
   readonly policy: KeyPolicy;
   readonly mandate?: Omit<Mandate, "isListed">;
+  /** Folders for the recovery files that the key gets if its policy has too few approvers; the client's folder by default. */
+  readonly recoveryTo?: readonly string[];
 }
 
-/** @throws SwarmkeepError `key-exists`, and those of `checkPlan`, `dealKey` and `storeKey` */
+/** @throws SwarmkeepError `key-exists`, and those of `firstPlan`, `dealKey` and `storeKey` */
 export async function createKey(access: KeyAccess, name: string, key: NewKey): Promise<KeyRecord> {
   const { folder } = access;
   const stored = await folder.find(name);
   if (stored?.record !== undefined) throw keyExists(name);
-  const plan = firstPlan(access, key);
+  const { plan, files } = await firstPlan(access, name, key);
   const { pending } = stored ?? {};
   // The ledger may list a key that all custodians have stored. Another one is replaced: its public key was never printed.
   if (pending?.receipts !== undefined && isSameKey(pending.record.plan, plan)) return settledRecord(access, name);
-  return carryOut(access, name, plan, undefined);
+  return carryOut(access, name, plan, undefined, { files });
 }
 
 export function keyExists(name: string): SwarmkeepError {
@@ -65,9 +77,13 @@ export function keyExists(name: string): SwarmkeepError {
   });
 }
 
-/** The plan of version 1. @throws SwarmkeepError as `checkPlan` */
-export function firstPlan(access: KeyAccess, key: NewKey & Pick<KeyPlan, "imported">): KeyPlan {
-  const { mandate, ...shared } = key;
+/** The plan of version 1, and the recovery files among its approvers. @throws SwarmkeepError as `checkPlan` and `withRecovery` */
+export async function firstPlan(
+  access: KeyAccess,
+  name: string,
+  key: NewKey & Pick<KeyPlan, "imported">,
+): Promise<{ readonly plan: KeyPlan; readonly files: readonly RecoveryFile[] }> {
+  const { mandate, recoveryTo, ...shared } = key;
   const { user } = access.custodians;
   if (!equalBytes(user, access.folder.identity.pin)) {
     throw new SwarmkeepError(`this client acts as ${describeUser(user)}, which can use keys but not create them`, {
@@ -85,8 +101,11 @@ export function firstPlan(access: KeyAccess, key: NewKey & Pick<KeyPlan, "import
     ...shared,
     ...mandateOf(access, mandate),
   };
-  checkPlan(plan);
-  return plan;
+  // Before files are written for it.
+  checkPlan({ ...plan, policy: { approvers: [], ...plan.policy } });
+  const { policy, files } = await withRecovery(access.folder, name, plan.policy, recoveryTo);
+  checkPlan({ ...plan, policy });
+  return { plan: { ...plan, policy }, files };
 }
 
 function mandateOf({ directory }: KeyAccess, mandate: Partial<Mandate> | undefined): { mandate?: Mandate } {
@@ -106,6 +125,10 @@ export interface Rotation {
   readonly without: readonly Uint8Array[];
   /** New custodians, and others with another address or number of shares. */
   readonly custodians?: readonly Custodian[];
+  /** Shares in all, to be divided by trust. A key whose shares were divided so keeps their number when its custodians change. */
+  readonly shares?: number | undefined;
+  /** Pin of the client that takes the place of the customer. */
+  readonly customer?: Uint8Array | undefined;
   /** Default: the previous one. */
   readonly threshold?: number | undefined;
   /** Parts of the policy that change. The customer stays a user without being one of `users`. */
@@ -116,18 +139,35 @@ export interface Rotation {
 
 /**
  * Has all shares of a key replaced. The public key stays, and older shares are worthless afterwards.
- * @throws SwarmkeepError `custodian-unknown`, `custody-approval` if the change has yet to be approved, and those of `checkPlan`,
+ * @throws SwarmkeepError `custodian-unknown`, `custody-approval` until a change is approved and its delay has passed, and those of `checkPlan`,
  * `checkSuccessor`, `dealKey` and `storeKey`
  */
 export async function rotateKey(access: KeyAccess, name: string, rotation: Rotation): Promise<KeyRecord> {
   const settled = (await settledOrGivenUp(access, name)).record ?? (await settledRecord(access, name));
   const before = await followed(access, name, settled);
-  const plan = nextPlan(access, before, rotation);
+  const plan = nextPlan(access, before, await withWeights(access, name, before, rotation));
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
-    if (from !== 0) throw awaitingApproval(from, changeRule(before.plan.policy));
+    if (from !== 0) {
+      const digest = changeDigest(plan);
+      const pending = (await pendingChanges(access, before)).find((one) => equalBytes(one.digest, digest));
+      throw awaitingApproval(from, pending?.missing ?? approvalsFor("change", before.plan) + 1);
+    }
   }
   return carryOut(access, name, plan, before);
+}
+
+/** Derives the numbers of shares anew if the rotation asks for that, or changes custodians whose numbers were derived. */
+async function withWeights(access: KeyAccess, name: string, record: KeyRecord, rotation: Rotation): Promise<Rotation> {
+  const { plan: before } = record;
+  const { without, custodians: given = [], threshold = before.threshold } = rotation;
+  if (rotation.shares !== undefined) expectUnweighted(given);
+  else if (without.length + given.length === 0 || given.some(({ shares }) => shares !== 1)) return rotation;
+  else if ((await weighingOf(access.folder, name, before)) === undefined) return rotation;
+  const custodians = nextCustodians(before, without, given);
+  const shares = rotation.shares ?? Math.max(shareCount(before), custodians.length);
+  const begun = (await pendingChanges(access, record)).map(({ plan }) => plan);
+  return { ...rotation, custodians: await weighed(access, name, { shares, threshold, custodians, begun, before }) };
 }
 
 /**
@@ -157,24 +197,26 @@ export function isCustomerOf({ folder }: KeyAccess, { plan }: KeyRecord): boolea
   return equalBytes(plan.customer, folder.identity.pin);
 }
 
-/**
- * Approves new custodians or another policy as a user of the key who is not its customer: the customer can carry out the same change afterwards.
- * @throws SwarmkeepError `custodian-unknown`, `custody-silent`, and those of `checkPlan` and `checkSuccessor`
- */
-export async function approveRotation(access: KeyAccess, before: KeyRecord, rotation: Rotation): Promise<void> {
-  await requestChange(access, nextPlan(access, before, rotation), before);
+/** The newest record that custodians have of a key in the folder. It is not stored. */
+export async function newestRecord({ folder, custodians }: KeyAccess, name: string): Promise<KeyRecord> {
+  const known = await storedRecord(folder, name);
+  return (await custodians.successor(known))?.record ?? known;
 }
 
-/** Excludes custodians that lose all their shares, since they may be unavailable permanently. */
-function requestChange({ custodians }: KeyAccess, plan: KeyPlan, before: KeyRecord): Promise<number> {
-  const staying = plan.custodians.filter(({ pin }) => positionOf(before.plan, pin) !== undefined);
-  return requestFromAll(staying, (target) => custodians.change(target, plan.keyId, plan));
+/**
+ * Requests or approves a change as an approver that does not carry it out.
+ * @throws SwarmkeepError `custodian-unknown`, and those of `checkPlan`, `checkSuccessor` and `requestChange`
+ */
+export async function approveRotation(access: KeyAccess, before: KeyRecord, rotation: Rotation): Promise<KeyPlan> {
+  const plan = nextPlan(access, before, rotation);
+  await requestChange(access, plan, before);
+  return plan;
 }
 
 function nextPlan(
   access: KeyAccess,
   before: KeyRecord,
-  { without, custodians = [], threshold, policy, mandate }: Rotation,
+  { without, custodians = [], customer = before.plan.customer, threshold, policy, mandate }: Rotation,
 ): KeyPlan {
   const unknown = without.find((pin) => positionOf(before.plan, pin) === undefined);
   if (unknown !== undefined) {
@@ -186,8 +228,8 @@ function nextPlan(
   }
   const digest = recordDigest(before);
   const next = nextCustodians(before.plan, without, custodians);
-  const users = policy?.users === undefined ? before.plan.policy.users : [before.plan.customer, ...policy.users];
-  const { deletionApprovals = 0, changeApprovals = 0 } = before.plan.policy;
+  const kept = before.plan.policy.users.map((one) => (equalBytes(one, before.plan.customer) ? customer : one));
+  const users = policy?.users === undefined ? kept : [customer, ...policy.users];
   const standby = (mandate?.standby ?? before.plan.mandate?.standby ?? []).filter(
     ({ pin }) => !next.some((one) => equalBytes(one.pin, pin)),
   );
@@ -199,14 +241,8 @@ function nextPlan(
     previous: digest,
     threshold: threshold ?? before.plan.threshold,
     custodians: next,
-    policy: {
-      ...before.plan.policy,
-      // Users that leave cannot approve a deletion or a change.
-      ...(deletionApprovals > 0 && { deletionApprovals: Math.min(deletionApprovals, otherUsers(users)) }),
-      ...(changeApprovals > 0 && { changeApprovals: Math.min(changeApprovals, otherUsers(users)) }),
-      ...policy,
-      users,
-    },
+    customer,
+    policy: { ...before.plan.policy, ...policy, users },
     ...mandateOf(access, isMandated ? { ...before.plan.mandate, ...mandate, standby } : undefined),
   };
   try {
@@ -222,6 +258,7 @@ function nextPlan(
     });
   }
   checkSuccessor(plan, before.plan, digest);
+  expectSpareApprover(plan, before.plan);
   return plan;
 }
 
@@ -236,25 +273,17 @@ function nextCustodians(
   return [...changed, ...given.filter((one) => !changed.includes(one))];
 }
 
-/**
- * Cancels all requested changes of custodians and policy; every user of the key can. One custodian that stays is sufficient, since
- * all of them have to accept a change.
- * @throws SwarmkeepError `custody-silent` if no custodian responded
- */
-export async function cancelChange({ custodians }: KeyAccess, { plan }: KeyRecord): Promise<void> {
-  await requestFromAll(plan.custodians, (target) => custodians.change(target, plan.keyId, undefined), 1);
-}
-
-/** Has custodians deal and store the shares of a plan. @param deal for an imported key */
+/** Has custodians deal and store the shares of a plan. A new key has `files`, which get its record, and `deal` if it is imported. */
 export async function carryOut(
   access: KeyAccess,
   name: string,
   plan: KeyPlan,
   previous: KeyRecord | undefined,
-  deal?: DealImported,
+  { deal, files = [] }: { readonly deal?: DealImported; readonly files?: readonly RecoveryFile[] } = {},
 ): Promise<KeyRecord> {
   const { folder, custodians } = access;
   const pending = await dealKey({ plan, previous }, custodians.coordination(plan, previous), deal);
+  for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
   await folder.write(name, { record: previous, pending, unfinished: undefined });
   return settledRecord(access, name);
 }
@@ -354,8 +383,8 @@ export interface CustodianReport extends Custodian {
   readonly problem?: string;
   /** When it deletes the key, in seconds since 1970; 0 for never. */
   readonly deletion: number;
-  /** Requested changes of custodians, and when the custodian accepts them without another user's approval. */
-  readonly changes: readonly { readonly plan: KeyPlan; readonly due: number }[];
+  /** Requested changes, the approvals that each lacks, and the end of its delay once it lacks none. */
+  readonly changes: readonly { readonly plan: KeyPlan; readonly missing: number; readonly due: number }[];
 }
 
 export async function inspectKey({ custodians }: KeyAccess, record: KeyRecord): Promise<CustodianReport[]> {
@@ -366,7 +395,11 @@ export async function inspectKey({ custodians }: KeyAccess, record: KeyRecord): 
       ...custodian,
       state: records.some((one) => equalBytes(one, digest)) ? "current" : "outdated",
       deletion,
-      changes: changes.map(({ plan, due }) => ({ plan: decodePlan(plan), due })),
+      changes: changes.map((one) => ({
+        plan: decodePlan(one.plan),
+        missing: missingApprovals(one, record.plan),
+        due: one.due,
+      })),
     };
   };
   return Promise.all(
@@ -380,50 +413,5 @@ export async function inspectKey({ custodians }: KeyAccess, record: KeyRecord): 
         changes: [],
       })),
     ),
-  );
-}
-
-/**
- * Requests the deletion of a key after the delay of its policy, or cancels the request.
- * @returns when the last custodian deletes it, in seconds since 1970; 0 once cancelled
- * @throws SwarmkeepError `custody-unapproved` until other users have approved it, if the policy requires that; `custody-silent` naming the
- * custodians that did not respond
- */
-export async function deleteKey({ custodians }: KeyAccess, record: KeyRecord, cancel: boolean): Promise<number> {
-  let unapproved: unknown;
-  const request = (target: Target): Promise<number> =>
-    custodians.delete(target, record.plan.keyId, cancel).catch((error: unknown) => {
-      if (error instanceof SwarmkeepError && error.code === "custody-unapproved") unapproved = error;
-      throw error;
-    });
-  return requestFromAll(record.plan.custodians, request).catch((error: unknown) => {
-    throw unapproved ?? error;
-  });
-}
-
-/**
- * Returns the latest time that the custodians answer.
- * @throws SwarmkeepError `custody-silent` naming the custodians that did not respond, if fewer than `needed` did
- */
-async function requestFromAll(
-  all: readonly Custodian[],
-  request: (target: Target) => Promise<number>,
-  needed = all.length,
-): Promise<number> {
-  const answers = await Promise.allSettled(all.map(request));
-  const times = answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
-  if (times.length >= needed) return Math.max(...times);
-  const missing = all.filter((_, i) => answers[i]?.status === "rejected").map(({ endpoint }) => endpoint);
-  const reason = answers.find((one) => one.status === "rejected")?.reason as Error;
-  const remedy = remedyOf(reason);
-  throw new SwarmkeepError(
-    `${missing.length} of ${all.length} custodians did not confirm the request: ${missing.join(", ")} (${reason.message})`,
-    {
-      kind: "network",
-      code: "custody-silent",
-      advice: remedy ?? "Run the command again when they can be reached; the others have accepted the request.",
-      details: { custodians: missing },
-      cause: reason,
-    },
   );
 }

@@ -4,7 +4,8 @@ import { equalBytes } from "../../crypto/bytes.js";
 import { isBlsKey, isEd25519Key } from "../../crypto/points.js";
 import { type KeyRecord, decodeRecord, recordDigest } from "../../custody/record.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
-import type { KeyAccess } from "./custody-keys.js";
+import type { DirectoryClient } from "./directory-client.js";
+import type { KeyFolder } from "./key-folder.js";
 
 /** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
 export function exportedRecord(exported: Uint8Array): KeyRecord {
@@ -25,7 +26,11 @@ function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
  * Adds a key of another client, after a comparison with the ledger if the client has a mesh.
  * @throws SwarmkeepError `key-exists` for another key, or a newer version, under the name; `record-outdated`
  */
-export async function addRecord({ folder, directory }: KeyAccess, name: string, record: KeyRecord): Promise<KeyRecord> {
+export async function addRecord(
+  { folder, directory }: { readonly folder: KeyFolder; readonly directory?: Pick<DirectoryClient, "reader"> },
+  name: string,
+  record: KeyRecord,
+): Promise<KeyRecord> {
   await directory?.reader.expectListed(record, true);
   const before = await folder.find(name);
   const isNewer =

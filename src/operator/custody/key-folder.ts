@@ -11,6 +11,8 @@
  * directories/      what was read of the list, for each customer
  * trust.cbor        observations of custodians (trust-book.ts)
  * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
+ * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
+ * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
  * ```
  *
  * Files are replaced as a whole, so that commands and an agent may read them while another command writes.
@@ -27,6 +29,8 @@ import type { AgreedKey } from "../../custody/ceremony.js";
 import { MAXIMUM_INPUT_BYTES } from "../../custody/message.js";
 import type { Target } from "../../custody/mandate.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../../custody/record.js";
+import type { TrustInputs } from "../../custody/trust.js";
+import { type WeightInputs, weighCustodians } from "../../custody/weights.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../net/tls-identity.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import { type DataFolder, openDataFolder } from "../../runtime/data-folder.js";
@@ -46,6 +50,8 @@ const FILE = {
   directories: "directories",
   trust: "trust.cbor",
   choices: "choices",
+  weights: "weights",
+  recovery: "recovery",
 } as const;
 const TLS_PURPOSE = "TLS key";
 const ACCOUNT_PURPOSE = "account";
@@ -194,6 +200,14 @@ export function checkedName(name: string): string {
   });
 }
 
+function storedInputs({ trust, ...rest }: { readonly trust: TrustInputs }): unknown {
+  return { ...rest, trust: { ...trust, seeds: [...trust.seeds] } };
+}
+
+function restoredInputs<T extends { readonly trust: TrustInputs }>(stored: T): T {
+  return { ...stored, trust: { ...stored.trust, seeds: new Map(stored.trust.seeds) } };
+}
+
 export class KeyFolder {
   readonly path: string;
   readonly identity: TlsIdentity;
@@ -221,6 +235,11 @@ export class KeyFolder {
   /** For the client's trust book. */
   get trust(): string {
     return join(this.path, FILE.trust);
+  }
+
+  /** For recovery files that the user has named no other place for. */
+  get recovery(): string {
+    return join(this.path, FILE.recovery);
   }
 
   /** Writes to the folder, one process and one task at a time. @throws SwarmkeepError `folder-locked` */
@@ -334,34 +353,51 @@ export class KeyFolder {
   }
 
   /** Keeps the inputs from which the custodians of a key were chosen. */
-  async writeChoice(name: string, inputs: ChoiceInputs): Promise<void> {
-    const { trust, ...rest } = inputs;
-    await makeFolder(join(this.path, FILE.choices));
-    const content = { ...rest, trust: { ...trust, seeds: [...trust.seeds] } };
-    await writeAtomically(this.#choice(name), `${JSON.stringify(content)}\n`);
+  writeChoice(name: string, inputs: ChoiceInputs): Promise<void> {
+    return this.#writeInputs(FILE.choices, name, storedInputs(inputs));
   }
 
   /** Undefined if the user has named the custodians. @throws SwarmkeepError `choice-damaged` */
-  async readChoice(name: string): Promise<ChoiceInputs | undefined> {
-    const path = this.#choice(name);
+  readChoice(name: string): Promise<ChoiceInputs | undefined> {
+    return this.#readInputs(FILE.choices, name, (stored: ChoiceInputs) => restoredInputs(stored));
+  }
+
+  /** Keeps the inputs from which numbers of shares were derived, the newest last. */
+  writeWeighings(name: string, all: readonly WeightInputs[]): Promise<void> {
+    return this.#writeInputs(FILE.weights, name, all.map(storedInputs));
+  }
+
+  /** @throws SwarmkeepError `choice-damaged` */
+  async readWeighings(name: string): Promise<readonly WeightInputs[]> {
+    const restored = (stored: readonly WeightInputs[]): WeightInputs[] => {
+      const all = stored.map(restoredInputs);
+      for (const inputs of all) weighCustodians(inputs);
+      return all;
+    };
+    return (await this.#readInputs(FILE.weights, name, restored)) ?? [];
+  }
+
+  async #writeInputs(folder: string, name: string, content: unknown): Promise<void> {
+    await makeFolder(join(this.path, folder));
+    await writeAtomically(join(this.path, folder, `${checkedName(name)}.json`), `${JSON.stringify(content)}\n`);
+  }
+
+  /** @param restored throws if the content is damaged */
+  async #readInputs<T>(folder: string, name: string, restored: (stored: T) => T): Promise<T | undefined> {
+    const path = join(this.path, folder, `${checkedName(name)}.json`);
     const content = await readIfPresent(path, MAXIMUM_CHOICE_BYTES);
     if (content === undefined) return undefined;
     try {
-      const { trust, ...rest } = JSON.parse(new TextDecoder().decode(content)) as ChoiceInputs;
-      return { ...rest, trust: { ...trust, seeds: new Map(trust.seeds) } };
+      return restored(JSON.parse(new TextDecoder().decode(content)) as T);
     } catch (cause) {
       throw new SwarmkeepError(`${path} cannot be read`, {
         kind: "environment",
         code: "choice-damaged",
-        advice: "Restore it from a backup. The key works without it.",
+        advice: "Restore it from a backup, or delete it. The key works without it.",
         details: { path },
         cause,
       });
     }
-  }
-
-  #choice(name: string): string {
-    return join(this.path, FILE.choices, `${checkedName(name)}.json`);
   }
 
   #file(name: string): string {

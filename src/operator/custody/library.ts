@@ -14,12 +14,13 @@ import { type OpenAccess, openAccess } from "./access.js";
 import { approveOperation, requestedOperations } from "./approvals.js";
 import { type KeyAudit, auditKey } from "./audit.js";
 import type { AccountOwner } from "./account-signer.js";
+import { type PendingChange, cancelChange, deleteKey, pendingChanges, requestChange } from "./changes.js";
 import { withCustodians } from "./choosing.js";
 import {
   type CustodianReport,
   type Rotation,
   createKey,
-  deleteKey,
+  newestRecord,
   inspectKey,
   rotateKey,
   storedRecord,
@@ -177,9 +178,12 @@ export class CustodyKeys {
     return authenticationCode((input) => this.#access.custodians.evaluate(record, input), message, length);
   }
 
-  /** Replaces all shares, and custodians if needed; the public key stays. @throws SwarmkeepError as `rotateKey` */
-  rotate(name: string, { without = [], custodians = [], threshold }: RotationSettings = {}): Promise<KeyRecord> {
-    const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), threshold };
+  /** Replaces all shares, and custodians if approved and due; the public key stays. @throws SwarmkeepError as `rotateKey` */
+  rotate(
+    name: string,
+    { without = [], custodians = [], shares, threshold }: RotationSettings = {},
+  ): Promise<KeyRecord> {
+    const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), shares, threshold };
     return this.#access.folder.alone(() => rotateKey(this.#access, name, rotation));
   }
 
@@ -195,17 +199,29 @@ export class CustodyKeys {
 
   /** Operations and deletions that other users of a key ask this one to approve. */
   async requests(name: string): Promise<readonly OperationRequest[]> {
-    return requestedOperations(this.#access, await storedRecord(this.#access.folder, name));
+    return requestedOperations(this.#access, await newestRecord(this.#access, name));
   }
 
-  /** Approves one of them. */
-  async approve(name: string, request: OperationRequest): Promise<void> {
-    await approveOperation(this.#access, await storedRecord(this.#access.folder, name), request);
+  /** Changes of policy, custodians or customer that approvers have requested. */
+  async changes(name: string): Promise<readonly PendingChange[]> {
+    return pendingChanges(this.#access, await newestRecord(this.#access, name));
+  }
+
+  /** Approves one of the requests or changes. */
+  async approve(name: string, request: OperationRequest | PendingChange): Promise<void> {
+    const record = await newestRecord(this.#access, name);
+    if ("plan" in request) await requestChange(this.#access, request.plan, record);
+    else await approveOperation(this.#access, record, request);
+  }
+
+  /** Cancels the requested changes of a key. */
+  async cancel(name: string): Promise<void> {
+    await cancelChange(this.#access, await newestRecord(this.#access, name));
   }
 
   /**
    * Schedules a key's deletion, and returns its time in seconds since 1970.
-   * @throws SwarmkeepError `custody-unapproved` until other users have approved it, if the key's policy requires that
+   * @throws SwarmkeepError `custody-unapproved` until approvers have approved it
    */
   async delete(name: string): Promise<number> {
     return deleteKey(this.#access, await storedRecord(this.#access.folder, name), false);
@@ -250,8 +266,10 @@ export class CustodyKeys {
 export interface RotationSettings {
   /** Pins of custodians that are to have no share any more. */
   readonly without?: readonly Uint8Array[];
-  /** New custodians as `pin@host:port`, which another user of the key has to approve. */
+  /** New custodians as `pin@host:port`. */
   readonly custodians?: readonly string[];
+  /** Shares in all, divided among the custodians by trust. */
+  readonly shares?: number | undefined;
   /** A higher threshold. */
   readonly threshold?: number | undefined;
 }

@@ -2,7 +2,7 @@
 import { type Custodian, type KeyKind, shareCount } from "../../custody/plan.js";
 import type { PermittedHours } from "../../custody/hours.js";
 import { type Mandate, SILENCE, type Target } from "../../custody/mandate.js";
-import { DELETION_DELAY, OPERATION, type Operation, otherUsers } from "../../custody/policy.js";
+import { DELETION_DELAY, OPERATION, type Operation } from "../../custody/policy.js";
 import { parseEndpoint } from "../../net/endpoint.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import type { NewKey } from "./custody-keys.js";
@@ -16,6 +16,8 @@ export interface KeySettings {
   readonly candidates?: readonly OfferedCustodian[];
   /** Digests of appraisal policies: candidates whose machines satisfy one are trusted from the beginning. */
   readonly policies?: readonly Uint8Array[];
+  /** Shares in all, divided among the custodians by trust; one for each by default. */
+  readonly shares?: number | undefined;
   /** Shares that an operation needs; more than half by default. */
   readonly threshold?: number | undefined;
   /** Pins of other clients that may use the key. */
@@ -26,21 +28,25 @@ export interface KeySettings {
   readonly dailyLimit?: number;
   /** Seconds since 1970 after which the key does nothing; never by default. */
   readonly expires?: number;
-  /** Seconds in which a deletion can be cancelled; a week by default. */
+  /** Seconds in which an approved deletion or change can be cancelled; a week by default. */
   readonly deletionDelay?: number;
   /** Times of the week at which the key may be used; always by default. */
   readonly hours?: readonly PermittedHours[];
   /** Other users that have to approve each operation; none by default. */
   readonly approvals?: number;
-  /** Other users that have to approve a deletion; one by default, if there is another user. */
+  /** Those that decide on deletions and changes with this client. Recovery files are added until one more exists than is needed. */
+  readonly approvers?: readonly Uint8Array[];
+  /** Folders for the recovery files, one for each; `recovery` in the client's folder by default. */
+  readonly recoveryTo?: readonly string[];
+  /** Approvers that a deletion takes besides this client; one by default. */
   readonly deletionApprovals?: number;
-  /** Other users that have to approve a change, which then also waits for the delay; by default either is enough. */
+  /** Approvers that a change takes besides the first; one by default. */
   readonly changeApprovals?: number;
-  /** Custodians without shares, as `pin@host:port`, which take the place of others by themselves; none by default. */
+  /** Custodians without shares, as `pin@host:port`, which take the place of others by themselves; by default the next best if custodians are chosen, else none. */
   readonly standby?: readonly string[];
   /** Seconds without an answer after which a custodian is replaced; a day by default. */
   readonly silence?: number;
-  /** Seconds after which custodians replace all shares by themselves; never by default. */
+  /** Seconds after which custodians replace all shares by themselves; by default 30 days if they are chosen, else never. */
   readonly refresh?: number;
 }
 
@@ -65,7 +71,7 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
   return {
     kind: settings.kind ?? "ed25519",
     custodians,
-    threshold: settings.threshold ?? Math.floor(shareCount({ custodians }) / 2) + 1,
+    threshold: settings.threshold ?? Math.floor((settings.shares ?? shareCount({ custodians })) / 2) + 1,
     policy: {
       users,
       operations: settings.operations ?? [OPERATION.any],
@@ -74,9 +80,11 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
       deletionDelay: settings.deletionDelay ?? DELETION_DELAY.standard,
       hours: settings.hours ?? [],
       approvals: settings.approvals ?? 0,
-      deletionApprovals: settings.deletionApprovals ?? Math.min(1, otherUsers(users)),
+      deletionApprovals: settings.deletionApprovals ?? 1,
+      ...(settings.approvers && { approvers: settings.approvers }),
       ...(settings.changeApprovals !== undefined && { changeApprovals: settings.changeApprovals }),
     },
+    ...(settings.recoveryTo && { recoveryTo: settings.recoveryTo }),
     ...(mandate && { mandate: { standby: [], silence: SILENCE.standard, refresh: 0, ...mandate } }),
   };
 }

@@ -4,7 +4,7 @@ import { type KeyAccess, inspectKey } from "./custody-keys.js";
 export interface PendingRequest {
   readonly key: string;
   readonly request: "deletion" | "new custodians or policy";
-  /** When it takes effect at the first custodian, in seconds since 1970. */
+  /** When it can take effect at the first custodian, in seconds since 1970. */
   readonly from: number;
   /** Arguments of `swarmkeep` that cancel it. */
   readonly cancel: string;

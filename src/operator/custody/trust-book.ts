@@ -74,7 +74,7 @@ export class TrustBook {
 
   #change(change: Change): void {
     this.#changes.push(change);
-    if (this.#known !== undefined) this.#known = this.#known.then((known) => changed(known, change, this.#self));
+    this.#known = this.#read().then((known) => changed(known, change, this.#self));
     if (this.#clock.now() > this.#savedAt + SAVE_MILLISECONDS) void this.save();
   }
 

@@ -4,17 +4,18 @@
  */
 import { randomBytes } from "node:crypto";
 
-import { sha256 } from "@noble/hashes/sha2.js";
-
 import type { DeviceSignatures } from "../../certificate/signatures.js";
 import { type Randomness, equalBytes } from "../../crypto/bytes.js";
 import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../../custody/audit.js";
 import {
-  type ApprovalTimes,
-  type RequestedChange,
   acceptedFrom,
-  changeRule,
+  approversOf,
+  canCancel,
+  changeDigest,
   expectApproved,
+  expectApprover,
+  expectSpareApprover,
+  isAmong,
   requestChange,
   requestedChange,
 } from "../../custody/approval.js";
@@ -29,6 +30,7 @@ import {
   positionOf,
   supersedes,
 } from "../../custody/plan.js";
+import { expectUser } from "../../custody/policy.js";
 import { decodeRecord, recordDigest } from "../../custody/record.js";
 import {
   type CustodyStatus,
@@ -51,15 +53,19 @@ import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../net/tls-i
 import { SwarmkeepError } from "../../statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import {
+  afterCompletion,
   expectCustomer,
   expectHeld,
   expectRoom,
+  expectStaying,
+  isNextCustomer,
   isOldest,
   isParty,
   isUser,
   isWithoutShares,
   keyExists,
   newest,
+  ownRemoval,
   versionUnknown,
   withVersion,
   withoutShares,
@@ -144,6 +150,7 @@ export class Custodian {
     const id = hex(plan.keyId);
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
+      expectStaying(plan, kept);
       const run = await vault.run(plan);
       // A step that is done needs no older shares, which may be gone by now.
       const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;
@@ -175,7 +182,7 @@ export class Custodian {
     });
   }
 
-  /** @throws SwarmkeepError `custody-approval`, `custody-mandate` */
+  /** @throws SwarmkeepError `custody-approval`, `custody-approvers`, `custody-mandate` */
   async #expectPermitted(
     plan: KeyPlan,
     kept: KeptKey | undefined,
@@ -188,6 +195,7 @@ export class Custodian {
     // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
     const awaited = await mandates.standby(hex(plan.keyId));
     if (awaited !== undefined && !equalBytes(awaited.record.plan.customer, plan.customer)) throw keyExists();
+    expectSpareApprover(plan, held?.record.plan);
     const isNewcomer = held === undefined || held.shares.size === 0;
     if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;
     if (isNewcomer) {
@@ -199,7 +207,7 @@ export class Custodian {
     const canFollow = !plan.mandate?.isListed || isOldest(record, kept);
     if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
     if (!isOfCustomer) throw notPermitted();
-    expectApproved(kept?.changes ?? [], plan, this.#approvalTimes(held));
+    expectApproved(kept?.changes ?? [], plan, record.plan, this.nowSeconds());
   }
 
   /**
@@ -218,6 +226,7 @@ export class Custodian {
     const mayErase = isOfCustomer || plan.mandate?.isListed !== true;
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
+      expectStaying(plan, kept);
       const isOwn = positionOf(plan, identity.pin) !== undefined;
       await mandates.follow({ record, receipts }, identity.pin, isOfCustomer && customers.includes(hex(user)));
       // Asked again after the key is gone, or on standby.
@@ -240,19 +249,14 @@ export class Custodian {
         all.length > 0 ? [{ record: one, receipts: all }] : [],
       );
       await mandates.keepSteps(complete, { record, receipts }, !isOwn);
-      const versions = kept.versions
-        .filter((one) => one === own || !mayErase || !supersedes(plan, one.record.plan))
-        .map((one) => (one === own ? { ...own, receipts } : one));
-      if (versions.length === 0) {
+      const next = afterCompletion(kept, record, own && { ...own, receipts }, mayErase);
+      if (next.versions.length === 0) {
         await vault.erase(id);
         this.#deletions.delete(id);
         return;
       }
-      const { deletion, changes } = kept;
-      const isErased = versions.length < kept.versions.length;
-      if (isErased || (own !== undefined && own.receipts?.[0] === undefined)) {
-        await vault.keep(id, { deletion, versions, ...(isErased || changes === undefined ? {} : { changes }) });
-      }
+      const isErased = next.versions.length < kept.versions.length;
+      if (isErased || (own !== undefined && own.receipts?.[0] === undefined)) await vault.keep(id, next);
       await vault.eraseRuns(id, (run) => run.plan.version <= plan.version);
       await mandates.forget(record);
     });
@@ -283,7 +287,7 @@ export class Custodian {
     const next = typeof known === "number" ? steps.find((one) => one.record.plan.version > known) : undefined;
     const { record, receipts = [] } = next ?? newestOne ?? {};
     if (record === undefined) return undefined;
-    if (isParty(record, user)) return { record, receipts };
+    if (isParty(record, user) || isNextCustomer(kept, user)) return { record, receipts };
     const earlier = typeof known === "object" ? decodeComplete(known) : undefined;
     if (earlier === undefined || !isParty(earlier.record, user)) return undefined;
     checkReceipts(earlier.record, earlier.receipts, signatures);
@@ -293,14 +297,16 @@ export class Custodian {
   /** The key's status at this custodian, for its customer, users and other custodians only. */
   async status(body: Uint8Array, user: Uint8Array): Promise<CustodyStatus> {
     const kept = await this.#options.vault.key(hex(decodeStatusRequest(body)));
-    if (kept === undefined || !isParty(newest(kept).record, user)) return { records: [], deletion: 0, changes: [] };
+    const isKnown = kept !== undefined && (isParty(newest(kept).record, user) || isNextCustomer(kept, user));
+    if (!isKnown) return { records: [], deletion: 0, changes: [] };
     const { versions, deletion, changes = [] } = kept;
     return { records: versions.map(({ record }) => recordDigest(record)), deletion, changes };
   }
 
   /**
-   * Records a user's request for new custodians or another policy, or cancels all recorded requests and the runs that have begun.
-   * @returns when the customer may carry it out, in seconds since 1970; 0 if it may now, and once cancelled
+   * Records an approver's request for a change, or cancels the recorded requests and the runs that have begun.
+   * @returns when it can be carried out at the earliest, in seconds since 1970; 0 if it can be now, and once cancelled
+   * @throws SwarmkeepError `custody-approver`, `custody-approvers`, `custody-own-removal`
    */
   change(body: Uint8Array, user: Uint8Array): Promise<number> {
     const { keyId, plan: encoded } = decodeChangeRequest(body);
@@ -308,34 +314,43 @@ export class Custodian {
     const id = hex(keyId);
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
-      if (kept === undefined || !isUser(kept, user)) throw versionUnknown();
-      if (encoded === null) {
-        const { versions, deletion } = kept;
-        if (kept.changes !== undefined) {
-          await vault.keep(id, { versions, deletion });
-          await this.#record("cancel-changes", user, newest(kept).record.plan);
-        }
-        await vault.eraseRuns(id, isUnfinished);
-        return 0;
-      }
+      const isAsking = encoded !== null && isNextCustomer(kept, user);
+      if (kept === undefined || !(isUser(kept, user) || isAsking)) throw versionUnknown();
+      if (encoded === null) return this.#cancelChanges(id, kept, user);
       const plan = decodePlan(encoded);
-      const held = expectHeld(plan, kept);
-      if (held === undefined || !needsApproval(plan, held.record.plan)) return 0;
+      const before = expectHeld(plan, kept)?.record.plan;
+      if (before === undefined || !needsApproval(plan, before)) return 0;
+      expectSpareApprover(plan, before);
       const known = kept.changes ?? [];
-      const changes = requestChange(known, plan, user, this.#approvalTimes(held));
-      const requested = requestedChange(changes, plan) as RequestedChange;
+      // A new customer only asks whether it is time.
+      const isNew = equalBytes(user, plan.customer) && !isAmong(approversOf(before), user);
+      const changes = isNew ? known : requestChange(known, plan, user, before, this.nowSeconds());
       if (changes !== known) {
         await vault.keep(id, { ...kept, changes });
-        await this.#record("request-change", user, plan, sha256(requested.plan));
+        await this.#record("request-change", user, plan, changeDigest(plan));
       }
-      return acceptedFrom(requested, plan, this.#approvalTimes(held));
+      return acceptedFrom(requestedChange(changes, plan), before, this.nowSeconds());
     });
+  }
+
+  async #cancelChanges(id: string, kept: KeptKey, user: Uint8Array): Promise<0> {
+    const { vault } = this.#options;
+    const { plan } = (kept.versions[0] as HeldKey).record;
+    const { changes: known = [] } = kept;
+    const changes = known.filter((change) => !canCancel(change, user, plan));
+    if (changes.length < known.length) {
+      await vault.keep(id, { ...kept, changes });
+      await this.#record("cancel-changes", user, plan);
+    }
+    await vault.eraseRuns(id, (run) => isUnfinished(run) && requestedChange(changes, run.plan) === undefined);
+    if (changes.length > 0) throw ownRemoval();
+    return 0;
   }
 
   /**
    * Schedules the deletion of the key after the delay of its policy, and stops signing with it. Every user can cancel that.
    * @returns when it is deleted, in seconds since 1970; 0 once cancelled
-   * @throws SwarmkeepError `custody-unapproved` until as many other users as the policy names have approved it
+   * @throws SwarmkeepError `custody-unapproved` until a quorum of approvers has approved it
    */
   delete(body: Uint8Array, user: Uint8Array): Promise<number> {
     const { keyId, cancel } = decodeDeleteRequest(body);
@@ -373,6 +388,8 @@ export class Custodian {
       if (kept === undefined || held === undefined || !isUser(kept, user)) throw versionUnknown();
       if (subject !== null) {
         if (!isUser(kept, subject.user) || !equalBytes(subject.record, record)) throw versionUnknown();
+        if (subject.action === "delete") expectApprover(held.record.plan, user);
+        else expectUser(held.record.plan.policy, user);
         await vault.approvals.approve(id, subject, user, this.nowSeconds());
         await this.#record("approve", user, held.record.plan, subject.digest);
       }
@@ -417,11 +434,6 @@ export class Custodian {
   #record(action: AuditedAction, user: Uint8Array, plan: KeyPlan, digest: Uint8Array | null = null): Promise<void> {
     const entry = { time: this.nowSeconds(), action, version: plan.version, user, digest, refusal: "", seats: [] };
     return this.#options.vault.audit.record(hex(plan.keyId), entry);
-  }
-
-  #approvalTimes({ record }: HeldKey): ApprovalTimes {
-    const { policy } = record.plan;
-    return { nowSeconds: this.nowSeconds(), delay: policy.deletionDelay, rule: changeRule(policy) };
   }
 
   /** Erases runs that were given up. @param isNew whether the run is for one more key. @throws SwarmkeepError `custody-full` */

@@ -1,11 +1,20 @@
 /** Rules for the stored versions of a custody key: who may change or use it, and which version a plan follows. */
 import { equalBytes } from "../../crypto/bytes.js";
-import { type KeyPlan, checkSuccessor, positionOf } from "../../custody/plan.js";
+import { isAmong, isCustomerLeaving, membersOf } from "../../custody/approval.js";
+import {
+  type KeyPlan,
+  checkSuccessor,
+  decodePlan,
+  hasCustomerNonce,
+  needsApproval,
+  positionOf,
+  supersedes,
+} from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import type { HeldKey } from "../../custody/run.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
-import { type KeptKey, MAXIMUM_VERSIONS, versionOf } from "./share-vault.js";
+import { HANDOVER_VERSIONS, type KeptKey, MAXIMUM_VERSIONS, versionOf } from "./share-vault.js";
 
 /**
  * Versions with the same number that custodians may deal without the customer. The other places are for the customer's own: otherwise a
@@ -17,16 +26,63 @@ export function newest({ versions }: KeptKey): HeldKey {
   return versions.at(-1) as HeldKey;
 }
 
+/** Whether a client is the customer, a user or an approver of a key. */
 export function isUser(kept: KeptKey, user: Uint8Array): boolean {
-  const { plan } = newest(kept).record;
-  return [plan.customer, ...plan.policy.users].some((pin) => equalBytes(pin, user));
+  return isAmong(membersOf(newest(kept).record.plan), user);
 }
 
-/** Whether a client may know the state of a key: its customer, its users, and its custodians, also those on standby. */
+/** Whether an approver has requested that a client become the customer of a key. */
+export function isNextCustomer(kept: KeptKey | undefined, user: Uint8Array): boolean {
+  return (kept?.changes ?? []).some(({ plan }) => equalBytes(decodePlan(plan).customer, user));
+}
+
+/** Whether a client may know the state of a key: its customer, users, approvers and custodians, also those on standby. */
 export function isParty({ plan }: KeyRecord, user: Uint8Array): boolean {
-  const { customer, policy, custodians, mandate } = plan;
-  const targets = [...custodians, ...(mandate?.standby ?? [])];
-  return [customer, ...policy.users, ...targets.map(({ pin }) => pin)].some((pin) => equalBytes(pin, user));
+  const targets = [...plan.custodians, ...(plan.mandate?.standby ?? [])];
+  return isAmong([...membersOf(plan), ...targets.map(({ pin }) => pin)], user);
+}
+
+/**
+ * Refuses versions of a customer that a quorum is replacing. A thief of its client could otherwise outrun the new customer with refreshes.
+ * @throws SwarmkeepError `custody-handover`
+ */
+export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined): void {
+  const before = kept?.versions[0]?.record.plan;
+  if (before === undefined || !hasCustomerNonce(plan) || !equalBytes(plan.customer, before.customer)) return;
+  if (!isCustomerLeaving(kept?.changes ?? [], before)) return;
+  throw new SwarmkeepError("the approvers of the key are replacing this client as its customer", {
+    kind: "refused",
+    code: "custody-handover",
+    advice: "If that is not intended, have another approver run `swarmkeep keys rotate NAME --cancel`.",
+  });
+}
+
+/**
+ * What a custodian keeps once a version is complete. A new customer's version also replaces those that the previous customer has withheld,
+ * whatever their nonces. Requested changes outlast a refresh.
+ * @param own the complete version with its receipts, if the custodian has shares of it
+ * @param mayErase false while the ledger may still list an older version
+ */
+export function afterCompletion(
+  kept: KeptKey,
+  { plan }: KeyRecord,
+  own: HeldKey | undefined,
+  mayErase: boolean,
+): KeptKey {
+  const digest = own && recordDigest(own.record);
+  const isOwn = ({ record }: HeldKey): boolean => digest !== undefined && equalBytes(recordDigest(record), digest);
+  const former = plan.previous === null ? undefined : versionOf(kept, plan.previous)?.record.plan.customer;
+  const isWithheld = (other: KeyPlan): boolean =>
+    former !== undefined &&
+    !equalBytes(former, plan.customer) &&
+    equalBytes(former, other.customer) &&
+    hasCustomerNonce(other);
+  const erased = kept.versions.filter(
+    (one) => mayErase && !isOwn(one) && (supersedes(plan, one.record.plan) || isWithheld(one.record.plan)),
+  );
+  const versions = kept.versions.filter((one) => !erased.includes(one)).map((one) => (own && isOwn(one) ? own : one));
+  const isChanged = erased.some(({ record }) => record.plan.version < plan.version && needsApproval(plan, record.plan));
+  return { ...kept, versions, ...(isChanged && { changes: [] }) };
 }
 
 /** Whether a custodian has no older version than this one. */
@@ -37,10 +93,11 @@ export function isOldest({ plan }: KeyRecord, kept: KeptKey | undefined): boolea
 /** @throws SwarmkeepError `custody-customer` */
 export function expectCustomer({ customer }: KeyPlan, user: Uint8Array): void {
   if (equalBytes(customer, user)) return;
-  throw new SwarmkeepError("only the client that created a key may replace its shares or delete it", {
+  throw new SwarmkeepError("only the customer of a key may replace its shares or delete it", {
     kind: "refused",
     code: "custody-customer",
-    advice: "Run the command with the data folder with which the key was created.",
+    advice:
+      "Run the command with the data folder with which the key was created. If that is lost, approvers name another client with `swarmkeep keys rotate --customer`.",
   });
 }
 
@@ -64,11 +121,14 @@ export function expectHeld(plan: KeyPlan, kept: KeptKey | undefined): HeldKey | 
  * Whether a custodian can join as a new one: it has no share of the key, or only those of other plans that follow the same record and
  * may never be completed. With any other version it takes no record from a client, since it would erase its shares for a forged one.
  */
-export function isWithoutShares({ previous }: KeyPlan, kept: KeptKey | undefined): boolean {
+export function isWithoutShares({ previous, customer }: KeyPlan, kept: KeptKey | undefined): boolean {
   if (kept === undefined) return true;
   const isSame = (other: Uint8Array | null): boolean =>
     other !== null && previous !== null && equalBytes(other, previous);
-  return kept.deletion === 0 && kept.versions.every(({ record }) => isSame(record.plan.previous));
+  return (
+    kept.deletion === 0 &&
+    kept.versions.every(({ record: { plan } }) => isSame(plan.previous) && equalBytes(plan.customer, customer))
+  );
 }
 
 /**
@@ -95,14 +155,27 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
  * began last, which erases the others.
  * @throws SwarmkeepError `custody-versions`
  */
-export function expectRoom(others: readonly HeldKey[], { version }: KeyPlan, isOfCustomer: boolean): void {
+export function expectRoom(others: readonly HeldKey[], { version, customer }: KeyPlan, isOfCustomer: boolean): void {
   const beside = others.filter(({ record }) => record.plan.version >= version).length;
-  if (others.length < MAXIMUM_VERSIONS && (isOfCustomer || beside < MAXIMUM_MANDATED)) return;
+  const isHandover = !equalBytes(others[0]?.record.plan.customer ?? customer, customer);
+  const room = MAXIMUM_VERSIONS + (isHandover ? HANDOVER_VERSIONS : 0);
+  if (others.length < room && (isOfCustomer || beside < MAXIMUM_MANDATED)) return;
   throw new SwarmkeepError(`this custodian has ${others.length} versions of the key that are not finished`, {
     kind: "refused",
     code: "custody-versions",
     advice: "Run `swarmkeep keys rotate` when all custodians can be reached: that erases the others.",
   });
+}
+
+export function ownRemoval(): SwarmkeepError {
+  return new SwarmkeepError(
+    "a requested change removes this client, which cannot cancel it; all others are cancelled",
+    {
+      kind: "refused",
+      code: "custody-own-removal",
+      advice: "Have an approver that stays run `swarmkeep keys rotate NAME --cancel`.",
+    },
+  );
 }
 
 export function keyExists(): SwarmkeepError {

@@ -1,6 +1,7 @@
 /** Requests and approvals of single operations, in a sealed file for each key. Callers take turns (`ShareVault.inTurn`). */
 import { join } from "node:path";
 
+import { approvalsFor, approversOf } from "../../custody/approval.js";
 import {
   type ApprovalSubject,
   type OperationRequest,
@@ -24,7 +25,7 @@ export interface ApprovedUse {
   readonly seat: number;
   /** Approvals that it takes. */
   readonly needed: number;
-  /** Of the key. */
+  /** Those whose approvals count. */
   readonly users: readonly Uint8Array[];
   readonly nowSeconds: number;
 }
@@ -104,8 +105,11 @@ export function approvedUse(
   { seat, ...subject }: Omit<ApprovalSubject, "record"> & { readonly seat: number },
   nowSeconds: number,
 ): ApprovedUse | undefined {
-  const { users, approvals = 0, deletionApprovals = 0 } = record.plan.policy;
-  const needed = subject.action === "delete" ? deletionApprovals : approvals;
+  const { plan } = record;
+  const [needed, users] =
+    subject.action === "delete"
+      ? [approvalsFor("deletion", plan), approversOf(plan)]
+      : [plan.policy.approvals ?? 0, plan.policy.users];
   if (needed === 0) return undefined;
   return { subject: { ...subject, record: recordDigest(record) }, seat, needed, users, nowSeconds };
 }

@@ -48,9 +48,11 @@ export interface HeldVersion extends CompleteRecord {
 
 /** Versions of one key: the current one, and later ones that not all custodians have stored yet. */
 export const MAXIMUM_VERSIONS = 8;
+/** Further places for versions with a new customer, which a thief of the previous one's client cannot fill. */
+export const HANDOVER_VERSIONS = 4;
 
 const readKept = extendedTuple<{ versions: Uint8Array[]; deletion: number }, { changes: readonly RequestedChange[] }>(
-  { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS), deletion: uint() },
+  { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS + HANDOVER_VERSIONS), deletion: uint() },
   { changes: readChanges },
 );
 const KEPT_LIMITS = { maximumLength: 1 << 21, maximumDepth: 4 };

@@ -53,6 +53,16 @@ describe("swarmkeep keys explain", function () {
     expect(stdout).to.match(/An operation now asks 127\.0\.0\.1:\d+, 127\.0\.0\.1:\d+ first/);
   });
 
+  it("tells how the shares of a key were divided", async () => {
+    const created = await json("create", "weighted", "--custodians", "4", "--shares", "5", "--candidates", file);
+    expect(created).to.include({ threshold: 3, shares: 5 });
+    const { weights } = (await json("explain", "weighted")) as {
+      weights: { fewest: number; custodians: { operator: string; shares: number }[] };
+    };
+    expect(weights.fewest).to.equal(2);
+    expect(weights.custodians.find(({ shares }) => shares === 2)?.operator).to.match(/^Operator [23]$/);
+  });
+
   it("lists the custodians of a key, and the candidates for others", async () => {
     type Rows = { endpoint: string; state: string; trust: number; shares?: number }[];
     const own = (await json("custodians", "deploy"))["custodians"] as Rows;

@@ -14,6 +14,7 @@ import { STEP } from "../../../src/custody/message.js";
 import { freePorts } from "../../../src/net/free-ports.js";
 import { createKey, usableRecord } from "../../../src/operator/custody/custody-keys.js";
 import { type RunningAgent, startSshAgent } from "../../../src/operator/custody/ssh-agent.js";
+import { FakeClock } from "../../../src/runtime/clock.js";
 import { silentLogger } from "../../../src/runtime/log.js";
 import {
   type CustodianServer,
@@ -44,6 +45,7 @@ describe("swarmkeep keys", function () {
   let client: Awaited<ReturnType<typeof openKeysClient>>;
   let socket: string;
   let ssh: string;
+  const clock = new FakeClock(Date.now());
 
   const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
@@ -63,7 +65,7 @@ describe("swarmkeep keys", function () {
   before(async () => {
     folder = await scratchFolder();
     const { pin } = await json("init", "--fast-keystore");
-    servers = await startCustodians(folder, 3, [String(pin).slice(2)]);
+    servers = await startCustodians(folder, 3, [String(pin).slice(2)], clock);
     const custodians = servers.map(
       ({ identity, endpoint }) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}`,
     );
@@ -206,7 +208,7 @@ describe("swarmkeep keys", function () {
     }
   });
 
-  it("replaces a custodian once another user has run the same command", async () => {
+  it("replaces a custodian once another approver has run the same command, and the delay has passed", async () => {
     const own = (...words: readonly string[]) =>
       swarmkeep(["keys", ...words, "--json", "--data", join(folder, "other")]);
     const { pin: user } = JSON.parse((await own("init", "--fast-keystore")).stdout) as { pin: string };
@@ -215,7 +217,7 @@ describe("swarmkeep keys", function () {
     const named = [...servers, added as CustodianServer].map(
       ({ identity: { pin }, endpoint }) => `${Buffer.from(pin).toString("hex")}@${endpoint}`,
     );
-    const created = await json("create", "team", "--user", user, "--custodian", ...named.slice(0, 3));
+    const created = await json("create", "team", "--approver", user, "--custodian", ...named.slice(0, 3));
     await json("show", "team", "--out", join(folder, "team.cbor"));
     expect((await own("add", "team", join(folder, "team.cbor"))).code).to.equal(0);
 
@@ -226,9 +228,26 @@ describe("swarmkeep keys", function () {
     const { custodians } = (await json("show", "team")) as { custodians: { changes: { policy: object }[] }[] };
     expect(custodians[0]?.changes[0]?.policy).to.include({ daily: 5 });
     await json("rotate", "team", "--cancel");
-    expect(JSON.parse((await own(...change)).stdout)).to.deep.equal({ name: "team", approved: true });
+    expect(JSON.parse((await own(...change)).stdout)).to.deep.equal({ name: "team", approved: true, missing: 1 });
+    expectSentence(await keys(...change), "refused", "custody-approval");
+    await clock.advance(7 * 86_400_000);
     expect(await json(...change)).to.include({ version: 2, ssh: created["ssh"] });
     await added?.stop();
+  });
+
+  it("gives a key to a new client by its two recovery files, which see what they approve", async () => {
+    const named = servers.map(({ identity: { pin }, endpoint }) => `${Buffer.from(pin).toString("hex")}@${endpoint}`);
+    const created = await json("create", "lost", "--custodian", ...named);
+    const [one = "", two = ""] = created["recovery"] as string[];
+    const own = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "new")]);
+    const { pin } = JSON.parse((await own("init", "--fast-keystore", "--json")).stdout) as { pin: string };
+    const handover = ["rotate", "lost", "--customer", pin];
+    expect((await own(...handover, "--recovery", one)).stdout).to.contain("awaits 1 more approval");
+    const { stdout } = await own("approve", "lost", "--recovery", two);
+    expect(stdout).to.contain(`+ customer ${pin}`).and.not.to.contain("+ custodian");
+    await own("approve", "lost", "--recovery", two, "--sha256", String(/^change +(\w+)/.exec(stdout)?.[1]));
+    await clock.advance(7 * 86_400_000);
+    expect((await own(...handover)).stdout).to.contain(String(created["ssh"]));
   });
 
   it("needs an approval for another policy also after an interrupted creation", async () => {
@@ -246,6 +265,10 @@ describe("swarmkeep keys", function () {
   it("replaces the shares, and schedules the deletion of a key, which can be cancelled", async () => {
     const rotated = await json("rotate", "deploy");
     expect(rotated).to.include({ version: 2, ssh });
+    expectSentence(await keys("delete", "deploy"), "refused", "custody-unapproved");
+    const approve = ["approve", "deploy", "--recovery", join(folder, "client", "recovery", "deploy.2.recovery")];
+    const { requests } = (await json(...approve)) as { requests: { sha256: string }[] };
+    await json(...approve, "--sha256", String(requests[0]?.sha256));
     const deleted = await json("delete", "deploy");
     expect(Date.parse(String(deleted["deletion"]))).to.be.above(Date.now());
     expectSentence(await keys("sign", "deploy", join(folder, "release")), "refused", "custody-deletion");

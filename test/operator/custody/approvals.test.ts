@@ -12,7 +12,8 @@ import {
   requestsFor,
 } from "../../../src/operator/custody/approvals.js";
 import { auditKey } from "../../../src/operator/custody/audit.js";
-import { createKey, deleteKey } from "../../../src/operator/custody/custody-keys.js";
+import { deleteKey } from "../../../src/operator/custody/changes.js";
+import { createKey } from "../../../src/operator/custody/custody-keys.js";
 import { FakeClock } from "../../../src/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
@@ -34,7 +35,7 @@ describe("a key whose operations take approvals", () => {
     const clients = [client, other, third] as [Client, Client, Client];
     const users = clients.map(({ folder }) => folder.identity.pin);
     servers = await startCustodians(parent, 3, [clients[0].pin], clock);
-    const policy = { users, approvals: 2, deletionApprovals: 1 };
+    const policy = { users, approvers: users.slice(1), approvals: 2, deletionApprovals: 1 };
     record = await createKey(clients[0], "deploy", newKey(servers, 2, users[0] as Uint8Array, policy));
   });
   after(async () => {

@@ -13,9 +13,11 @@ import {
 import type { ShownLog } from "../../../src/custody/audit-check.js";
 import type { KeyRecord } from "../../../src/custody/record.js";
 import { auditKey } from "../../../src/operator/custody/audit.js";
-import { createKey, deleteKey } from "../../../src/operator/custody/custody-keys.js";
+import { deleteKey } from "../../../src/operator/custody/changes.js";
+import { createKey } from "../../../src/operator/custody/custody-keys.js";
 import { messageSigner } from "../../../src/validator/custody/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
+import { deleteApproved } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const text = (content: string): Uint8Array => new TextEncoder().encode(content);
@@ -96,7 +98,7 @@ describe("the audit of a key in custody", () => {
     const [first] = servers as [CustodianServer];
     await first.stop();
     await first.start();
-    await deleteKey(client, record, false);
+    await deleteApproved(client, "deploy");
     await deleteKey(other, record, true);
     const { events, findings } = await auditKey(client, record);
     expect(findings).to.deep.equal([]);

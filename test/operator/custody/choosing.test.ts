@@ -82,6 +82,16 @@ describe("the choice among running custodians", function () {
     }
   });
 
+  it("puts the next ones of other operators on standby, so that the key repairs itself", async () => {
+    const candidates = servers.map((server, i) => offered(server, `operator ${Math.min(i, 3)}`));
+    const { custodians, mandate } = await newKeyFor(client, "repaired", { custodians: 3, candidates });
+    const operators = [...custodians, ...(mandate?.standby ?? [])].map(
+      ({ endpoint }) => candidates.find((one) => one.endpoint === endpoint)?.operator,
+    );
+    expect(operators).to.have.members([0, 1, 2, 3].map((i) => `operator ${i}`));
+    expect(mandate).to.include({ silence: 86_400, refresh: 30 * 86_400 });
+  });
+
   it("replaces a chosen one that is silent or cheats while shares are dealt, and says why", async () => {
     const own = await keysClient(join(path, "replacing"));
     const all = await startCustodians(join(path, "replaced"), 5, [own.pin]);

@@ -12,14 +12,8 @@ import { expect } from "chai";
 import { type KeyRecord, recordDigest } from "../../../src/custody/record.js";
 import { encodeCommitRequest, encodeRunRequest, encodeSignRequest } from "../../../src/custody/requests.js";
 import { encodePlan } from "../../../src/custody/plan.js";
-import {
-  createKey,
-  deleteKey,
-  inspectKey,
-  rotateKey,
-  settle,
-  usableRecord,
-} from "../../../src/operator/custody/custody-keys.js";
+import { deleteKey } from "../../../src/operator/custody/changes.js";
+import { createKey, inspectKey, rotateKey, settle, usableRecord } from "../../../src/operator/custody/custody-keys.js";
 import type { Target } from "../../../src/custody/mandate.js";
 import { startServer } from "../../../src/net/server.js";
 import { FakeClock } from "../../../src/runtime/clock.js";
@@ -27,6 +21,7 @@ import { nativeSignatures } from "../../../src/runtime/device-signatures.js";
 import { silentLogger } from "../../../src/runtime/log.js";
 import type { Custodian } from "../../../src/validator/custody/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
+import { deleteApproved, permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
@@ -182,6 +177,7 @@ describe("custody keys of a client", function () {
     );
     expect(await sealedFiles(last, "runs")).to.deep.equal([]);
 
+    await permit(client, "deploy", { without: [last.identity.pin] }, clock);
     const third = await rotateKey(client, "deploy", { without: [last.identity.pin] });
     expect(third.plan.custodians).to.have.length(3);
     expect(await sealedFiles(last, "keys"), "of the custodian that was left out").to.deep.equal([]);
@@ -269,14 +265,15 @@ describe("custody keys of a client", function () {
 
   it("are deleted after the delay, unless the deletion is cancelled", async () => {
     const current = await usableRecord(client.folder, "deploy");
-    const deletion = await deleteKey(client, current, false);
+    expect(await codeOf(deleteKey(client, current, false))).to.equal("custody-unapproved");
+    const deletion = await deleteApproved(client, "deploy");
     expect(deletion).to.equal(Math.floor(clock.now() / 1_000) + 3_600);
     expect(await codeOf(signs(current))).to.equal("custody-deletion");
     expect(await codeOf(rotateKey(client, "deploy", { without: [] }))).to.equal("custody-silent");
     expect(await deleteKey(client, current, true)).to.equal(0);
     expect(await signs(current)).to.equal(true);
 
-    await deleteKey(client, current, false);
+    await deleteApproved(client, "deploy");
     const holding = servers.slice(0, 3);
     await clock.advance(3_599_000);
     for (const { custodian } of holding) expect(await custodian?.deleteDue()).to.deep.equal([]);

@@ -5,16 +5,12 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { type Custodian, needsApproval } from "../../../src/custody/plan.js";
-import {
-  type Rotation,
-  approveRotation,
-  cancelChange,
-  createKey,
-  rotateKey,
-} from "../../../src/operator/custody/custody-keys.js";
+import { cancelChange } from "../../../src/operator/custody/changes.js";
+import { type Rotation, approveRotation, createKey, rotateKey } from "../../../src/operator/custody/custody-keys.js";
 import { newKeyOf } from "../../../src/operator/custody/new-key.js";
 import { FakeClock } from "../../../src/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
+import { approveAll, permit } from "./approving.js";
 import {
   type CustodianServer,
   REVOKED_DEVICE,
@@ -47,72 +43,44 @@ describe("the policy of a key in custody", function () {
     await removeScratchFolders();
   });
 
-  it("changes once another user approves, or after the delay of the policy in force", async () => {
+  it("changes only after an approval and then the delay of the policy in force, and can be stopped until then", async () => {
     const users = [client, other].map(({ folder }) => folder.identity.pin);
-    const key = newKey(servers, 2, users[0] as Uint8Array, {
-      users,
-      dailyLimit: 1,
-      deletionDelay: DELAY,
-      deletionApprovals: 1,
-    });
+    const key = newKey(servers, 2, users[0] as Uint8Array, { users, dailyLimit: 1, deletionDelay: DELAY });
     const first = await createKey(client, "deploy", key);
-    const change = (policy: Rotation["policy"]): Rotation => ({ without: [], ...(policy && { policy }) });
-
     // The next policy's shorter delay does not count.
-    const looser = change({ dailyLimit: 0, deletionDelay: 3_600 });
-    expect(await codeOf(rotateKey(client, "deploy", looser))).to.equal("custody-approval");
-    await clock.advance((DELAY - 1) * 1_000);
-    expect(await codeOf(rotateKey(client, "deploy", looser)), "before the delay").to.equal("custody-approval");
-    await cancelChange(other, first);
-    await clock.advance(1_000);
-    expect(await codeOf(rotateKey(client, "deploy", looser)), "cancelled").to.equal("custody-approval");
+    const looser: Rotation = { without: [], policy: { dailyLimit: 0, deletionDelay: 3_600 } };
+    const attempt = (): Promise<unknown> => codeOf(rotateKey(client, "deploy", looser));
 
-    await approveRotation(other, first, looser);
-    const second = await rotateKey(client, "deploy", looser);
-    expect(second.plan.policy).to.deep.equal({ ...first.plan.policy, dailyLimit: 0, deletionDelay: 3_600 });
-    expect(second.keys.ed25519).to.deep.equal(first.keys.ed25519);
-    for (let i = 0; i < 2; i++) expect(await client.custodians.sign(second, MESSAGE)).to.have.length(64);
-
-    const alone = change({ users: [] });
-    await approveRotation(other, second, alone);
-    const third = await rotateKey(client, "deploy", alone);
-    expect(third.plan.policy.users, "the customer stays").to.deep.equal([first.plan.customer]);
-    expect(third.plan.policy.deletionApprovals ?? 0, "nobody else could approve").to.equal(0);
-  });
-
-  it("changes at once only with as many approvals as its operations take", async () => {
-    const third = await keysClient(join(await scratchFolder(), "third"));
-    try {
-      const users = [client, other, third].map(({ folder }) => folder.identity.pin);
-      const first = await createKey(
-        client,
-        "strict",
-        newKey(servers, 2, users[0] as Uint8Array, { users, approvals: 2 }),
-      );
-      const looser = { without: [], policy: { approvals: 0 } };
-      await approveRotation(other, first, looser);
-      expect(await codeOf(rotateKey(client, "strict", looser))).to.equal("custody-approval");
-      await approveRotation(third, first, looser);
-      expect((await rotateKey(client, "strict", looser)).plan.version).to.equal(2);
-    } finally {
-      third.close();
-    }
-  });
-
-  it("changes only after both approval and delay if it requires that, and can be stopped until then", async () => {
-    const users = [client, other].map(({ folder }) => folder.identity.pin);
-    const key = newKey(servers, 2, users[0] as Uint8Array, { users, deletionDelay: DELAY, changeApprovals: 1 });
-    const first = await createKey(client, "both", key);
-    const looser = { without: [], policy: { changeApprovals: 0 } };
-    const attempt = (): Promise<unknown> => codeOf(rotateKey(client, "both", looser));
     expect(await attempt()).to.equal("custody-approval");
     await clock.advance(DELAY * 1_000);
     expect(await attempt(), "the delay alone").to.equal("custody-approval");
-    await cancelChange(other, first);
-    await approveRotation(other, first, looser);
+    expect(await codeOf(approveRotation(other, first, looser)), "a user").to.equal("custody-approver");
+    await approveAll(client, "deploy");
+    await clock.advance((DELAY - 1) * 1_000);
     expect(await attempt(), "the approval alone").to.equal("custody-approval");
+    await cancelChange(other, first);
+    await clock.advance(1_000);
+    expect(await attempt(), "cancelled").to.equal("custody-approval");
+
+    await approveAll(client, "deploy", 2);
     await clock.advance(DELAY * 1_000);
-    expect(await attempt()).to.equal("it worked");
+    const second = await rotateKey(client, "deploy", looser);
+    expect(second.plan.policy).to.deep.equal({ ...first.plan.policy, ...looser.policy });
+    expect(second.keys.ed25519).to.deep.equal(first.keys.ed25519);
+    for (let i = 0; i < 2; i++) expect(await client.custodians.sign(second, MESSAGE)).to.have.length(64);
+  });
+
+  it("changes only with as many approvals as its operations take, and keeps them through a refresh", async () => {
+    const users = [client.folder.identity.pin, other.folder.identity.pin, new Uint8Array(32).fill(7)];
+    const key = newKey(servers, 2, users[0] as Uint8Array, { users, approvals: 2 });
+    expect((await createKey(client, "strict", key)).plan.policy.approvers).to.have.length(3);
+    const looser = { without: [], policy: { approvals: 0 } };
+    await permit(client, "strict", looser, clock);
+    expect(await codeOf(rotateKey(client, "strict", looser))).to.equal("custody-approval");
+    await approveAll(client, "strict", 3);
+    await rotateKey(client, "strict", { without: [] });
+    await clock.advance(3_600_000);
+    expect((await rotateKey(client, "strict", looser)).plan.version).to.equal(3);
   });
 
   it("protects the addresses and devices of custodians too", async () => {

@@ -160,7 +160,10 @@ describe("custodians of a key with a mandate", function () {
     expect(await codeOf(finishing)).to.equal("custody-stranger");
 
     const { pin } = stranger.folder.identity;
-    const taking = { ...firstPlan(stranger, newKey(servers.slice(3), 2, pin)), keyId: plan.keyId };
+    const taking = {
+      ...(await firstPlan(stranger, "taken", newKey(servers.slice(3), 2, pin))).plan,
+      keyId: plan.keyId,
+    };
     const joining = spare.custodian?.run(encodeRunRequest({ plan: encodePlan(taking), step: 0, messages: [] }), pin);
     expect(await codeOf(joining as Promise<unknown>), "a new key under that id").to.equal("custody-key-exists");
   });
@@ -255,9 +258,7 @@ describe("a dishonest custodian of a key with a mandate", function () {
         const coordination = by.coordination(plan, record);
         return storeKey(await dealKey({ plan, previous: record }, coordination), coordination);
       };
-      expect(String(await refresh(stranger, 0).catch((error: unknown) => error))).to.include(
-        "only the client that created",
-      );
+      expect(String(await refresh(stranger, 0).catch((error: unknown) => error))).to.include("only the customer");
       let stored = 0;
       while (stored < 10 && (await codeOf(refresh(own, stored + 1))) === "it worked") stored++;
       expect(stored).to.equal(3);

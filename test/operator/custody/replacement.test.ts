@@ -7,10 +7,10 @@ import { expect } from "chai";
 import { type Custodian, encodePlan } from "../../../src/custody/plan.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../../../src/custody/record.js";
 import { encodeRunRequest } from "../../../src/custody/requests.js";
+import { cancelChange } from "../../../src/operator/custody/changes.js";
 import {
   type Rotation,
   approveRotation,
-  cancelChange,
   createKey,
   inspectKey,
   rotateKey,
@@ -21,6 +21,7 @@ import { pendingRequests } from "../../../src/operator/custody/pending-requests.
 import { FakeClock } from "../../../src/runtime/clock.js";
 import { nativeSignatures } from "../../../src/runtime/device-signatures.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
+import { approveAll } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
@@ -39,6 +40,10 @@ describe("a custodian of a key", function () {
     without: [server(lost).identity.pin],
     custodians: [{ pin: server(by).identity.pin, endpoint: server(by).endpoint, shares: 1 }],
   });
+  const permit = async (before: KeyRecord, rotation: Rotation): Promise<void> => {
+    for (const one of [client, other]) await approveRotation(one, before, rotation);
+    await clock.advance(DELAY * 1_000);
+  };
   const expectSigns = async (record: KeyRecord): Promise<void> => {
     const signature = await client.custodians.sign(record, MESSAGE);
     expect(nativeSignatures.verifyEd25519(first.keys.ed25519, MESSAGE, signature)).to.equal(true);
@@ -51,7 +56,11 @@ describe("a custodian of a key", function () {
     other = await keysClient(join(path, "other"));
     servers = await startCustodians(path, 5, [client.pin], clock);
     const users = [client.folder.identity.pin, other.folder.identity.pin];
-    first = await createKey(client, "deploy", newKey(servers.slice(0, 3), 2, users[0] as Uint8Array, { users }));
+    first = await createKey(
+      client,
+      "deploy",
+      newKey(servers.slice(0, 3), 2, users[0] as Uint8Array, { approvers: users.slice(1) }),
+    );
   });
   after(async () => {
     client.close();
@@ -60,7 +69,7 @@ describe("a custodian of a key", function () {
     await removeScratchFolders();
   });
 
-  it("is replaced after it was lost, once another user approves, and the public key stays", async () => {
+  it("is replaced after it was lost, after an approval and the delay, and the public key stays", async () => {
     await server(2).stop();
     expect(await codeOf(rotateKey(client, "deploy", replace(2, 3)))).to.equal("custody-approval");
     expect(await codeOf(rotateKey(client, "deploy", replace(2, 3))), "again").to.equal("custody-approval");
@@ -69,6 +78,7 @@ describe("a custodian of a key", function () {
     await server(0).stop();
     await server(0).start();
     await approveRotation(other, first, replace(2, 3));
+    await clock.advance(DELAY * 1_000);
     const second = await rotateKey(client, "deploy", replace(2, 3));
 
     expect(second.keys.ed25519).to.deep.equal(first.keys.ed25519);
@@ -86,7 +96,7 @@ describe("a custodian of a key", function () {
     expect(await keyFiles(server(2))).to.deep.equal([]);
   });
 
-  it("is replaced by the customer alone only after the delay, during which every user can cancel", async () => {
+  it("is replaced only after the delay of that change, which custodians cannot hide", async () => {
     const before = await usableRecord(client.folder, "deploy");
     expect(await codeOf(rotateKey(client, "deploy", replace(3, 4)))).to.equal("custody-approval");
     const [report] = await inspectKey(other, before);
@@ -116,18 +126,18 @@ describe("a custodian of a key", function () {
       expect(pending?.from).to.equal(requested?.due);
     }
     other.custodians.status = status;
-    // Another user's request does not begin the delay anew.
+    // Another approval does not begin the delay anew.
+    await approveRotation(other, before, replace(3, 4));
     await clock.advance((DELAY - 1) * 1_000);
-    await approveRotation(other, before, replace(1, 2));
-    expect((await inspectKey(other, before))[0]?.changes.map(({ due }) => due)).to.include(requested?.due);
-    expect(await codeOf(rotateKey(client, "deploy", replace(3, 4)))).to.equal("custody-approval");
+    await approveAll(client, "deploy");
+    expect((await inspectKey(other, before))[0]?.changes.map(({ due }) => due)).to.deep.equal([requested?.due]);
     await cancelChange(other, before);
     await clock.advance(1_000);
     expect(await codeOf(rotateKey(client, "deploy", replace(3, 4))), "cancelled").to.equal("custody-approval");
-    // The delay of one change does not count for another.
-    await clock.advance(DELAY * 1_000);
+    // Approval and delay of one change do not count for another.
+    await permit(before, replace(3, 4));
     expect(await codeOf(rotateKey(client, "deploy", replace(1, 4)))).to.equal("custody-approval");
-    await clock.advance(DELAY * 1_000);
+    await permit(before, replace(1, 4));
     const third = await rotateKey(client, "deploy", replace(1, 4));
     expect(third.plan.custodians.map(({ pin }) => pin)).to.deep.equal([0, 3, 4].map((i) => server(i).identity.pin));
     await expectSigns(third);
@@ -176,7 +186,7 @@ describe("a custodian of a key", function () {
       "custody-version",
     );
     // A custodian that does not serve this client, and too few that stay.
-    await approveRotation(other, before, replace(0, 5));
+    await permit(before, replace(0, 5));
     expect(await codeOf(rotateKey(client, "deploy", replace(0, 5)))).to.equal("custody-silent");
     const { without, custodians = [] } = replace(0, 1);
     const both = {
@@ -188,7 +198,7 @@ describe("a custodian of a key", function () {
 
   it("keeps its older shares until the new one has stored its own", async () => {
     const before = await usableRecord(client.folder, "deploy");
-    await approveRotation(other, before, replace(0, 1));
+    await permit(before, replace(0, 1));
     const { coordination } = client.custodians;
     client.custodians.coordination = (...given) => {
       const real = coordination.apply(client.custodians, given);
@@ -213,7 +223,7 @@ describe("a custodian of a key", function () {
 
   it("takes part again after a change that was not completed", async () => {
     const before = await usableRecord(client.folder, "deploy");
-    await approveRotation(other, before, replace(1, 0));
+    await permit(before, replace(1, 0));
     const { coordination } = client.custodians;
     client.custodians.coordination = (plan, previous) => {
       const real = coordination.call(client.custodians, plan, previous);
@@ -228,7 +238,7 @@ describe("a custodian of a key", function () {
     expect(await codeOf(rotateKey(client, "deploy", replace(1, 0)))).to.equal("custody-silent");
     expect(await keyFiles(server(0)), "stored for the change").to.have.length(1);
 
-    await approveRotation(other, before, replace(4, 0));
+    await permit(before, replace(4, 0));
     const next = await rotateKey(client, "deploy", replace(4, 0));
     client.custodians.coordination = coordination;
     expect(next.plan.custodians.map(({ pin }) => pin)).to.deep.equal([3, 1, 0].map((i) => server(i).identity.pin));

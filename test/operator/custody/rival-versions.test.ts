@@ -10,9 +10,10 @@ import { type KeyRecord, recordDigest } from "../../../src/custody/record.js";
 import { encodeRunRequest } from "../../../src/custody/requests.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/succession.js";
 import { CustodianClient } from "../../../src/operator/custody/custodian-client.js";
-import { approveRotation, createKey, rotateKey } from "../../../src/operator/custody/custody-keys.js";
+import { createKey, rotateKey } from "../../../src/operator/custody/custody-keys.js";
 import { FakeClock } from "../../../src/runtime/clock.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
+import { permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
@@ -77,7 +78,7 @@ describe("rival versions of a key", function () {
     const withheld = await complete(liar, refresh, first);
 
     const withoutOther = { without: [], policy: { users: [] } };
-    await approveRotation(other, first, withoutOther);
+    await permit(client, "kept", withoutOther, clock);
     const second = await rotateKey(client, "kept", withoutOther);
     expect(second.plan.version).to.equal(withheld.record.plan.version);
     expect(await codeOf(other.custodians.sign(withheld.record, MESSAGE))).to.equal("custody-version");

@@ -24,13 +24,15 @@ import { Projection } from "../../../src/ledger/projection.js";
 import { auditKey } from "../../../src/operator/custody/audit.js";
 import type { AccountGrant, ClientSettings } from "../../../src/operator/custody/client-settings.js";
 import { CustodianClient } from "../../../src/operator/custody/custodian-client.js";
-import { createKey, deleteKey } from "../../../src/operator/custody/custody-keys.js";
+import { deleteKey } from "../../../src/operator/custody/changes.js";
+import { createKey } from "../../../src/operator/custody/custody-keys.js";
 import { nativeSignatures } from "../../../src/runtime/device-signatures.js";
 import { NOW, certificateFields, meshId, signX509, trust } from "../../certificate/fixtures.js";
 import { codeOfCall } from "../../errors.js";
 import { ledgerEvent } from "../../ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { context } from "../../validator/est/est-world.js";
+import { deleteApproved } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
@@ -159,7 +161,7 @@ describe("users of a key in custody", function () {
 
   it("can cancel a deletion as an account, and create no key", async () => {
     const account = { folder: other.folder, custodians: clientAs({ account: grant(3_600) }) };
-    expect(await deleteKey(owner, record, false)).to.be.above(0);
+    expect(await deleteApproved(owner, "deploy")).to.be.above(0);
     expect(await deleteKey(account, record, true)).to.equal(0);
     expect(await signsAs({}, owner)).to.equal(WORKED);
     expect(await codeOf(createKey(account, "own", newKey(servers, 2, other.folder.identity.pin)))).to.equal(

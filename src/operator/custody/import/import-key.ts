@@ -12,17 +12,19 @@ import { type KeyPolicy, OPERATION } from "../../../custody/policy.js";
 import { type KeyRecord, recordDigest } from "../../../custody/record.js";
 import { sshLoginMessage, sshSignatureMessage } from "../../../custody/ssh-format.js";
 import { SwarmkeepError } from "../../../runtime/errors.js";
+import { deleteKey } from "../changes.js";
+import { CustodianClient } from "../custodian-client.js";
 import {
   type KeyAccess,
   type NewKey,
   carryOut,
-  deleteKey,
   firstPlan,
   isSameKey,
   keyExists,
   settledOrGivenUp,
   usableRecord,
 } from "../custody-keys.js";
+import type { RecoveryFile } from "../recovery-files.js";
 import type { SecretKey } from "./secret-key.js";
 
 const PURPOSE = utf8ToBytes("swarmkeep import ");
@@ -62,14 +64,30 @@ async function dealOnce(
     if (record.plan.kind === kind && imported !== undefined && equalBytes(imported, publicKey)) return;
     throw keyExists(name);
   }
-  const plan = firstPlan(access, { ...settings, kind, imported: publicKey });
+  const { plan, files } = await firstPlan(access, name, { ...settings, kind, imported: publicKey });
   if (pending !== undefined) {
     // Custodians may have stored shares of it, which another dealing would leave behind.
     const isSame = isSameKey(pending.record.plan, plan);
     if (isSame && (await settledOrGivenUp(access, name)).record !== undefined) return;
-    await deleteKey(access, pending.record, false).catch(() => undefined);
+    await giveUp(access, pending.record, files);
   }
-  await carryOut(access, name, plan, undefined, (receivers) => dealImported(plan, scalar, receivers, random));
+  await carryOut(access, name, plan, undefined, {
+    files,
+    deal: (receivers) => dealImported(plan, scalar, receivers, random),
+  });
+}
+
+/** Requests the deletion of an unfinished key, with the approval of its recovery files. Some custodians do not have it. */
+async function giveUp(access: KeyAccess, record: KeyRecord, files: readonly RecoveryFile[]): Promise<void> {
+  const digest = recordDigest(record);
+  const subject = { record: digest, action: "delete", user: access.custodians.user, digest } as const;
+  const { custodians, keyId } = record.plan;
+  for (const { identity } of files) {
+    const approver = new CustodianClient(identity);
+    await Promise.allSettled(custodians.map((one) => approver.approve(one, keyId, digest, subject)));
+    approver.close();
+  }
+  await deleteKey(access, record, false).catch(() => undefined);
 }
 
 /**

@@ -1,0 +1,145 @@
+/** `keys rotate`, `keys delete` and `keys recovery`: what approvers decide on. */
+import type { Command } from "commander";
+import { hexlify } from "ethers";
+
+import { equalBytes } from "../../crypto/bytes.js";
+import { changeDigest } from "../../custody/approval.js";
+import { needsApproval } from "../../custody/plan.js";
+import { cancelChange, deleteKey, pendingChanges } from "../../operator/custody/changes.js";
+import { type Rotation, approveRotation, newestRecord, rotateKey } from "../../operator/custody/custody-keys.js";
+import { mandateParts, parseCustodian } from "../../operator/custody/new-key.js";
+import { newRecoveryFile } from "../../operator/custody/recovery-files.js";
+import { SwarmkeepError } from "../../runtime/errors.js";
+import { when } from "../../statements/time.js";
+import { action, parseHex } from "../shared/command.js";
+import { RECOVERY, type RecoveryOptions, deciding, using } from "./access.js";
+import { changeState, printKey } from "./describe.js";
+import {
+  type MandateOptions,
+  type PolicyOptions,
+  parseMandate,
+  parsePolicy,
+  parseShares,
+  parseThreshold,
+  withRules,
+} from "./options.js";
+
+interface RotateOptions extends PolicyOptions, MandateOptions, RecoveryOptions {
+  readonly without?: readonly string[];
+  readonly custodian?: readonly string[];
+  readonly shares?: string;
+  readonly threshold?: string;
+  readonly customer?: string;
+  readonly cancel?: boolean;
+}
+
+export function registerRotate(group: Command): void {
+  withRules(
+    group
+      .command("rotate")
+      .description(
+        "replace all shares of a key; any change besides takes approvals and the delay. The public key stays",
+      )
+      .argument("<name>")
+      .option("--without <pin...>", "custodians that are to have no share any more")
+      .option("--custodian <pin@host:port...>", "new custodians")
+      .option("--shares <n>", "shares in all, divided among the custodians by today's trust")
+      .option("--threshold <n>", "a higher threshold")
+      .option("--customer <pin>", "the client that takes the place of a lost or stolen one")
+      .option("--user <user...>", "the others that may use the key from now on")
+      .option("--allow <operation...>", "what the key may sign from now on")
+      .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit")
+      .option("--deletion-delay <duration>", "time in which deletions and changes can be cancelled"),
+  )
+    .option("--cancel", "cancel the changes that were requested")
+    .option(...RECOVERY)
+    .action(
+      action<RotateOptions>(async (context, options, name = "") => {
+        const rotation = parseRotation(options);
+        await deciding(context, name, options, async (access) => {
+          const { folder, custodians } = access;
+          const { record, pending } = await folder.read(name);
+          const customer = rotation.customer ?? (record ?? pending?.record)?.plan.customer ?? custodians.user;
+          if (options.cancel === true) {
+            await cancelChange(access, await newestRecord(access, name));
+            return context.print({ name, cancelled: true }, `${name} keeps its custodians and its policy`);
+          }
+          if (equalBytes(customer, custodians.user)) {
+            return printKey(context, name, await folder.alone(() => rotateKey(access, name, rotation)));
+          }
+          if (rotation.shares !== undefined) throw notCustomer("divide its shares by trust");
+          const before = await newestRecord(access, name);
+          const plan = await approveRotation(access, before, rotation);
+          if (!needsApproval(plan, before.plan)) throw notCustomer("replace its shares");
+          const digest = changeDigest(plan);
+          const change = (await pendingChanges(access, before)).find((one) => equalBytes(one.digest, digest));
+          context.print(
+            {
+              name,
+              approved: true,
+              missing: change?.missing,
+              from: change?.missing === 0 ? when(change.due) : undefined,
+            },
+            `approved     the change ${change ? changeState(change) : "is requested"}\nthen         the customer runs the same command`,
+          );
+        });
+      }),
+    );
+
+  group
+    .command("delete")
+    .description("have custodians delete a key after approvals and the delay; during the delay it does nothing")
+    .argument("<name>")
+    .option("--cancel", "keep the key")
+    .option(...RECOVERY)
+    .action(
+      action<RecoveryOptions & { readonly cancel?: boolean }>(async (context, options, name = "") => {
+        await deciding(context, name, options, async (access) => {
+          const deletion = await deleteKey(access, await newestRecord(access, name), options.cancel === true);
+          const time = deletion === 0 ? null : when(deletion);
+          context.print(
+            { name, deletion: time },
+            time === null
+              ? `${name} is kept`
+              : `deleted at   ${time}\nuntil then   ${context.next(`keys delete --cancel ${name}`)}`,
+          );
+        });
+      }),
+    );
+
+  group
+    .command("recovery")
+    .description("write a new recovery file for a key; it is an approver once `keys rotate --approver` has named it")
+    .argument("<name>")
+    .argument("<file>")
+    .action(
+      action(async (context, _options, name = "", file = "") => {
+        await using(context, async (access) => {
+          const { identity } = await newRecoveryFile(file, await newestRecord(access, name));
+          const pin = hexlify(identity.pin);
+          const next = context.next(`keys rotate ${name} --approver ${pin} <the approvers that stay>`);
+          context.print({ name, file, pin }, `pin   ${pin}\nnext  ${next}`);
+        });
+      }),
+    );
+}
+
+function parseRotation(options: RotateOptions): Rotation {
+  return {
+    without: (options.without ?? []).map((pin) => parseHex(pin, "--without", 32)),
+    custodians: (options.custodian ?? []).map(parseCustodian),
+    shares: parseShares(options.shares),
+    threshold: parseThreshold(options.threshold),
+    customer: options.customer === undefined ? undefined : parseHex(options.customer, "--customer", 32),
+    policy: parsePolicy(options),
+    mandate: mandateParts(parseMandate(options)),
+  };
+}
+
+function notCustomer(what: string): SwarmkeepError {
+  return new SwarmkeepError(`only the customer of a key can ${what}`, {
+    kind: "refused",
+    code: "not-customer",
+    advice: "Run the command on the customer's client. Approvers approve its request with `swarmkeep keys approve`.",
+  });
+}

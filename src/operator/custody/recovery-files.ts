@@ -1,0 +1,150 @@
+/**
+ * Recovery files: approvers of a key that need no client of their own. A file has a private key, which can approve and cancel but not use the
+ * custody key, and that key's record. It is not encrypted: it has to outlast the client's passphrase, and is given to other people.
+ */
+import { stat } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+
+import { equalBytes } from "../../crypto/bytes.js";
+import { approversOf, isAmong, missingApprovers } from "../../custody/approval.js";
+import type { KeyPolicy } from "../../custody/policy.js";
+import { type KeyRecord, encodeRecord } from "../../custody/record.js";
+import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../net/tls-identity.js";
+import { makeFolder, readIfPresent, readLimited, writeAtomically } from "../../runtime/atomic-file.js";
+import { SwarmkeepError } from "../../runtime/errors.js";
+import { CustodianClient } from "./custodian-client.js";
+import { exportedRecord } from "./exported-keys.js";
+import type { KeyFolder } from "./key-folder.js";
+
+const FORMAT = "swarmkeep recovery 1";
+const MAXIMUM_BYTES = 65_536;
+
+export interface RecoveryFile {
+  readonly path: string;
+  readonly identity: TlsIdentity;
+  /** Undefined until custodians have agreed on the key. */
+  readonly record: KeyRecord | undefined;
+}
+
+/** @throws SwarmkeepError `bad-recovery-file`, and those of files */
+export async function readRecoveryFile(path: string): Promise<RecoveryFile> {
+  const content = await readLimited(path, MAXIMUM_BYTES);
+  try {
+    const { format, key, record } = JSON.parse(new TextDecoder().decode(content)) as Record<string, string | null>;
+    if (format !== FORMAT) throw new Error("unknown format");
+    const decoded = (text: unknown): Uint8Array => Uint8Array.from(Buffer.from(text as string, "base64"));
+    const identity = await tlsIdentity(decoded(key));
+    return { path, identity, record: record === null ? undefined : exportedRecord(decoded(record)) };
+  } catch {
+    // Without the cause, whose message could quote the private key.
+    throw new SwarmkeepError(`${path} is not a valid recovery file`, {
+      kind: "usage",
+      code: "bad-recovery-file",
+      advice: "Give a file that `swarmkeep keys create` or `swarmkeep keys recovery` has written.",
+      details: { path },
+    });
+  } finally {
+    content.fill(0);
+  }
+}
+
+export async function writeRecoveryFile({ path, identity, record }: RecoveryFile): Promise<void> {
+  const content = {
+    format: FORMAT,
+    pin: `0x${Buffer.from(identity.pin).toString("hex")}`,
+    key: identity.key.export({ format: "der", type: "pkcs8" }).toString("base64"),
+    record: record === undefined ? null : Buffer.from(encodeRecord(record)).toString("base64"),
+  };
+  await writeAtomically(path, `${JSON.stringify(content, undefined, 2)}\n`);
+}
+
+/** Writes a file with a new private key. @throws SwarmkeepError `recovery-exists`, and those of files */
+export async function newRecoveryFile(path: string, record?: KeyRecord): Promise<RecoveryFile> {
+  if ((await readIfPresent(path)) !== undefined) throw recoveryExists(path);
+  const key = await generateTlsKey();
+  const file = { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record };
+  await writeRecoveryFile(file);
+  return file;
+}
+
+/** @param folders one for each file; further files are in the client's folder */
+function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly string[]): string {
+  return resolve(join(folders[i] ?? folder.recovery, `${name}.${i + 1}.recovery`));
+}
+
+/**
+ * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again, so that it can be
+ * completed.
+ * @throws SwarmkeepError `recovery-exists`, `bad-recovery-file`, and those of files
+ */
+export async function withRecovery(
+  folder: KeyFolder,
+  name: string,
+  policy: KeyPolicy,
+  folders: readonly string[] = [],
+): Promise<{ readonly policy: KeyPolicy; readonly files: readonly RecoveryFile[] }> {
+  const customer = folder.identity.pin;
+  const files: RecoveryFile[] = [];
+  for (let i = 0; i < missingApprovers({ customer, policy }); i++) {
+    const path = pathOf(folder, name, i, folders);
+    // Other folders have to exist: a missing one may be a disk that is not mounted.
+    if (folders[i] === undefined) await makeFolder(dirname(path));
+    const file = await ((await readIfPresent(path)) === undefined ? newRecoveryFile(path) : readRecoveryFile(path));
+    if (file.record !== undefined && !equalBytes(file.record.plan.customer, customer)) throw recoveryExists(path);
+    files.push(file);
+  }
+  const approvers = [...(policy.approvers ?? []), ...files.map(({ identity }) => identity.pin)];
+  return { policy: { ...policy, approvers }, files };
+}
+
+/** Paths of a key's recovery files that are still where they were written. */
+export async function recoveryPaths(
+  folder: KeyFolder,
+  name: string,
+  { plan }: KeyRecord,
+  folders: readonly string[] = [],
+): Promise<string[]> {
+  const paths = (plan.policy.approvers ?? []).map((_, i) => pathOf(folder, name, i, folders));
+  const found = await Promise.allSettled(paths.map((path) => stat(path)));
+  return paths.filter((_, i) => found[i]?.status === "fulfilled");
+}
+
+/**
+ * Connects to a key's custodians as a recovery file. The folder gets the key's newest record unless it is the customer's: a client that
+ * replaces a lost one has no other source.
+ * @throws SwarmkeepError `recovery-other-key`, and as `readRecoveryFile`
+ */
+export async function connectAs(folder: KeyFolder, name: string, path: string): Promise<CustodianClient> {
+  const file = await readRecoveryFile(path);
+  const custodians = new CustodianClient(file.identity);
+  try {
+    const stored = (await folder.find(name))?.record;
+    const known = stored ?? file.record;
+    const record = known && ((await custodians.successor(known))?.record ?? known);
+    if (record === undefined || !isAmong(approversOf(record.plan), file.identity.pin)) {
+      throw new SwarmkeepError(`${path} is not an approver of the key ${JSON.stringify(name)}`, {
+        kind: "refused",
+        code: "recovery-other-key",
+        advice: "Compare the pin in the file with the approvers that `swarmkeep keys show` lists.",
+        details: { path, name },
+      });
+    }
+    const isCustomer = stored !== undefined && equalBytes(stored.plan.customer, folder.identity.pin);
+    if (record !== stored && !isCustomer) {
+      await folder.alone(() => folder.write(name, { record, pending: undefined, unfinished: undefined }));
+    }
+    return custodians;
+  } catch (error) {
+    custodians.close();
+    throw error;
+  }
+}
+
+function recoveryExists(path: string): SwarmkeepError {
+  return new SwarmkeepError(`${path} exists already, and a recovery file replaces no other file`, {
+    kind: "usage",
+    code: "recovery-exists",
+    advice: "Move it away, or choose another place.",
+    details: { path },
+  });
+}
