@@ -157,7 +157,13 @@ const LINES: Readonly<Record<string, Tries>> = {
       "accepts a new one in no other way",
     ],
     "custody/policy.test.ts": [
-      "permits new shares only of the same key, and requires an approval if a custodian gains influence",
+      "permits new shares only of the same key, and requires an approval for all but a refresh",
+    ],
+  },
+  "a thief of one approver of a custody key prevents its own replacement": {
+    "operator/custody/recovery.test.ts": [
+      "replace a stolen client, which can neither prevent that nor keep a version of its own",
+      "replace a stolen file, which cannot use or delete the key, and cancels all but its own removal",
     ],
   },
   "a thief of the client destroys a custody key, or a custodian keeps a former policy in force": {
