@@ -93,5 +93,8 @@ describe("a mesh that requires attested validators", function () {
       600,
     );
     expect([...(await groupKeys.committee())]).to.have.members(accounts);
+    const { rotation } = mesh.ledger.contracts;
+    const weights = await Promise.all([...Array(2 * SEATS).keys()].map((rank) => rotation.weightOf(rank)));
+    expect(weights.map((weight) => weight > 0n)).to.deep.equal(weights.map((_, rank) => rank >= SEATS));
   });
 });
