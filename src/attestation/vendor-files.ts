@@ -87,5 +87,7 @@ export function evidenceFromFiles([first = new Uint8Array(), ...others]: readonl
   }
   // A COSE_Sign1 is an array of four items, a file of this program one of two.
   const isDocument = first[0] === 0x84 || first[0] === SIGN1_TAG;
-  return isDocument ? { kind: nitro().number, evidence: first } : decodeEvidenceFile(first);
+  if (isDocument) return { kind: nitro().number, evidence: first };
+  if (first[0] !== 0x82) throw unknown("the file has none of the known formats");
+  return decodeEvidenceFile(first);
 }

@@ -62,7 +62,7 @@ export function register(group: Command): void {
       if (name !== undefined) group.error(`error: unknown command '${name}'`, { code: "commander.unknownCommand" });
     })
     .description("have the committee judge what this machine runs, and store its record; `run` may be omitted")
-    .option("--policy <file>", "appraisal policy of the registrar; by default the one used last")
+    .option("--policy <file>", "appraisal policy of the registrar; by default the one used last, or else the fleet's")
     .option("--watch", "keep the record up to date until stopped")
     .action(action(run));
 

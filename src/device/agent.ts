@@ -134,7 +134,7 @@ export interface Agent {
   evidence(): Promise<MachineEvidence>;
   /**
    * Has the committee judge what this machine runs, and stores the record, also if its verdict is negative.
-   * @param policy content of the appraisal policy's file; by default that of the last call
+   * @param policy content of the appraisal policy's file; by default that of the last call, or else the fleet's
    */
   attest(source: EvidenceSource, options?: AskOptions & { readonly policy?: Uint8Array }): Promise<ObtainedRecord>;
   /** Returns the proof of some measurements of the stored record, for `verifyClaimDisclosure`; the others stay hidden. */
@@ -427,14 +427,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const { parsePolicyFile } = await import("../attestation/policy-file.js");
       const certificate = await needCertificate();
       const file = given ?? (await store.attestationPolicy());
-      if (file === undefined) {
-        throw new SwarmkeepError("this device has no appraisal policy", {
-          kind: "usage",
-          code: "no-attestation-policy",
-          advice: "Give the registrar's file once, with --policy <file>.",
-        });
-      }
-      const policy = encodePolicy(parsePolicyFile(file, "the appraisal policy"));
+      const { policyOfRecord } = await import("./attested-issuance.js");
+      const policy =
+        file === undefined
+          ? await policyOfRecord(context, signal)
+          : encodePolicy(parsePolicyFile(file, "the appraisal policy"));
       const signer = await keystore.find(decodeCertificate(certificate).key);
       const head = (): Promise<SignedDrlHead> => agent.head(signal);
       const subject = { signer, identity: certificate, key: signer.key };

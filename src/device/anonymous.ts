@@ -43,7 +43,7 @@ export interface AnonymousCredentials {
   held(): Promise<readonly AnonymousClaim[]>;
   /**
    * Obtains and stores a credential for the policy of the device's attestation record, unless it has one under the newest key.
-   * If the record ends too early, is negative or is from before a re-key, the machine attests again with its stored policy.
+   * If the record ends too early, is negative or is from before a re-key, the machine attests again.
    */
   obtain(options?: ObtainOptions): Promise<AnonymousClaim>;
   /** Obtains each period's credential at a random time before it starts, until `signal` is aborted. */
@@ -56,7 +56,7 @@ export interface AnonymousCredentials {
 
 export interface AnonymousOptions extends IssuanceContext {
   readonly keystore: DeviceKeystore;
-  /** Has the machine judged by its stored policy, and stores the record. */
+  /** Has the machine judged by its stored policy or its fleet's, and stores the record. */
   readonly attest: (signal: AbortSignal | undefined) => Promise<unknown>;
 }
 
@@ -114,10 +114,8 @@ export function createAnonymousCredentials(options: AnonymousOptions): Anonymous
       found?.reason === ATTESTATION_REASON.accepted &&
       found.expires >= end &&
       found.generation === mesh.trust.generation;
-    // Without a policy of its own, a device gets records with its certificates.
-    const isRenewed = !isEnough && (stored === undefined || (await store.attestationPolicy()) !== undefined);
-    if (isRenewed) await attest(signal);
-    const record = (isRenewed ? await store.attestation() : stored) as Uint8Array;
+    if (!isEnough) await attest(signal);
+    const record = (isEnough ? stored : await store.attestation()) as Uint8Array;
     expectSatisfied(decodeAttestationRecord(record));
     return record;
   };

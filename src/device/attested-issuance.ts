@@ -10,6 +10,7 @@ import {
 import type { SignedDrlHead } from "../certificate/drl.js";
 import { Refusal } from "../certificate/refusal.js";
 import { PATH } from "../protocol/api.js";
+import { GatherError } from "../protocol/gather.js";
 import { seconds } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { refused } from "../statements/errors.js";
@@ -17,6 +18,7 @@ import { expectSatisfied, obtainRecord } from "./attestation.js";
 import type { MachineEvidence } from "./evidence/settings.js";
 import type { DeviceIdentity } from "./identity.js";
 import { type IssuanceContext, type IssuanceOptions, obtainCertificate } from "./issuance.js";
+import { judgeFailures, tooFewAnswers } from "./refusals.js";
 
 /** How often the registrar may change the policy during one request. */
 const ATTEMPTS = 3;
@@ -31,8 +33,8 @@ export interface Judging {
 }
 
 /** The digest of the policy that members demand with this code; undefined for other errors. */
-function demandedBy(error: unknown, code: "attestation-needed" | "on-hold"): string | undefined {
-  if (!(error instanceof SwarmkeepError) || error.code !== code) return undefined;
+function demandedBy(error: unknown, reason: "attestation-needed" | "on-hold"): string | undefined {
+  if (!(error instanceof SwarmkeepError) || error.code !== reason) return undefined;
   const { policy } = error.details;
   return typeof policy === "string" && /^[0-9a-f]{64}$/.test(policy) ? policy : undefined;
 }
@@ -96,9 +98,9 @@ async function attested(
   { signer, evidence, head }: Judging,
   digest: string,
 ): Promise<IssuanceOptions> {
-  const { store, mesh, clock } = context;
+  const { store, clock } = context;
   const { attempts, signal, lifetimeSeconds } = options;
-  const policy = await mesh.fetch(`${PATH.appraisalPolicy}/${digest}`, (body) => expectPolicy(body, digest), signal);
+  const policy = await fetchPolicy(context, digest, signal);
   const { source, identity: own } = await evidence();
   const certified = own ?? options.certified;
   const subject = { signer, identity: store.provisioning, key: certified.key };
@@ -116,6 +118,42 @@ async function attested(
     attestation: record.encoded,
     lifetimeSeconds: Math.min(lifetimeSeconds, longest),
   };
+}
+
+/**
+ * Returns the policy of the stored record, encoded, as long as it is that of a fleet.
+ * @throws SwarmkeepError `no-attestation-policy`, `too-few-validators`; the signal's reason
+ */
+export async function policyOfRecord(context: IssuanceContext, signal: AbortSignal | undefined): Promise<Uint8Array> {
+  const stored = await context.store.attestation();
+  if (stored !== undefined) {
+    try {
+      return await fetchPolicy(context, bytesToHex(decodeAttestationRecord(stored).policy), signal);
+    } catch (error) {
+      if (!(error instanceof SwarmkeepError) || error.code !== "unknown-policy") throw error;
+    }
+  }
+  throw new SwarmkeepError("this device has no appraisal policy, and no record under the current one of a fleet", {
+    kind: "usage",
+    code: "no-attestation-policy",
+    advice:
+      "Run `swarmkeep device renew` if its fleet has a policy. Otherwise give a policy's file once, with --policy <file>.",
+  });
+}
+
+/** @throws SwarmkeepError `unknown-policy`, `too-few-validators`; the signal's reason */
+async function fetchPolicy(
+  { mesh }: IssuanceContext,
+  digest: string,
+  signal: AbortSignal | undefined,
+): Promise<Uint8Array> {
+  try {
+    return await mesh.fetch(`${PATH.appraisalPolicy}/${digest}`, (body) => expectPolicy(body, digest), signal);
+  } catch (error) {
+    if (!(error instanceof GatherError)) throw error;
+    const verdict = judgeFailures(error, mesh.quorum, 0);
+    throw verdict.next === "give-up" ? verdict.error : tooFewAnswers(error);
+  }
 }
 
 function expectPolicy(body: Uint8Array, digest: string): Uint8Array {

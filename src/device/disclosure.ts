@@ -60,7 +60,7 @@ export async function discloseClaims(context: IssuanceContext, options: Disclosu
     throw new SwarmkeepError(`this machine has no measurement ${JSON.stringify(unknown)}`, {
       kind: "usage",
       code: "unknown-claim",
-      advice: "Name one or more measurements as a policy does; `swarmkeep attest policy init` lists them.",
+      advice: `Name one or more of its measurements: ${known.join(", ")}.`,
       details: { name: unknown, known },
     });
   }

@@ -126,7 +126,7 @@ describe("attest", function () {
     expectSentence(await attest("policy", "check", file("bad.json")), "usage", "bad-policy");
     expectSentence(await attest("--evidence", "software"), "usage", "option-missing");
     expectSentence(await attest("--evidence", "sgx"), "usage", "bad-choice");
-    expectSentence(await attest("policy", "init", "--from", file("kernel")), "refused", "malformed");
+    expectSentence(await attest("policy", "init", "--from", file("kernel")), "usage", "evidence-files");
     expectSentence(await attest("verify", file("kernel")), "refused", "malformed");
   });
 });

@@ -81,6 +81,21 @@ describe("attestation of a device", () => {
     await next.agent.close();
   });
 
+  it("is under the fleet's policy without a file, until the registrar changes that", async () => {
+    await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "software", files: [file] });
+    const approved = parsePolicyFile(policy, "policy.json");
+    for (const maximumAge of [AGE, 2 * AGE]) {
+      mesh.appraisal = encodePolicy({ ...approved, maximumAge });
+      await expectFailure(device.agent.attest(source), "no-attestation-policy");
+      await device.agent.renew();
+      mesh.nextHead();
+      const record = await device.agent.attest(source);
+      expect([record.reason, record.expires - record.issued]).to.deep.equal([0, maximumAge]);
+    }
+    for (const member of mesh.validators) member.misbehaviour = "dead";
+    await expectFailure(device.agent.attest(source), "too-few-validators");
+  });
+
   it("is repeated on hold, and after a failure, until the ledger releases the device", async () => {
     await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "software", files: [file] });
     mesh.appraisal = encodePolicy(parsePolicyFile(policy, "policy.json"));
@@ -180,7 +195,7 @@ describe("attestation of a device", () => {
     const seen = join(await scratchFolder(), "seen");
     await expectFailure(commandSource(`echo "$SWARMKEEP_NONCE" > ${seen}; exit 3`)(NONCE), "collection-failed");
     expect((await readFile(seen, "utf8")).trim()).to.equal(Buffer.from(NONCE).toString("hex"));
-    await expectFailure(commandSource("true")(NONCE), "malformed");
+    await expectFailure(commandSource("true")(NONCE), "evidence-files");
   });
 
   describe("is refused by members", () => {

@@ -211,7 +211,12 @@ export class Validator {
     if (call.path === PATH.authority) return { body: this.#mesh.ownCertificate() };
     if (call.path === PATH.crl)
       return { body: this.misbehaviour === "delta-crl" ? this.#mesh.deltaCrl() : this.#mesh.crl() };
-    if (call.path.startsWith(PATH.appraisalPolicy)) return { body: this.#mesh.appraisal ?? new Uint8Array() };
+    if (call.path.startsWith(PATH.appraisalPolicy)) {
+      const { appraisal } = this.#mesh;
+      if (appraisal !== undefined && call.path.endsWith(hexlify(sha256(appraisal)).slice(2)))
+        return { body: appraisal };
+      throw refused("unknown-policy", "no fleet has this appraisal policy now");
+    }
     if (call.path === PATH.issue) return { body: this.#issue(call, ahead) };
     if (call.path === PATH.frostSign) return { body: this.#frostSign(call.body) };
     if (call.path === PATH.revoke) return { body: this.#revoke(call) };

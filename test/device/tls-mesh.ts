@@ -29,7 +29,7 @@ function routesOf(validator: Validator): Route[] {
     method,
     path,
     handle: ({ body, peer, parameters, query }) => {
-      const { index, fleet, subject } = parameters;
+      const { index, fleet, subject, digest = "" } = parameters;
       const full =
         index !== undefined
           ? `${PATH.drlProof}/${index}?alg=${query.get("alg")}`
@@ -37,7 +37,7 @@ function routesOf(validator: Validator): Route[] {
             ? `${PATH.shardMap}/${fleet}/${subject}`
             : query.has(AHEAD)
               ? `${path}?${new URLSearchParams([...query]).toString()}`
-              : path;
+              : path.replace(":digest", digest);
       const { channelBinding: binding, pskIdentity, certificate } = peer;
       return validator.answer({ path: full, body, binding, pskIdentity, certificate });
     },

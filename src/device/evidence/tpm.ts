@@ -113,7 +113,8 @@ export class Tpm {
       throw new SwarmkeepError(`${name} exited with ${exit}`, {
         kind: "environment",
         code: "tpm-failed",
-        advice: "Check that this user may access /dev/tpmrm0 (group tss), and that `tpm2_getrandom 8` works.",
+        advice:
+          "Check that this user may access /dev/tpmrm0 (group tss), and that `tpm2_getrandom 8` works. Without a TPM, choose other evidence.",
         details: { name, said },
         cause,
       });
