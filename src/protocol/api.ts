@@ -87,6 +87,7 @@ export const PATH = {
   custodyAnchor: "/v1/custody/anchor",
   /** Between members (src/protocol/member-messages.ts). */
   vote: "/v1/vote",
+  votes: "/v1/votes",
   /** src/protocol/attestation-batches.ts. */
   attestationPending: "/v1/attestation/pending",
   attestationBatch: "/v1/attestation/batch",

@@ -3,7 +3,7 @@
  * complete signatures. Deterministic CBOR with strict decoders, like `api.ts`.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../certificate/cbor.js";
-import { bytes, nullable, oneOf, tuple, uint } from "../certificate/reader.js";
+import { type Reader, bytes, list, nullable, oneOf, tuple, uint } from "../certificate/reader.js";
 import { malformed } from "../certificate/refusal.js";
 import { MAXIMUM_COMMITTEE } from "../statements/quorum.js";
 import type { PartialAnswer } from "./api.js";
@@ -29,22 +29,54 @@ export interface Vote extends PartialAnswer {
   readonly number: number;
 }
 
-const readVote = tuple<{ kind: number; number: number; seat: number; partial: Uint8Array; evidence: Uint8Array }>({
-  kind: uint(6),
-  number: uint(),
-  seat,
-  partial: bytes(96),
-  evidence: bytes(64),
-});
+const readVoteFields = tuple<{ kind: number; number: number; seat: number; partial: Uint8Array; evidence: Uint8Array }>(
+  {
+    kind: uint(6),
+    number: uint(),
+    seat,
+    partial: bytes(96),
+    evidence: bytes(64),
+  },
+);
 
-export function encodeVote({ kind, number, seat, partial, evidence }: Vote): Uint8Array {
-  return encodeCbor([kind, number, seat, partial, evidence]);
+const readVote: Reader<Vote> = (value, field) => {
+  const vote = readVoteFields(value, field);
+  if (vote.kind === 0) throw malformed(`${field}.kind`, "must be from 1 to 6");
+  return { ...vote, kind: vote.kind as VoteKind };
+};
+
+const voteFields = ({ kind, number, seat, partial, evidence }: Vote) => [kind, number, seat, partial, evidence];
+
+export function encodeVote(vote: Vote): Uint8Array {
+  return encodeCbor(voteFields(vote));
 }
 
 export function decodeVote(encoded: Uint8Array): Vote {
-  const vote = readVote(decodeCbor(encoded, "vote", LIMITS), "vote");
-  if (vote.kind === 0) throw malformed("vote.kind", "must be from 1 to 6");
-  return { ...vote, kind: vote.kind as VoteKind };
+  return readVote(decodeCbor(encoded, "vote", LIMITS), "vote");
+}
+
+/** Votes in one request: one of each kind. */
+export const MAXIMUM_VOTES = 6;
+
+export function encodeVotes(votes: readonly Vote[]): Uint8Array {
+  return encodeCbor(votes.map(voteFields));
+}
+
+export function decodeVotes(encoded: Uint8Array): Vote[] {
+  return list(readVote, 1, MAXIMUM_VOTES)(decodeCbor(encoded, "votes", LIMITS), "votes");
+}
+
+/** The complete swarm signature if it exists; otherwise whether the vote was counted. */
+export type VoteReceipt = Uint8Array | boolean;
+
+export function encodeVoteReceipts(receipts: readonly VoteReceipt[]): Uint8Array {
+  return encodeCbor([...receipts]);
+}
+
+/** @param count the number of votes that were sent */
+export function decodeVoteReceipts(encoded: Uint8Array, count: number): VoteReceipt[] {
+  const receipt: Reader<VoteReceipt> = (value, field) => (typeof value === "boolean" ? value : bytes(96)(value, field));
+  return list(receipt, count, count)(decodeCbor(encoded, "voteReceipts", LIMITS), "voteReceipts");
 }
 
 /** Response to a vote: the complete swarm signature if it exists. */

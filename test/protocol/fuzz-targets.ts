@@ -262,6 +262,15 @@ export const protocolTargets: readonly FuzzTarget[] = [
     member.encodeVote,
     member.decodeVote,
   ),
+  target<member.Vote[]>(
+    "decodeVotes",
+    [([1, 3] as const).map((kind) => ({ kind, number: 9, seat: 1, partial, evidence }))],
+    member.encodeVotes,
+    member.decodeVotes,
+  ),
+  target<member.VoteReceipt[]>("decodeVoteReceipts", [[true, false, partial]], member.encodeVoteReceipts, (encoded) =>
+    member.decodeVoteReceipts(encoded, 3),
+  ),
   target<member.FrostCommitRequest>(
     "decodeFrostCommitRequest",
     [undefined, new Uint8Array(40)].map((request) => ({

@@ -15,13 +15,7 @@ import {
   encodeShareAnswer,
   encodeStatus,
 } from "../../protocol/api.js";
-import {
-  VOTE_KIND,
-  decodeFrostCommitRequest,
-  decodeFrostResult,
-  decodeVote,
-  encodeVoteAnswer,
-} from "../../protocol/member-messages.js";
+import { decodeFrostCommitRequest, decodeFrostResult } from "../../protocol/member-messages.js";
 import { MAXIMUM_REPAIR_BYTES } from "../../protocol/repair.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../../certificate/attestation-request.js";
 import { encodeCbor } from "../../certificate/cbor.js";
@@ -72,6 +66,7 @@ import { HealthStatements, signedDigests } from "../signing/transparency.js";
 import type { SigningStatus } from "../signing-status.js";
 import type { TlsIdentity } from "../../net/tls-identity.js";
 import type { Metrics } from "../../runtime/metrics.js";
+import { voteRoutes } from "../signing/vote-routes.js";
 import type { Voting } from "../signing/voting.js";
 import type { HeadStore } from "../revocation/head-store.js";
 import type { X509Files } from "../revocation/x509-files.js";
@@ -365,21 +360,7 @@ function apiRoutes(options: RouteOptions, calling: CallerOptions): CalledRoute[]
       }),
     },
     ...holderRoutes(options.holding, calling),
-    {
-      method: "POST",
-      path: PATH.vote,
-      handle: ({ body }, caller) => {
-        const { account } = expectValidator(caller);
-        const vote = decodeVote(body);
-        const voting = vote.kind === VOTE_KIND.activation ? options.activating() : options.office().voting;
-        if (voting !== undefined) return { body: encodeVoteAnswer(voting.receive(vote, account)) };
-        throw new SwarmkeepError("this member has no running activation", {
-          kind: "refused",
-          code: "statement-unknown",
-          advice: "Send the vote again when this member has read further blocks.",
-        });
-      },
-    },
+    ...voteRoutes(options),
     {
       method: "POST",
       path: PATH.frostCommit,

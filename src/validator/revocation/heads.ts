@@ -124,17 +124,19 @@ export class HeadMaker {
 
   /** Creates the objects that a new finalised block makes due, in the background. */
   async advance(finalised: FinalisedBlock): Promise<void> {
-    const { projection, log } = this.#options;
+    const { projection, source, log } = this.#options;
     const changed = (from: number, to: number): boolean =>
       projection.listDiffers(from, to) || projection.officeAt(from) !== projection.officeAt(to);
     const due = await this.#ticks.newestDueHead(this.#done, finalised, changed);
     if (due === undefined) return;
+    // Read before the first vote, so that all votes of a tick share one write to the disk and one request.
+    const { hash } = await source.knownBlock(due.blockNumber);
     this.#done = due.number;
     // A newer head replaces one that is not decided yet: members that were unavailable join at the newest.
     this.#deciding?.abort(new Error(`head ${due.number} is due`));
     this.#deciding = new AbortController();
     const signal = AbortSignal.any([this.#deciding.signal, this.#stop.signal]);
-    this.#make(due, signal).catch((error: unknown) => {
+    this.#make(due, hash, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ head: due.number, error }, "a head was not signed");
     });
   }
@@ -143,13 +145,13 @@ export class HeadMaker {
     this.#stop.abort(new Error("the validator stops"));
   }
 
-  async #make(due: DueHead, signal: AbortSignal): Promise<void> {
+  async #make(due: DueHead, blockHash: string, signal: AbortSignal): Promise<void> {
     const { projection, postEvery } = this.#options;
     const posted = goesToLedger(due, projection, this.#ticks.parameters, postEvery);
     await Promise.all([
       this.#makeHead(due, posted, signal),
       this.#makeList(due.number, due.blockNumber, signal),
-      due.scheduled ? this.#makeCheckpoint(due.number, due.blockNumber, posted, signal) : undefined,
+      due.scheduled ? this.#makeCheckpoint(due, blockHash, posted, signal) : undefined,
     ]);
   }
 
@@ -191,9 +193,13 @@ export class HeadMaker {
     await this.#inTurn(head.number, signal, isPosted, post, await this.#postingTurn(head.blockNumber));
   }
 
-  async #makeCheckpoint(number: number, blockNumber: number, posted: boolean, signal: AbortSignal): Promise<void> {
-    const { voting, source, context, projection } = this.#options;
-    const { hash } = await source.knownBlock(blockNumber);
+  async #makeCheckpoint(
+    { number, blockNumber }: DueHead,
+    hash: string,
+    posted: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { voting, context, projection } = this.#options;
     const checkpoint = { number, blockNumber, blockHash: getBytes(hash) };
     const digest = statementDigest(context.separators.revocations, "Checkpoint", checkpoint);
     const signature = await voting.decide(VOTE_KIND.checkpoint, number, digest, signal);

@@ -6,8 +6,7 @@
 import { combineVerified, verifyPartial } from "../../crypto/threshold-bls.js";
 import type { Bls } from "../../crypto/bls.js";
 import { equalBytes } from "../../crypto/bytes.js";
-import { PATH } from "../../protocol/api.js";
-import { type Vote, type VoteKind, decodeVoteAnswer, encodeVote } from "../../protocol/member-messages.js";
+import type { Vote, VoteKind } from "../../protocol/member-messages.js";
 import type { Participation } from "../../protocol/participation.js";
 import { VoteBook } from "../../protocol/votes.js";
 import type { Clock } from "../../runtime/clock.js";
@@ -18,6 +17,7 @@ import { SwarmkeepError } from "../../statements/errors.js";
 import type { Committee } from "../committee/committee.js";
 import type { Peers } from "../network/peers.js";
 import { type Signer, statementId } from "./signer.js";
+import { VoteOutbox } from "./vote-outbox.js";
 
 /** Milliseconds between attempts to send a vote that a member did not accept. */
 const RETRY = { first: 200, most: 2_000 } as const;
@@ -109,11 +109,13 @@ export interface VotingOptions {
 export class Voting {
   readonly #options: VotingOptions;
   readonly #book: VoteBook;
+  readonly #outbox: VoteOutbox;
   readonly #waiting = new Map<string, (signature: Uint8Array) => void>();
 
   constructor(options: VotingOptions) {
     this.#options = options;
     const { committee, bls, participation, log } = options;
+    this.#outbox = new VoteOutbox(options.peers);
     this.#book = new VoteBook({
       threshold: committee.quorum.t,
       seats: [...committee.blsKey.verificationKeys.keys()],
@@ -154,7 +156,7 @@ export class Voting {
     await record.claim(kind, number, statementId(message));
     this.#book.propose(name, message);
     const part = signer.partial(message);
-    const vote = encodeVote({ kind, number, ...part });
+    const vote = { kind, number, ...part };
     const own = this.#book.add(name, part.seat, part.partial);
     if (own.kind === "complete") return own.signature;
 
@@ -203,23 +205,19 @@ export class Voting {
    */
   async #give(
     seat: number,
-    vote: Uint8Array,
+    vote: Vote,
     message: Uint8Array,
     finish: (signature: Uint8Array) => void,
     { signal, stop }: { readonly signal: AbortSignal; readonly stop: AbortSignal },
   ): Promise<void> {
-    const { peers, clock, bls, committee } = this.#options;
+    const { clock, bls, committee } = this.#options;
     for (let delay: number = RETRY.first; !stop.aborted; delay = Math.min(delay * 2, RETRY.most)) {
-      try {
-        const signature = decodeVoteAnswer(await peers.post(seat, PATH.vote, vote, signal));
-        // Another member's answer was sufficient.
-        if (stop.aborted) return;
-        if (signature !== undefined && bls.verify(committee.keys.bls, message, signature)) return finish(signature);
-        await clock.sleep(REPEAT, stop).catch(() => undefined);
-      } catch {
-        // The member is unavailable or behind: the vote is sent again until the statement is decided.
-        await clock.sleep(delay, stop).catch(() => undefined);
-      }
+      const receipt = await this.#outbox.send(seat, vote, signal);
+      // Another member's answer was sufficient.
+      if (stop.aborted) return;
+      if (receipt instanceof Uint8Array && bls.verify(committee.keys.bls, message, receipt)) return finish(receipt);
+      // The member is unavailable or behind if it has not counted the vote.
+      await clock.sleep(receipt === false ? delay : REPEAT, stop).catch(() => undefined);
     }
   }
 }
