@@ -116,6 +116,10 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
     }
     this.#report({ ok: true, finalised, error: undefined });
     if (finalised.number === cursor.number) return undefined;
+    // Contracts emit no logs without a transaction.
+    if (finalised.number === cursor.number + 1 && finalised.isEmpty === true) {
+      return { events: [], through: finalised, upToDate: true };
+    }
 
     const part = await this.#ranges.attempt(cursor.number + 1, finalised.number, (from, to) => logs(from, to));
     // The range was too large: the next attempt starts with a new look at the chain.

@@ -20,6 +20,8 @@ export interface VerifiedHeader {
   readonly stateRoot: string;
   /** Seconds since 1970. */
   readonly timestamp: number;
+  /** True if the block is known to have no transactions. */
+  readonly isEmpty?: boolean;
 }
 
 export interface ProvenAccount {
@@ -58,6 +60,7 @@ export function verifyHeader(block: unknown, expectedHash?: string): VerifiedHea
     parentHash: String(block["parentHash"]).toLowerCase(),
     stateRoot: String(block["stateRoot"]).toLowerCase(),
     timestamp,
+    isEmpty: String(block["transactionsRoot"]).toLowerCase() === EMPTY_TRIE_ROOT,
   };
 }
 

@@ -342,7 +342,7 @@ class Validator implements RunningValidator {
 
   /** Reads only the time of the newest block, which may be unavailable. */
   async #compareClock(source: LedgerSource): Promise<void> {
-    this.#watch.compare(await source.newestTime().catch(() => undefined));
+    if (this.#watch.isComparisonDue) this.#watch.compare(await source.newestTime().catch(() => undefined));
     const { clockWarning, finalityWarning } = this.#watch;
     for (const [name, warning] of Object.entries({ clockWarning, finalityWarning })) {
       if (warning === undefined) this.#logged.delete(name);

@@ -117,6 +117,21 @@ describe("ledger follower", () => {
     expect((await next).events).to.deep.equal(range(6, 8));
   });
 
+  it("asks for no logs of a single block without transactions", async () => {
+    const proxy = await proxyOf();
+    await chain.rpc("evm_mine");
+    const { take, healthy } = follow([proxy.url]);
+    const first = take(1);
+    await healthy(({ finalised }) => finalised?.number === start.number + 1);
+    await record(1, 1);
+    const { batches } = await first;
+    expect(batches.map(({ events }) => events)).to.deep.equal([[], [1]]);
+    const asked = proxy.calls.filter(({ method }) => method === "eth_getLogs");
+    expect(asked.map(({ params }) => Number((params[0] as { fromBlock: string }).fromBlock))).to.deep.equal([
+      start.number + 2,
+    ]);
+  });
+
   it("continues from a cursor, after a restart in the middle of history", async () => {
     await record(1, 9);
     const first = follow([chain.url], start, { rangeBlocks: 4 });

@@ -8,6 +8,9 @@ import type { Projection } from "../../ledger/projection.js";
 import type { Clock } from "../../runtime/clock.js";
 import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
 
+/** Milliseconds between two comparisons of the clock, each of which takes a request to the node. */
+const COMPARISON_INTERVAL = 10_000;
+
 export class LedgerWatch {
   readonly #projection: Pick<Projection, "genesis">;
   readonly #clock: Clock;
@@ -17,6 +20,7 @@ export class LedgerWatch {
   #finality: number | undefined;
   #lastGoodLook = -Infinity;
   #clockAhead: number | undefined;
+  #compared = -Infinity;
 
   constructor(projection: Pick<Projection, "genesis">, clock: Clock) {
     this.#projection = projection;
@@ -42,9 +46,16 @@ export class LedgerWatch {
     return `the ledger takes ${this.#finality} s to finalise a block, but a phase of this mesh's key ceremonies lasts only ${phase} s: this validator acts too late and is slashed`;
   }
 
+  /** True also if the clock was set since the last comparison, and while it seems wrong. */
+  get isComparisonDue(): boolean {
+    return this.clockWarning !== undefined || Math.abs(this.#clock.now() - this.#compared) >= COMPARISON_INTERVAL;
+  }
+
   /** @param time of the newest block, seconds since 1970; undefined if it could not be read */
   compare(time: number | undefined): void {
-    if (time !== undefined) this.#clockAhead = this.#clock.now() / 1000 - time;
+    if (time === undefined) return;
+    this.#compared = this.#clock.now();
+    this.#clockAhead = this.#compared / 1000 - time;
   }
 
   /** Processes the follower's state. @returns why nothing may be signed; undefined if signing is allowed */

@@ -79,6 +79,21 @@ describe("a validator's check of the ledger", () => {
     expect(watch.clockAhead, "a node that does not answer changes nothing").to.equal(-90);
   });
 
+  it("asks for the newest block's time every 10 s, after the clock was set, and while it seems wrong", async () => {
+    const { watch, clock } = world();
+    watch.compare(undefined);
+    expect(watch.isComparisonDue, "before the first answer").to.equal(true);
+    watch.compare(START);
+    await clock.advance(9_000);
+    expect(watch.isComparisonDue).to.equal(false);
+    await clock.advance(1_000);
+    expect(watch.isComparisonDue).to.equal(true);
+    clock.set(1000 * (START - 90));
+    expect(watch.isComparisonDue, "set back").to.equal(true);
+    watch.compare(START);
+    expect(watch.isComparisonDue, "wrong").to.equal(true);
+  });
+
   it("warns if the ledger finalises blocks more slowly than a phase lasts", async () => {
     for (const skew of [0, 50]) {
       const { watch, clock, look } = world(skew);
