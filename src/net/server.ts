@@ -336,7 +336,9 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
     preParsing: async (request) => expectMediaType(route, request.headers["content-type"]),
     handler: async (request: FastifyRequest, reply: FastifyReply) => {
       const gone = new AbortController();
-      reply.raw.once("close", () => gone.abort(new Error("the client disconnected")));
+      reply.raw.once("close", () => {
+        if (!reply.raw.writableFinished) gone.abort(new Error("the client disconnected"));
+      });
       failpoint("server.before-handle");
       const answer = await route.handle({
         authorization: request.headers.authorization,

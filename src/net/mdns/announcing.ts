@@ -25,7 +25,8 @@ export interface AnnouncingOptions {
   readonly onEvent: (event: AnnouncingEvent) => void;
 }
 
-const CHECK_MILLISECONDS = 2_000;
+/** Time between two checks of the interfaces: longer while nothing has failed and `isReady` is not given. */
+const CHECK_MILLISECONDS = { watchful: 2_000, settled: 15_000 } as const;
 
 /** Resolves after `signal` was aborted and the service was withdrawn. */
 export async function keepAnnounced(options: AnnouncingOptions, signal: AbortSignal): Promise<void> {
@@ -63,7 +64,8 @@ export async function keepAnnounced(options: AnnouncingOptions, signal: AbortSig
     const failures = await update().catch((error: unknown) => [error]);
     for (const error of failures) if (!reported.includes(String(error))) onEvent({ event: "failed", error });
     reported = failures.map(String);
-    await systemClock.sleep(CHECK_MILLISECONDS, signal).catch(() => undefined);
+    const isSettled = failures.length === 0 && options.isReady === undefined;
+    await systemClock.sleep(CHECK_MILLISECONDS[isSettled ? "settled" : "watchful"], signal).catch(() => undefined);
   }
   for (const withdraw of open.values()) await withdraw();
 }
