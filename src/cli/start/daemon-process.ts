@@ -42,6 +42,8 @@ export interface ExplorerProcess extends DaemonProcess {
 
 /** Milliseconds for an orderly shutdown before the process is killed. */
 const PATIENCE_MILLISECONDS = 8_000;
+/** As in deploy/systemd/swarmkeep-validator.service. */
+const ONE_ARENA = { MALLOC_ARENA_MAX: "1" } as const;
 const MAIN = fileURLToPath(new URL("../main.js", import.meta.url));
 
 /** Starts the process and resolves once it reports that it is ready. @throws SwarmkeepError with the code `endCode` */
@@ -52,7 +54,7 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
   // exits by itself if this process is killed.
   const child = spawn(process.execPath, [MAIN, ...words, "--json"], {
     stdio: ["ignore", "pipe", log, "ipc"],
-    env: { ...process.env, ...OWNED_ENVIRONMENT },
+    env: { ...ONE_ARENA, ...process.env, ...OWNED_ENVIRONMENT },
     detached: true,
   });
   closeSync(log);
