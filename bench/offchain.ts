@@ -43,7 +43,11 @@ import {
 import { rotationOverCryptography } from "./offchain/rotationOverCryptography.js";
 import { rotationSeconds7 } from "./offchain/rotationSeconds7.js";
 import { verifyCertificateOverBareBls } from "./offchain/verifyCertificateOverBareBls.js";
-import { x509IssuedOverCfssl, x509IssuedPerSecond } from "./offchain/x509IssuedPerSecond.js";
+import {
+  x509IssuedOverCfssl,
+  x509IssuedOverCfsslAllCores,
+  x509IssuedPerSecond,
+} from "./offchain/x509IssuedPerSecond.js";
 
 export const OFFCHAIN: readonly OffchainFigure[] = [
   certificateBytes,
@@ -64,6 +68,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   chosenOverRandomCustodians,
   x509IssuedPerSecond,
   x509IssuedOverCfssl,
+  x509IssuedOverCfsslAllCores,
   ...issuedOverCfssl,
   ...estOverCfssl,
   ...acmeOrders,
