@@ -26,7 +26,7 @@ import { equalBytes } from "../crypto/bytes.js";
 import { coseStatementDigest } from "../protocol/evidence.js";
 import { GatherError } from "../protocol/gather.js";
 import { type Clock, seconds } from "../runtime/clock.js";
-import { type GroupAlgorithm, JOIN_METHOD } from "../statements/cose.js";
+import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../statements/cose.js";
 import type { DeviceIdentity } from "./identity.js";
 import type { Mesh } from "./mesh.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "./provisioning.js";
@@ -114,7 +114,8 @@ export async function obtainCertificate(context: IssuanceContext, options: Issua
       const { certificate, x509 } = await ask(context, options, request);
       verifyCertificate(certificate, mesh.trust, seconds(clock), checks);
       if (x509 !== undefined) verifyDeviceCertificate(x509, mesh.trust, seconds(clock), checks.device);
-      await keepX509(store, x509);
+      const isByFrost = x509 !== undefined || request.algorithm === COSE_ALG.eddsa;
+      await Promise.all([keepX509(store, x509), isByFrost ? mesh.saveAhead() : undefined]);
       await store.saveCertificate(certificate);
       return certificate;
     } catch (error) {

@@ -149,7 +149,6 @@ export async function signIssuance(
       : { compact: signatures[0] as Uint8Array, x509: signatures[1] };
 
   let first: Gathered<CommitteeMember, IssuePart> | undefined = await commit(new Set(), plan);
-  await mesh.saveAhead();
   const early = plan && signaturesAhead(key, signed, plan, first.parts);
   if (early !== undefined) return finish(early);
   const { signatures } = await combineFrost<CommitteeMember, IssuePart>({

@@ -39,7 +39,9 @@ export async function keepX509(store: DeviceStore, certificate: Uint8Array | und
   }
   const { root, crossCertificates } = decodeBundle(bundle);
   const own = pem("CERTIFICATE", certificate);
-  await store.savePemFile("root", pem("CERTIFICATE", root));
+  // The root rarely changes, and each write waits for the disk.
+  const [stored, current] = [await store.pemFile("root").catch(() => undefined), pem("CERTIFICATE", root)];
+  if (Buffer.from(stored ?? []).toString("latin1") !== current) await store.savePemFile("root", current);
   await store.savePemFile("chain", own + pem("CERTIFICATE", crossCertificates.at(-1) as Uint8Array));
   await store.savePemFile("certificate", own);
 }

@@ -248,9 +248,16 @@ function shownAs({ key, chain }: ClientCredentials): Pick<ConnectionOptions, "ke
   };
 }
 
+/** The export takes a tenth of a handshake, and a key is needed for the pin and for the server's evidence. */
+const publicKeys = new WeakMap<X509Certificate, Uint8Array>();
+
 /** SubjectPublicKeyInfo of a certificate, DER; empty without one. */
 function publicKeyOf(certificate: X509Certificate | undefined): Uint8Array {
-  return Uint8Array.from(certificate?.publicKey.export({ format: "der", type: "spki" }) ?? []);
+  if (certificate === undefined) return new Uint8Array();
+  const key =
+    publicKeys.get(certificate) ?? Uint8Array.from(certificate.publicKey.export({ format: "der", type: "spki" }));
+  publicKeys.set(certificate, key);
+  return key;
 }
 
 /** @param isResumed whether the handshake was made with a pre-shared key. @throws SwarmkeepError; what `Trust.judge` throws */
