@@ -22,7 +22,7 @@ import { attestingOptions, letMembersAttest } from "../attestation/attesting-mem
 import { answerBy } from "../credentials/members.js";
 import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice } from "./device-fixture.js";
-import { TestMesh, checks } from "./mesh-fixture.js";
+import { LeapingClock, TestMesh, checks } from "./mesh-fixture.js";
 
 const REGISTERS = [0, 4, 7];
 const stage = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
@@ -101,7 +101,10 @@ describe("a machine with a TPM", function () {
 
     beforeEach(async () => {
       await machine.boot(APPROVED);
-      mesh = await TestMesh.create(4);
+      // The manufacturer's certificates are valid from the real time on.
+      const clock = new LeapingClock();
+      clock.milliseconds = 1_000 * Math.ceil(Date.now() / 1_000);
+      mesh = await TestMesh.create(4, clock);
       letMembersAttest(mesh);
       mesh.appraisal = encodePolicy(policy());
       device = await makeDevice(mesh);
