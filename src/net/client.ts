@@ -33,6 +33,8 @@ export interface ClientOptions {
   readonly maximumAnswerBytes?: number;
   /** How long an unused connection is kept; 20,000 if not given, which is less than a server keeps it. */
   readonly idleMilliseconds?: number;
+  /** Uses idle connections in turn, so that regular requests keep all of them open; by default the last used one. */
+  readonly rotates?: boolean;
   /** Opens connections; by default directly. */
   readonly open?: typeof openConnection;
 }
@@ -83,7 +85,7 @@ export interface Client {
   close(): void;
 }
 
-/** Maximum number of idle connections: the number of votes that a member sends another one at a tick. */
+/** Maximum number of idle connections: the number of requests that a member sends another one at once after a tick. */
 const MAXIMUM_IDLE = 3;
 
 export function createClient(options: ClientOptions): Client {
@@ -100,7 +102,7 @@ export function createClient(options: ClientOptions): Client {
   async function exchange(request: ClientRequest, signal: AbortSignal): Promise<ClientAnswer> {
     for (;;) {
       const credentials = options.credentials?.();
-      const kept = idle.take(credentials);
+      const kept = idle.take(credentials, options.rotates === true);
       const connection = kept ?? (await open(endpoint, trust, signal, credentials));
       let answer: RawAnswer;
       try {
@@ -158,10 +160,10 @@ class IdleConnections {
     this.#milliseconds = milliseconds;
   }
 
-  /** Returns the most recently used connection, which is the least likely to be closed. */
-  take(credentials: ClientCredentials | undefined): Connection | undefined {
+  /** @param isOldest false for the most recently used connection, which is the least likely to be closed */
+  take(credentials: ClientCredentials | undefined, isOldest: boolean): Connection | undefined {
     for (;;) {
-      const entry = this.#kept.pop();
+      const entry = isOldest ? this.#kept.shift() : this.#kept.pop();
       if (entry === undefined) return undefined;
       clearTimeout(entry.timer);
       if (entry.connection.isOpen && entry.connection.credentials === credentials) return entry.connection;

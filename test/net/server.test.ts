@@ -7,6 +7,7 @@ import { expect } from "chai";
 
 import { decodeCbor } from "../../src/certificate/cbor.js";
 import { addressKey } from "../../src/net/addresses.js";
+import { createClient } from "../../src/net/client.js";
 import { formatEndpoint, parseEndpoint } from "../../src/net/endpoint.js";
 import { RemoteError, decodeError } from "../../src/net/error-body.js";
 import { type Place, Places } from "../../src/net/places.js";
@@ -44,6 +45,27 @@ describe("a validator's server", () => {
     expect(fields[4]).to.equal("ed25519");
     const got = await client().request({ method: "GET", path: "/v1/seen/41" });
     expect((decodeCbor(got.body, "seen") as unknown[])[5]).to.equal("41");
+  });
+
+  it("does not abort a handler's signal after its answer, so that its other requests keep their connections", async () => {
+    const signals: AbortSignal[] = [];
+    const handle = ({ signal }: { readonly signal: AbortSignal }) => ({ body: Uint8Array.of(signals.push(signal)) });
+    const asking = (await serve({ routes: [{ method: "GET", path: "/v1/kept", handle }] })).client();
+    for (let i = 0; i < 2; i++) await asking.request({ method: "GET", path: "/v1/kept" });
+    expect(signals[0]?.aborted).to.equal(false);
+  });
+
+  it("is asked over the last used connection, or over all idle ones in turn", async () => {
+    const { server } = await serve();
+    for (const rotates of [false, true]) {
+      const asking = createClient({ endpoint: server, trust: { kind: "unverified" }, rotates });
+      onClose(() => asking.close());
+      const ask = async () => (await asking.request({ method: "GET", path: "/v1/seen" })).channelBinding.join();
+      const both = await Promise.all([ask(), ask()]);
+      const used = new Set([await ask(), await ask(), await ask()]);
+      expect(both).to.include.members([...used]);
+      expect(used.size).to.equal(rotates ? 2 : 1);
+    }
   });
 
   it("is asked any number of requests under one signal without a warning of a leak", async () => {

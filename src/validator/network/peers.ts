@@ -39,6 +39,8 @@ export interface MemberChannel {
 }
 
 const TIMEOUT_MILLISECONDS = 5_000;
+/** Below the 30 s of a server. A request every 10 s keeps two connections open. */
+const IDLE_MILLISECONDS = 25_000;
 
 /**
  * @param accounts by seat, including this member's own
@@ -72,6 +74,8 @@ export function registeredPeers(
       trust: { kind: "pin", pin: getBytes(contact.tlsPin), judge: servers.judgeOf(getBytes(account)) },
       credentials,
       timeoutMilliseconds: TIMEOUT_MILLISECONDS,
+      idleMilliseconds: IDLE_MILLISECONDS,
+      rotates: true,
     });
     clients.set(seat, { name, client });
     return client;
