@@ -47,10 +47,13 @@ async function inform(
   if (shares < plan.threshold) {
     const reason = answers.find((one) => one.status === "rejected")?.reason as Error;
     if (reason instanceof SwarmkeepError && reason.kind === "refused") throw reason;
-    throw new SwarmkeepError(`too few custodians responded (${reason.message})`, {
+    const missing = plan.custodians.filter((_, i) => answers[i]?.status === "rejected").map(({ endpoint }) => endpoint);
+    const answered = `custodians with ${shares} of the ${plan.threshold} shares that the key needs responded`;
+    throw new SwarmkeepError(`${answered}; missing: ${missing.join(", ")} (${reason.message})`, {
       kind: "network",
       code: "custody-silent",
       advice: "Run the command again when more of them can be reached.",
+      details: { custodians: missing },
       cause: reason,
     });
   }

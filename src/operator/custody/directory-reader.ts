@@ -13,6 +13,7 @@ import { equalBytes } from "../../crypto/bytes.js";
 import { type AnchoredPositions, anchorId, decodeAnchors } from "../../custody/audit-anchor.js";
 import { decodeShortEntries } from "../../custody/directory.js";
 import { type KeyEntry, KeyTree } from "../../custody/key-tree.js";
+import { hasCustomerNonce } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { Endpoint } from "../../ledger/endpoint.js";
 import { LedgerError, isPassing } from "../../ledger/errors.js";
@@ -81,6 +82,7 @@ export class DirectoryReader {
   async expectListed(record: KeyRecord, isNew = false): Promise<void> {
     const listing = await this.listingOf(record);
     if (listing === "current" || (listing === "unlisted" && !isNew)) return;
+    if (!isNew && (await this.#followsByMandate(record))) return;
     const isOther = listing === "other";
     throw new SwarmkeepError(
       `the directory on the ledger has ${isOther ? "another version" : "no record"} of this key, whose record here has version ${record.plan.version}`,
@@ -93,6 +95,13 @@ export class DirectoryReader {
         details: { version: record.plan.version },
       },
     );
+  }
+
+  /** Whether custodians have dealt a record from the listed one. It is usable before the customer has listed it. */
+  async #followsByMandate({ plan }: KeyRecord): Promise<boolean> {
+    const listed = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(hexlify(plan.keyId))?.digest;
+    const isMandated = plan.mandate?.isListed === true && !hasCustomerNonce(plan);
+    return isMandated && listed !== undefined && plan.previous !== null && equalBytes(listed, plan.previous);
   }
 
   /** Reads the newest state from the ledger. @throws LedgerError */

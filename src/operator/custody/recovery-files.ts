@@ -75,7 +75,7 @@ function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly st
 /**
  * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again, so that it can be
  * completed.
- * @throws SwarmkeepError `recovery-exists`, `bad-recovery-file`, and those of files
+ * @throws SwarmkeepError `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and those of files
  */
 export async function withRecovery(
   folder: KeyFolder,
@@ -87,14 +87,24 @@ export async function withRecovery(
   const files: RecoveryFile[] = [];
   for (let i = 0; i < missingApprovers({ customer, policy }); i++) {
     const path = pathOf(folder, name, i, folders);
-    // Other folders have to exist: a missing one may be a disk that is not mounted.
-    if (folders[i] === undefined) await makeFolder(dirname(path));
+    await (folders[i] === undefined ? makeFolder(dirname(path)) : expectFolder(dirname(path)));
     const file = await ((await readIfPresent(path)) === undefined ? newRecoveryFile(path) : readRecoveryFile(path));
     if (file.record !== undefined && !equalBytes(file.record.plan.customer, customer)) throw recoveryExists(path);
     files.push(file);
   }
   const approvers = [...(policy.approvers ?? []), ...files.map(({ identity }) => identity.pin)];
   return { policy: { ...policy, approvers }, files };
+}
+
+/** A missing folder is not created: it may be a disk that is not mounted. @throws SwarmkeepError `no-recovery-folder` */
+async function expectFolder(path: string): Promise<void> {
+  if ((await stat(path).catch(() => undefined))?.isDirectory() === true) return;
+  throw new SwarmkeepError(`${path} is not a folder for recovery files`, {
+    kind: "usage",
+    code: "no-recovery-folder",
+    advice: "Create or mount it first.",
+    details: { path },
+  });
 }
 
 /** Paths of a key's recovery files that are still where they were written. */
@@ -112,13 +122,15 @@ export async function recoveryPaths(
 /**
  * Connects to a key's custodians as a recovery file. The folder gets the key's newest record unless it is the customer's: a client that
  * replaces a lost one has no other source.
- * @throws SwarmkeepError `recovery-other-key`, and as `readRecoveryFile`
+ * @throws SwarmkeepError `key-unknown`, `recovery-other-key`, and as `readRecoveryFile`
  */
 export async function connectAs(folder: KeyFolder, name: string, path: string): Promise<CustodianClient> {
   const file = await readRecoveryFile(path);
   const custodians = new CustodianClient(file.identity);
   try {
     const stored = (await folder.find(name))?.record;
+    // A mistyped name would otherwise add the key once more.
+    if (stored === undefined && (await isInFolder(folder, file.record))) await folder.read(name);
     const known = stored ?? file.record;
     const record = known && ((await custodians.successor(known))?.record ?? known);
     if (record === undefined || !isAmong(approversOf(record.plan), file.identity.pin)) {
@@ -138,6 +150,10 @@ export async function connectAs(folder: KeyFolder, name: string, path: string): 
     custodians.close();
     throw error;
   }
+}
+
+async function isInFolder(folder: KeyFolder, known: KeyRecord | undefined): Promise<boolean> {
+  return (await folder.all()).some(({ record }) => record && known && equalBytes(record.plan.keyId, known.plan.keyId));
 }
 
 function recoveryExists(path: string): SwarmkeepError {

@@ -7,13 +7,14 @@ import { Wallet, getBytes } from "ethers";
 import { network } from "hardhat";
 
 import type { Target } from "../../../src/custody/mandate.js";
-import { encodeRecord, recordDigest } from "../../../src/custody/record.js";
+import { type KeyRecord, encodeRecord, recordDigest } from "../../../src/custody/record.js";
 import { anchorLogs } from "../../../src/operator/custody/anchoring.js";
 import { auditKey } from "../../../src/operator/custody/audit.js";
 import { DirectoryClient } from "../../../src/operator/custody/directory-client.js";
 import { DirectoryReader } from "../../../src/operator/custody/directory-reader.js";
 import {
   type KeyAccess,
+  approveRotation,
   createKey,
   keepUp,
   rotateKey,
@@ -23,6 +24,7 @@ import {
 import type { DirectoryMesh } from "../../../src/operator/custody/key-folder.js";
 import { PATH } from "../../../src/protocol/api.js";
 import { blstBls } from "../../../src/runtime/blst.js";
+import { FakeClock } from "../../../src/runtime/clock.js";
 import { nativeSignatures } from "../../../src/runtime/device-signatures.js";
 import { domainSeparator } from "../../../src/statements/eip712.js";
 import { ofAnchors, ofRecords } from "../../../src/validator/signing/directory-signing.js";
@@ -32,6 +34,7 @@ import { Proxy } from "../../ledger/support/proxy.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { TEST_MESH } from "../../runtime/test-mesh-file.js";
+import { asRecovery, recoveryFile } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 describe("the ledger's directory of custody keys", function () {
@@ -45,6 +48,8 @@ describe("the ledger's directory of custody keys", function () {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let access: KeyAccess & { readonly directory: DirectoryClient };
   let servers: CustodianServer[];
+  let privateKey: string;
+  const clock = new FakeClock(Date.now());
 
   /** Signs what members sign, with the complete group key. */
   const signBySwarm = async (body: Uint8Array, _: Uint8Array, path: string): Promise<Uint8Array> => {
@@ -75,10 +80,10 @@ describe("the ledger's directory of custody keys", function () {
     const [funds] = await ethers.getSigners();
     await funds?.sendTransaction({ to: payer.address, value: 10n ** 18n });
     client = await keysClient(join(path, "client"));
-    servers = await startCustodians(path, 4, [client.pin]);
+    servers = await startCustodians(path, 4, [client.pin], clock);
     const { folder } = client;
     const { identity, directories } = folder;
-    const { privateKey } = payer;
+    privateKey = payer.privateKey;
     const directory = new DirectoryClient({
       mesh,
       identity,
@@ -250,6 +255,10 @@ describe("the ledger's directory of custody keys", function () {
     expect(await versions()).to.equal(2);
     expect(await access.directory.reader.listingOf(first), "the ledger's version still signs").to.equal("current");
     expect(await client.custodians.sign(first, new Uint8Array(1))).to.have.length(64);
+    const unlisted = (await client.custodians.successor(first))?.record as KeyRecord;
+    const { reader } = access.directory;
+    expect(await codeOf(reader.expectListed(unlisted)), "for a client that has followed").to.equal("it worked");
+    expect(await codeOf(reader.expectListed(unlisted, true)), "from another client").to.equal("record-outdated");
     await keepUp(access);
     const next = await usableRecord(client.folder, "repaired");
     expect(next.plan.version).to.equal(2);
@@ -257,6 +266,37 @@ describe("the ledger's directory of custody keys", function () {
     await mine();
     await keepUp(access);
     expect(await versions()).to.equal(1);
+  });
+
+  it("of a new customer lists a key that the approvers have given to it", async () => {
+    await create("handed");
+    const next = await keysClient(join(path, "next"));
+    const { identity, directories } = next.folder;
+    const directory = new DirectoryClient({
+      mesh,
+      identity,
+      privateKey,
+      folder: directories,
+      patience: 0,
+      signBySwarm,
+    });
+    try {
+      const handover = { without: [], customer: identity.pin };
+      for (const number of [1, 2]) {
+        const file = recoveryFile(client, "handed", number);
+        await asRecovery(next, "handed", file, (approver, record) => approveRotation(approver, record, handover));
+      }
+      await clock.advance(3_600_000);
+      const record = await rotateKey({ ...next, directory }, "handed", handover);
+      expect(await directory.reader.listingOf(record)).to.equal("current");
+      await mine();
+      await keepUp({ ...next, directory });
+      const { records } = await next.custodians.status(record.plan.custodians[0] as Target, record.plan.keyId);
+      expect(records).to.deep.equal([recordDigest(record)]);
+    } finally {
+      directory.close();
+      next.close();
+    }
   });
 
   it("has the state of custodians' logs, so that none can start its log anew unnoticed", async () => {

@@ -164,7 +164,7 @@ describe("the approvers of a key", function () {
 
   it("get their files in the folders that the customer names, and never in place of another file", async () => {
     const folders = [join(path, "stick"), join(path, "safe")];
-    expect(await codeOf(createKey(client, "placed", { ...key(), recoveryTo: folders }))).not.to.equal("it worked");
+    expect(await codeOf(createKey(client, "placed", { ...key(), recoveryTo: folders }))).to.equal("no-recovery-folder");
     for (const folder of folders) await mkdir(folder);
     await createKey(client, "placed", { ...key(), recoveryTo: folders });
     const file = join(path, "safe", "placed.2.recovery");
@@ -172,6 +172,7 @@ describe("the approvers of a key", function () {
     const other = { ...newKey(servers.slice(0, 3), 2, next.folder.identity.pin), recoveryTo: folders };
     expect(await codeOf(createKey(next, "placed", other))).to.equal("recovery-exists");
     expect(await codeOf(asRecovery(client, "file", file, async () => 0))).to.equal("recovery-other-key");
+    expect(await codeOf(asRecovery(client, "palced", file, async () => 0))).to.equal("key-unknown");
     await writeFile(file, '{"format":"swarmkeep recovery 1","key":5}');
     expect(await codeOf(asRecovery(client, "placed", file, async () => 0))).to.equal("bad-recovery-file");
   });
