@@ -76,7 +76,7 @@ export function tooFewAnswers<Member>(error: GatherError<Member>): SwarmkeepErro
   return new SwarmkeepError(error.message, {
     kind: "network",
     code: "too-few-validators",
-    advice: "Check the network and this device's clock, and try again; the request is stored.",
+    advice: "Check the network and this device's clock, and try again; a request for a certificate is stored.",
     details: { good: error.good, needed: error.needed },
     cause: error,
   });

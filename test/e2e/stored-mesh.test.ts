@@ -3,7 +3,7 @@
  * this version, to which it migrates with all its data.
  */
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
@@ -97,6 +97,11 @@ describe("a mesh stored by release 2da8fb2", function () {
       const { release, movingTo, head } = status as { release: number; movingTo?: string; head?: object };
       return release === 2 && movingTo === undefined && head !== undefined ? true : undefined;
     });
+    // A repetition with the parameters that the mesh has now begins no further move.
+    const { parameters } = JSON.parse(await readFile(proposal, "utf8")) as { parameters: object };
+    await writeFile(mesh.file("same.json"), JSON.stringify(parameters));
+    const same = ["--parameters", mesh.file("same.json"), "--wait", "1s"];
+    expect((await mesh.command("operator", ...migrate, ...same).ended).stderr).to.contain("nothing-to-migrate");
     await mesh.stop();
     expect(await mesh.state()).to.deep.equal(stored);
     expect(await readFile(meshFile, "utf8")).to.equal(named);

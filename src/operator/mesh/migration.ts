@@ -19,7 +19,7 @@ import { type Adoption, adoptAll, adoptLate, readRecords } from "./adoption.js";
 import { type MeshLedger, VALIDATOR_STATES, formerPlace, openMeshLedger, withSender } from "../ledger.js";
 import { type NextPlace, preparePlace } from "./next-place.js";
 import type { OperatorFolder } from "./operator-folder.js";
-import { type MeshParameters, parametersAt } from "./parameters.js";
+import { type MeshParameters, formatParameters, parametersAt } from "./parameters.js";
 import { SUCCESSOR, type SuccessorProposal } from "../proposals/kinds/successor.js";
 import { openValidators } from "../swarm-signature.js";
 
@@ -80,16 +80,19 @@ async function migrate(
 ): Promise<Migrated> {
   const { say, parameters } = options;
   const release = await ledger.release();
-  if (release === NEWEST_RELEASE && parameters === undefined && ledger.places.next === undefined) {
-    if (ledger.places.all.length > 1)
-      await adoptLate({ ledger: formerPlace(ledger), sender, next: ledger.contracts, say }, true);
+  const former = await parametersAt(ledger.contracts.anchor);
+  const hasMoved = ledger.places.all.length > 1;
+  // The command is repeated after a move, with the same options.
+  const isSame =
+    parameters === undefined || (hasMoved && formatParameters(parameters.values) === formatParameters(former));
+  if (release === NEWEST_RELEASE && isSame && ledger.places.next === undefined) {
+    if (hasMoved) await adoptLate({ ledger: formerPlace(ledger), sender, next: ledger.contracts, say }, true);
     throw new SwarmkeepError(`the mesh already has the contracts of release ${release}`, {
       kind: "usage",
       code: "nothing-to-migrate",
       advice: "Use --parameters to move it to contracts with other parameters.",
     });
   }
-  const former = await parametersAt(ledger.contracts.anchor);
   const place = await preparePlace(operator, ledger, options);
   const next = contractsAt(place.addresses, ledger.endpoint.provider);
   const adoption: Adoption = { ledger, sender, next, say };
