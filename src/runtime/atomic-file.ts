@@ -32,7 +32,7 @@ export async function makeFolder(path: string, mode = PRIVATE_FOLDER): Promise<s
   }
 }
 
-async function madeFolder(path: string, mode: number): Promise<string | undefined> {
+async function madeFolder(path: string, mode: number, hasParent = false): Promise<string | undefined> {
   try {
     await mkdir(path, { mode });
     await openToOthers(mode, () => chmod(path, mode));
@@ -54,9 +54,10 @@ async function madeFolder(path: string, mode: number): Promise<string | undefine
       });
     }
     const parent = dirname(path);
-    if (systemCode(error) !== "ENOENT" || parent === path || (await isFolder(parent))) throw error;
+    if (systemCode(error) !== "ENOENT" || parent === path || hasParent) throw error;
+    // Also if it exists by now: another caller may have created it since.
     const first = await madeFolder(parent, mode);
-    return (await madeFolder(path, mode)) === undefined ? first : (first ?? path);
+    return (await madeFolder(path, mode, true)) === undefined ? first : (first ?? path);
   }
 }
 

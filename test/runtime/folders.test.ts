@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { chmod, mkdir, readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 
 import { expect } from "chai";
 
@@ -102,6 +103,19 @@ describe("file errors", () => {
     expect((await errorOf(makeFolder(join(inner, "file", "d")))).code).to.equal("not-a-folder");
     expect((await errorOf(makeFolder(join(inner, "file")))).code).to.equal("not-a-folder");
     expect((await errorOf(makeFolder("/proc/swarmkeep/data"))).code).to.equal("file-missing");
+  });
+
+  it("are created side by side in a parent that does not exist yet", async () => {
+    for (let round = 0; round < 60; round++) {
+      const paths = Array.from({ length: 16 }, (_, i) => join(folder, `parent-${round}`, String(i)));
+      const made: Promise<unknown>[] = [];
+      for (const path of paths) {
+        made.push(makeFolder(path).then(() => "made", String));
+        // So that each call is at another step.
+        await setImmediate();
+      }
+      expect(await Promise.all(made)).to.deep.equal(paths.map(() => "made"));
+    }
   });
 
   it("name a file that cannot be written", async function () {
