@@ -17,9 +17,10 @@ import { TAG } from "../statements/tags.js";
 import { checkReceipts } from "./ceremony.js";
 import { KEY_ID_BITS, type KeyEntry, type KeyProof, KeyTree, rootsOf } from "./key-tree.js";
 import { pinOfKey } from "./message.js";
-import { KIND_NUMBER, type KeyKind, checkSuccessor, kindOfNumber } from "./plan.js";
+import { KIND_NUMBER, type KeyKind, checkSuccessor, hasCustomerNonce, kindOfNumber } from "./plan.js";
 import { type KeyPolicy, policyValue } from "./policy.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
+import { type CompleteRecord, descendsByMandate, isSuccessor } from "./succession.js";
 
 /** Keys that one update changes. */
 export const MAXIMUM_CHANGES = 8;
@@ -139,7 +140,8 @@ export function checkDirectoryUpdate(
   // First, since it costs least.
   if (!signatures.verifyP256(update.customerKey, digest, update.signature)) throw wrongSignature();
   for (const { record, previous, receipts } of update.changes) {
-    if (previous !== undefined) expectSuccessor(record, previous);
+    if (previous !== undefined && !isLaterByMandate({ record, receipts }, previous, signatures))
+      expectSuccessor(record, previous);
     checkReceipts(record, receipts, signatures);
   }
   return { change, digest };
@@ -166,6 +168,12 @@ export function changeOf(
   const roots = rootsOf(entries);
   if (roots === undefined) throw notTheRecord();
   return { customer, version, ...roots, records: encodeShortRecords(changes.map(({ record }) => record)) };
+}
+
+/** Custodians may have dealt several versions since the listed one, of which they keep the receipts of only some. */
+function isLaterByMandate(next: CompleteRecord, previous: KeyRecord, signatures: DeviceSignatures): boolean {
+  const { plan } = next.record;
+  return !hasCustomerNonce(plan) && descendsByMandate(plan, previous.plan) && isSuccessor(next, previous, signatures);
 }
 
 /**
@@ -255,11 +263,16 @@ export function decodeShortRecords(encoded: Uint8Array): ShortRecord[] {
   }));
 }
 
+export interface ListedEntry extends KeyEntry {
+  /** Of the key. */
+  readonly version: number;
+}
+
 /**
- * The digests in short records. Kinds that this program does not know are read as well: one such key would otherwise hide all others of
+ * The digests and versions in short records. Kinds that this program does not know are read as well: one such key would otherwise hide all others of
  * its customer. @throws Refusal `malformed`
  */
-export function decodeShortEntries(encoded: Uint8Array): KeyEntry[] {
+export function decodeShortEntries(encoded: Uint8Array): ListedEntry[] {
   const records = readAnyKind(decodeCbor(encoded, "records", SHORT_LIMITS), "records");
-  return records.map(({ keyId, digest }) => ({ keyId, digest }));
+  return records.map(({ keyId, digest, version }) => ({ keyId, digest, version }));
 }

@@ -6,7 +6,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../certificate/cbor.js";
-import { bytes, tuple, uint } from "../certificate/reader.js";
+import { bytes, extendedTuple, tuple, uint } from "../certificate/reader.js";
 import { Refusal } from "../certificate/refusal.js";
 import type { DeviceSignatures } from "../certificate/signatures.js";
 import { concatBytes, equalBytes, toBytes } from "../crypto/bytes.js";
@@ -20,7 +20,15 @@ import { MAXIMUM_COMMITTEE } from "../statements/quorum.js";
 import { TAG } from "../statements/tags.js";
 import { type MessageSigner, pinOfKey } from "./message.js";
 import { seatsOf } from "./plan.js";
-import { type KeyRecord, blsKey, recordDigest, signingKey, verificationKeyOf } from "./record.js";
+import {
+  type KeyRecord,
+  blsKey,
+  decodeRecord,
+  encodeRecord,
+  recordDigest,
+  signingKey,
+  verificationKeyOf,
+} from "./record.js";
 import {
   MAXIMUM_MESSAGE_BYTES,
   decodeEvaluateAnswer,
@@ -100,22 +108,28 @@ export function decodePartProof(encoded: Uint8Array): PartProof {
 export interface Report {
   readonly keyId: Uint8Array;
   readonly proof: PartProof;
+  /** The earlier version that the proof is about, for custodians that came from standby since. */
+  readonly record?: KeyRecord;
 }
 
-const readReport = tuple({ keyId: bytes(16), proof: bytes(1, PROOF_BYTES) });
-export const REPORT_BYTES = PROOF_BYTES + 64;
+const RECORD_BYTES = 32_768;
+const readReport = extendedTuple(
+  { keyId: bytes(16), proof: bytes(1, PROOF_BYTES) },
+  { record: bytes(1, RECORD_BYTES) },
+);
+export const REPORT_BYTES = PROOF_BYTES + RECORD_BYTES + 64;
 
-export function encodeReport({ keyId, proof }: Report): Uint8Array {
-  return encodeCbor([keyId, encodePartProof(proof)]);
+export function encodeReport({ keyId, proof, record }: Report): Uint8Array {
+  return encodeCbor([keyId, encodePartProof(proof), ...(record === undefined ? [] : [encodeRecord(record)])]);
 }
 
-/** @throws Refusal `malformed` */
+/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
 export function decodeReport(encoded: Uint8Array): Report {
-  const { keyId, proof } = readReport(
+  const { keyId, proof, record } = readReport(
     decodeCbor(encoded, "report", { maximumLength: REPORT_BYTES, maximumDepth: 1 }),
     "report",
   );
-  return { keyId, proof: decodePartProof(proof) };
+  return { keyId, proof: decodePartProof(proof), ...(record && { record: decodeRecord(record) }) };
 }
 
 /** Cryptography that a proof needs. */

@@ -14,6 +14,8 @@ import {
   policyDigest,
 } from "../../src/custody/directory.js";
 import { type KeyEntry, KeyTree } from "../../src/custody/key-tree.js";
+import { STEP, signMessage } from "../../src/custody/message.js";
+import { type KeyPlan, planId } from "../../src/custody/plan.js";
 import { decodeRecord, encodeRecord, recordDigest } from "../../src/custody/record.js";
 import { nativeSignatures } from "../../src/runtime/device-signatures.js";
 import { create, custodians, hex, planOf } from "./custodians.js";
@@ -131,7 +133,7 @@ describe("an update of a customer's directory", function () {
     const [[keyId, version, , ...rest]] = decodeCbor(records, "records") as [CborValue[]];
     const newer = encodeCbor([[keyId as CborValue, version as CborValue, 99, ...rest]]);
     expect(refusal(() => decodeShortRecords(newer))).to.equal("malformed");
-    expect(decodeShortEntries(newer)).to.deep.equal([{ keyId, digest: recordDigest(record) }]);
+    expect(decodeShortEntries(newer)).to.deep.equal([{ keyId, digest: recordDigest(record), version: 1 }]);
   });
 
   it("needs the signature of every custodian", () => {
@@ -175,6 +177,29 @@ describe("an update of a customer's directory", function () {
     const other = await create(strangers, plan);
     expect(refusal(() => check(update(tree, other, first, 2)))).to.equal("custody-change");
     expect(refusal(() => update(tree, other, undefined, 2))).to.equal("directory-record");
+  });
+
+  it("skips versions that custodians have dealt under the mandate, and no others", async () => {
+    const mandate = { standby: [], silence: 3_600, refresh: 0, isListed: true };
+    const listed = { ...first, record: { ...first.record, plan: { ...first.record.plan, mandate } } };
+    const before = tree.with({ keyId: listed.record.plan.keyId, digest: recordDigest(listed.record) });
+    const outcome = (change: Partial<KeyPlan>, signers = all): string => {
+      const later = { version: 5, previous: new Uint8Array(32), nonce: new Uint8Array(16), ...change };
+      const record = { ...listed.record, plan: { ...listed.record.plan, ...later } };
+      const content = {
+        plan: planId(record.plan),
+        step: STEP.store,
+        transcript: new Uint8Array(32),
+        body: recordDigest(record),
+      };
+      const receipts = signers.map(({ signer }) => signMessage(content, signer));
+      return refusal(() => check(update(before, { record, receipts }, listed, 2)));
+    };
+    expect(outcome({})).to.equal("accepted");
+    expect(outcome({}, all.slice(1)), "without a receipt").to.equal("custody-message");
+    expect(outcome({ policy: { ...first.record.plan.policy, dailyLimit: 7 } })).to.equal("custody-change");
+    expect(outcome({ nonce: new Uint8Array(16).fill(0x80) }), "of the customer").to.equal("custody-change");
+    expect(outcome({ version: 1, previous: null }), "the same number").to.equal("custody-change");
   });
 
   it("needs the record that was signed, with its policy and public key", () => {

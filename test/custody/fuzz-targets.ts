@@ -285,7 +285,12 @@ export const custodyTargets: readonly FuzzTarget[] = [
   ),
   fuzzTarget("decodeSignedPart", [encodeSignedPart(signedPart)], decodeSignedPart, encodeSignedPart),
   fuzzTarget("decodePartProof", [encodePartProof(proof)], decodePartProof, encodePartProof),
-  fuzzTarget("decodeReport", [encodeReport({ keyId: plan.keyId, proof })], decodeReport, encodeReport),
+  fuzzTarget(
+    "decodeReport",
+    [encodeReport({ keyId: plan.keyId, proof }), encodeReport({ keyId: plan.keyId, proof, record })],
+    decodeReport,
+    encodeReport,
+  ),
   fuzzTarget("decodeComplete", [complete, encodeComplete(undefined)], decodeComplete, encodeComplete),
   fuzzTarget(
     "decodeRecordRequest",

@@ -30,7 +30,7 @@ import {
   encodeRunRequest,
   encodeStatusRequest,
 } from "../../custody/requests.js";
-import { type PartProof, encodeReport } from "../../custody/signed-part.js";
+import { type Report, encodeReport } from "../../custody/signed-part.js";
 import { type CompleteRecord, decodeComplete, encodeComplete, encodeRecordRequest } from "../../custody/succession.js";
 import type { Client, ClientOptions } from "../../net/client.js";
 import type { TlsIdentity } from "../../net/tls-identity.js";
@@ -39,7 +39,7 @@ import { nativeSignatures } from "../../runtime/device-signatures.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { type ClientSettings, userOf } from "./client-settings.js";
 import { CustodianConnections } from "./custodian-connections.js";
-import { findSuccessor } from "./following.js";
+import { type Successor, findSuccessor } from "./following.js";
 import { Operations } from "./operations.js";
 import { Ordering } from "./ordering.js";
 import { PART_MILLISECONDS } from "./share-rounds.js";
@@ -57,7 +57,7 @@ export class CustodianClient {
   /** Observations of custodians; without them, custodians are asked in the order of their plans. */
   readonly trust: TrustBook | undefined;
   /** Called when an operation has found the successor of a record. */
-  onSuccessor: ((known: KeyRecord, next: CompleteRecord) => void) | undefined;
+  onSuccessor: ((known: KeyRecord, next: Successor) => void) | undefined;
   /** By the digest of the record that the caller has. */
   readonly #successors = new Map<string, KeyRecord>();
   readonly #connections: CustodianConnections;
@@ -164,7 +164,7 @@ export class CustodianClient {
       const next = isOutdated ? await this.successor(newest) : undefined;
       if (next === undefined) throw error;
       this.#successors.set(name, next.record);
-      this.onSuccessor?.(known, next);
+      this.onSuccessor?.(newest, next);
       return attempt(next.record);
     }
   }
@@ -227,7 +227,7 @@ export class CustodianClient {
   }
 
   /** Returns the newest record that custodians of a known one have completed; undefined if that is the known one. */
-  successor(known: KeyRecord): Promise<CompleteRecord | undefined> {
+  successor(known: KeyRecord): Promise<Successor | undefined> {
     return findSuccessor(known, this.newest.bind(this));
   }
 
@@ -248,8 +248,8 @@ export class CustodianClient {
   }
 
   /** Sends a custodian the proof that another one is dishonest. */
-  async report(target: Target, keyId: Uint8Array, proof: PartProof): Promise<void> {
-    await this.#connections.post(target, PATH.custodyReport, { body: encodeReport({ keyId, proof }) });
+  async report(target: Target, report: Report): Promise<void> {
+    await this.#connections.post(target, PATH.custodyReport, { body: encodeReport(report) });
   }
 
   /**

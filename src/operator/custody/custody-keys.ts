@@ -313,16 +313,27 @@ export async function settle(access: KeyAccess, name: string): Promise<StoredKey
   }
   const { record, unfinished } = stored;
   if (record === undefined || unfinished === undefined) return stored;
+  const { receipts, steps = [] } = unfinished;
   if (directory !== undefined) {
     // A reorganisation could have brought the previous version back.
-    await directory.list(record, unfinished.receipts, unfinished.previous);
-    if (!(await directory.isFinal(record))) return stored;
+    await directory.list(record, receipts, unfinished.previous, steps);
+    if (!(await directory.isFinal(record))) {
+      // The mandate of a new key begins with its receipts, and there are no older shares that they would erase.
+      const early = record.plan.previous === null && record.plan.mandate !== undefined ? unfinished.custodians : [];
+      await Promise.allSettled(early.map((target) => custodians.finish(target, record, receipts)));
+      return stored;
+    }
   }
   const told = await Promise.allSettled(
-    unfinished.custodians.map((target) => custodians.finish(target, record, unfinished.receipts)),
+    unfinished.custodians.map(async (target) => {
+      // One that left early may be unable to verify the newest version. It refuses the steps that it is past.
+      const needed = positionOf(record.plan, target.pin) === undefined ? steps : [];
+      for (const step of needed) await custodians.finish(target, step.record, step.receipts).catch(() => undefined);
+      await custodians.finish(target, record, receipts);
+    }),
   );
   const missing = unfinished.custodians.filter((_, i) => told[i]?.status === "rejected");
-  const settled = { ...stored, unfinished: missing.length === 0 ? undefined : { ...unfinished, custodians: missing } };
+  const settled = { ...stored, unfinished: missing.length === 0 ? undefined : { receipts, custodians: missing } };
   if (missing.length < unfinished.custodians.length) await folder.write(name, settled);
   return settled;
 }
@@ -334,8 +345,9 @@ export async function keepUp(access: KeyAccess): Promise<void> {
     const isToFollow = record?.plan.mandate?.isListed === true && isCustomerOf(access, record);
     // Nobody else can write to the folder meanwhile, so only if there is something to do.
     if (unfinished !== undefined) await folder.alone(() => settle(access, name));
-    else if (isToFollow && (await custodians.successor(record)) !== undefined) {
-      await folder.alone(() => followed(access, name, record));
+    // Also while a custodian has yet to erase its shares: one that was replaced may never answer again.
+    if (isToFollow && (await custodians.successor(record)) !== undefined) {
+      await folder.alone(async () => followed(access, name, await storedRecord(folder, name)));
     }
   }
 }

@@ -20,6 +20,7 @@ import {
 } from "../../custody/directory.js";
 import { KeyTree } from "../../custody/key-tree.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
+import type { CompleteRecord } from "../../custody/succession.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { signatureStruct } from "../../ledger/points.js";
 import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../net/tls-identity.js";
@@ -67,13 +68,29 @@ export class DirectoryClient {
   /**
    * Lists a record that all its custodians have stored; does nothing if it is listed.
    * @param previous the version whose shares were replaced
+   * @param steps versions between the two, which are listed first unless the directory has a later one
    * @throws SwarmkeepError `directory-record` if the directory has another version than `previous`, and the refusals of members;
    * LedgerError
    */
-  async list(record: KeyRecord, receipts: readonly Uint8Array[], previous: KeyRecord | undefined): Promise<void> {
+  async list(
+    record: KeyRecord,
+    receipts: readonly Uint8Array[],
+    previous: KeyRecord | undefined,
+    steps: readonly CompleteRecord[] = [],
+  ): Promise<void> {
+    const path = [...steps, { record, receipts }];
+    for (const [i, step] of path.entries()) await this.#listStep(step, path[i - 1]?.record ?? previous, path.slice(i));
+  }
+
+  /** @param done does nothing if one of these is listed */
+  async #listStep(
+    { record, receipts }: CompleteRecord,
+    previous: KeyRecord | undefined,
+    done: readonly CompleteRecord[],
+  ): Promise<void> {
     await this.#change(async (state) => {
       const listed = state.entries.get(hexlify(record.plan.keyId))?.digest;
-      if (listed !== undefined && equalBytes(listed, recordDigest(record))) return;
+      if (listed !== undefined && done.some((one) => equalBytes(listed, recordDigest(one.record)))) return;
       const isFirst = listed === undefined;
       if (!isFirst && (previous === undefined || !equalBytes(listed, recordDigest(previous))))
         throw otherVersion(record);

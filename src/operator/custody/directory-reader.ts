@@ -8,10 +8,10 @@ import { hexlify } from "ethers";
 
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
 import { decodeCbor, encodeCbor } from "../../certificate/cbor.js";
-import { bytes, list, tuple, uint } from "../../certificate/reader.js";
+import { bytes, extendedTuple, list, tuple, uint } from "../../certificate/reader.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { type AnchoredPositions, anchorId, decodeAnchors } from "../../custody/audit-anchor.js";
-import { decodeShortEntries } from "../../custody/directory.js";
+import { type ListedEntry, decodeShortEntries } from "../../custody/directory.js";
 import { type KeyEntry, KeyTree } from "../../custody/key-tree.js";
 import { hasCustomerNonce } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
@@ -26,8 +26,8 @@ import type { DirectoryMesh } from "./key-folder.js";
 export interface DirectoryState {
   /** 0 before the first update. */
   readonly version: number;
-  /** By the key's id in hexadecimal. */
-  readonly entries: ReadonlyMap<string, KeyEntry>;
+  /** By the key's id in hexadecimal. Files of earlier programs have no versions of keys. */
+  readonly entries: ReadonlyMap<string, KeyEntry & Partial<ListedEntry>>;
 }
 
 /** `current`: the directory has this record. `other`: it has another version of the key. `unlisted`: it has none. */
@@ -40,7 +40,11 @@ const NOTHING: DirectoryState = { version: 0, entries: new Map() };
 
 const readKnown = tuple({
   version: uint(),
-  entries: list(tuple<KeyEntry>({ keyId: bytes(16), digest: bytes(32) }), 0, 1_000_000),
+  entries: list(
+    extendedTuple<KeyEntry, { version: number }>({ keyId: bytes(16), digest: bytes(32) }, { version: uint() }),
+    0,
+    1_000_000,
+  ),
 });
 
 function listingIn({ entries }: DirectoryState, record: KeyRecord): Listing {
@@ -97,18 +101,20 @@ export class DirectoryReader {
     );
   }
 
-  /** Whether custodians have dealt a record from the listed one. It is usable before the customer has listed it. */
+  /** Whether custodians have dealt a record after the listed one. It is usable before the customer has listed it. */
   async #followsByMandate({ plan }: KeyRecord): Promise<boolean> {
-    const listed = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(hexlify(plan.keyId))?.digest;
+    const listed = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(hexlify(plan.keyId));
     const isMandated = plan.mandate?.isListed === true && !hasCustomerNonce(plan);
-    return isMandated && listed !== undefined && plan.previous !== null && equalBytes(listed, plan.previous);
+    if (!isMandated || listed === undefined || plan.previous === null) return false;
+    return equalBytes(listed.digest, plan.previous) || plan.version > (listed.version ?? Infinity) + 1;
   }
 
   /** Reads the newest state from the ledger. @throws LedgerError */
   async newest(customer: Uint8Array): Promise<DirectoryState> {
     const name = hexlify(customer);
     const before = this.#known.get(name)?.state ?? (await this.#stored(name));
-    const state = (await this.#update(name, before)) ?? (await this.#update(name, NOTHING));
+    const hasVersions = [...before.entries.values()].every(({ version }) => version !== undefined);
+    const state = (hasVersions ? await this.#update(name, before) : undefined) ?? (await this.#update(name, NOTHING));
     if (state === undefined) {
       throw new LedgerError(
         "bad-answer",
@@ -241,7 +247,11 @@ export class DirectoryReader {
 
   async #store(customer: string, { version, entries }: DirectoryState): Promise<void> {
     await makeFolder(this.#folder);
-    const rows = [...entries.values()].map(({ keyId, digest }) => [keyId, digest]);
+    const rows = [...entries.values()].map((one) => [
+      one.keyId,
+      one.digest,
+      ...(one.version === undefined ? [] : [one.version]),
+    ]);
     await writeAtomically(this.#file(customer), encodeCbor([version, rows]));
   }
 }

@@ -3,12 +3,17 @@ import { equalBytes } from "../../crypto/bytes.js";
 import type { Target } from "../../custody/mandate.js";
 import { supersedes } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
-import { type CompleteRecord, isSuccessor } from "../../custody/succession.js";
+import { type CompleteRecord, descendsByMandate, isSuccessor } from "../../custody/succession.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
-import type { KeyFolder } from "./key-folder.js";
+import { type KeyFolder, MAXIMUM_UNLISTED } from "./key-folder.js";
 
 /** Changes of custodians that a client follows at once. */
 const MAXIMUM_STEPS = 64;
+
+export interface Successor extends CompleteRecord {
+  /** Records that lead to it from the known one, the oldest first: each is a successor of the previous one. */
+  readonly steps: readonly CompleteRecord[];
+}
 
 /**
  * Returns the newest record that custodians of a known one have completed; undefined if that is the known one.
@@ -17,7 +22,7 @@ const MAXIMUM_STEPS = 64;
 export async function findSuccessor(
   known: KeyRecord,
   newest: (target: Target, keyId: Uint8Array, version?: number) => Promise<CompleteRecord | undefined>,
-): Promise<CompleteRecord | undefined> {
+): Promise<Successor | undefined> {
   /** Later records that custodians of a known one have, unverified, the newest first. */
   const laterThan = async ({ plan }: KeyRecord, version?: number): Promise<CompleteRecord[]> => {
     const answers = await Promise.allSettled(plan.custodians.map((target) => newest(target, plan.keyId, version)));
@@ -28,18 +33,19 @@ export async function findSuccessor(
         ({ record: a }, { record: b }) => Number(supersedes(b.plan, a.plan)) - Number(supersedes(a.plan, b.plan)),
       );
   };
-  let last: CompleteRecord | undefined;
+  const path: CompleteRecord[] = [];
   for (let i = 0; i < MAXIMUM_STEPS; i++) {
-    const before = last?.record ?? known;
+    const before = path.at(-1)?.record ?? known;
     const later = await laterThan(before);
     // Too few of the custodians that this client knows are left: they lead it there step by step.
     const isLost = later.length > 0 && !later.some((one) => isValidSuccessor(one, before));
     const found = isLost ? await laterThan(before, before.plan.version) : later;
     const next = found.find((one) => isValidSuccessor(one, before));
-    if (next === undefined) return last;
-    last = next;
+    if (next === undefined) break;
+    path.push(next);
   }
-  return last;
+  const last = path.pop();
+  return last && { ...last, steps: path };
 }
 
 /** False for a record whose receipts are not valid. */
@@ -59,15 +65,30 @@ export async function storeSuccessor(
   folder: KeyFolder,
   name: string,
   known: KeyRecord,
-  { record, receipts }: CompleteRecord,
+  next: Successor,
 ): Promise<void> {
-  const isToList = record.plan.mandate?.isListed === true && equalBytes(record.plan.customer, folder.identity.pin);
-  const unfinished = isToList ? { receipts, custodians: toldOf(record, known), previous: known } : undefined;
-  await folder.write(name, { record, pending: undefined, unfinished });
+  const { plan } = next.record;
+  // The customer's signature must not be available for other terms than those that it has set.
+  const isMandated = [...next.steps, next].every(({ record }) => descendsByMandate(record.plan, known.plan));
+  if (!isMandated || plan.mandate?.isListed !== true || !equalBytes(plan.customer, folder.identity.pin))
+    return folder.write(name, { record: next.record, pending: undefined, unfinished: undefined });
+  // The known version may not be listed either.
+  const { previous, steps: earlier = [], receipts: own = [] } = (await folder.read(name)).unfinished ?? {};
+  const unlisted = previous === undefined ? [] : [...earlier, { record: known, receipts: own }];
+  // Later ones are followed once these are listed.
+  const steps = [...unlisted, ...next.steps, next].slice(0, MAXIMUM_UNLISTED + 1);
+  const { record, receipts } = steps.pop() as CompleteRecord;
+  const first = previous ?? known;
+  const custodians = toldOf(record, first, ...steps.map((one) => one.record));
+  await folder.write(name, {
+    record,
+    pending: undefined,
+    unfinished: { receipts, custodians, previous: first, steps },
+  });
 }
 
 /** Stores the successor under each name that the key has in the folder, unless it changed in the meantime. */
-export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next: CompleteRecord): Promise<void> {
+export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next: Successor): Promise<void> {
   await folder.alone(async () => {
     for (const { name, record, pending } of await folder.all()) {
       if (record === undefined || pending !== undefined) continue;
@@ -77,9 +98,10 @@ export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next:
 }
 
 /** Those that have to know when a version is complete: its custodians, those that it has no more, and those on standby. */
-export function toldOf({ plan }: KeyRecord, previous: KeyRecord | undefined): Target[] {
-  const standby = plan.mandate?.standby ?? [];
-  const others = [...plan.custodians, ...standby];
-  const left = (previous?.plan.custodians ?? []).filter(({ pin }) => !others.some((one) => equalBytes(one.pin, pin)));
-  return [...plan.custodians, ...left, ...standby].map(({ pin, endpoint }) => ({ pin, endpoint }));
+export function toldOf({ plan }: KeyRecord, ...earlier: readonly (KeyRecord | undefined)[]): Target[] {
+  const former = earlier.flatMap((one) => one?.plan.custodians ?? []);
+  const all = [...plan.custodians, ...(plan.mandate?.standby ?? []), ...former];
+  return all
+    .filter(({ pin }, i) => all.findIndex((one) => equalBytes(one.pin, pin)) === i)
+    .map(({ pin, endpoint }) => ({ pin, endpoint }));
 }

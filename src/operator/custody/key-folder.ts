@@ -29,6 +29,7 @@ import type { AgreedKey } from "../../custody/ceremony.js";
 import { MAXIMUM_INPUT_BYTES } from "../../custody/message.js";
 import type { Target } from "../../custody/mandate.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../../custody/record.js";
+import type { CompleteRecord } from "../../custody/succession.js";
 import type { TrustInputs } from "../../custody/trust.js";
 import { type WeightInputs, weighCustodians } from "../../custody/weights.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../net/tls-identity.js";
@@ -76,34 +77,43 @@ export interface StoredKey {
         readonly custodians: readonly Target[];
         /** The version before, if the ledger lists the key: a reorganisation can bring it back. */
         readonly previous?: KeyRecord;
+        /** Versions between `previous` and `record` that may have to be listed first, the oldest first. */
+        readonly steps?: readonly CompleteRecord[];
       }
     | undefined;
 }
 
+/** Of `unfinished.steps`. */
+export const MAXIMUM_UNLISTED = 8;
+
 const encodedRecord = bytes(1, 32_768);
 const messages = list(bytes(1, MAXIMUM_INPUT_BYTES), 1, MAXIMUM_COMMITTEE);
-const readStored = tuple({
-  record: nullable(encodedRecord),
-  pending: nullable(
-    extendedTuple<{ record: Uint8Array; verdicts: Uint8Array[] }, { receipts: Uint8Array[] }>(
-      { record: encodedRecord, verdicts: messages },
-      { receipts: messages },
+const readSteps = list(tuple({ record: encodedRecord, receipts: messages }), 1, MAXIMUM_UNLISTED);
+const readStored = extendedTuple(
+  {
+    record: nullable(encodedRecord),
+    pending: nullable(
+      extendedTuple<{ record: Uint8Array; verdicts: Uint8Array[] }, { receipts: Uint8Array[] }>(
+        { record: encodedRecord, verdicts: messages },
+        { receipts: messages },
+      ),
     ),
-  ),
-  unfinished: nullable(
-    extendedTuple<
-      { receipts: Uint8Array[]; custodians: { pin: Uint8Array; endpoint: Uint8Array }[] },
-      { previous: Uint8Array }
-    >(
-      {
-        receipts: messages,
-        // Those of two versions, and those on standby.
-        custodians: list(tuple({ pin: bytes(32), endpoint: bytes(1, 255) }), 1, 3 * MAXIMUM_COMMITTEE),
-      },
-      { previous: encodedRecord },
+    unfinished: nullable(
+      extendedTuple<
+        { receipts: Uint8Array[]; custodians: { pin: Uint8Array; endpoint: Uint8Array }[] },
+        { previous: Uint8Array }
+      >(
+        {
+          receipts: messages,
+          // Those of two versions, and those on standby.
+          custodians: list(tuple({ pin: bytes(32), endpoint: bytes(1, 255) }), 1, 3 * MAXIMUM_COMMITTEE),
+        },
+        { previous: encodedRecord },
+      ),
     ),
-  ),
-});
+  },
+  { steps: readSteps },
+);
 
 /**
  * Creates the client's key; a second run keeps it.
@@ -299,7 +309,10 @@ export class KeyFolder {
 
   #decode(content: Uint8Array): StoredKey {
     const limits = { maximumLength: 1 << 20, maximumDepth: 5 };
-    const { record, pending, unfinished } = readStored(decodeCbor(Uint8Array.from(content), "key", limits), "key");
+    const { record, pending, unfinished, steps } = readStored(
+      decodeCbor(Uint8Array.from(content), "key", limits),
+      "key",
+    );
     return {
       record: record === null ? undefined : decodeRecord(record),
       pending: pending === null ? undefined : { ...pending, record: decodeRecord(pending.record) },
@@ -308,6 +321,7 @@ export class KeyFolder {
           ? undefined
           : {
               ...(unfinished.previous === undefined ? {} : { previous: decodeRecord(unfinished.previous) }),
+              ...(steps && { steps: steps.map((one) => ({ ...one, record: decodeRecord(one.record) })) }),
               receipts: unfinished.receipts,
               custodians: unfinished.custodians.map(({ pin, endpoint }) => ({
                 pin,
@@ -332,6 +346,7 @@ export class KeyFolder {
   async write(name: string, { record, pending, unfinished }: StoredKey): Promise<void> {
     await makeFolder(join(this.path, FILE.keys));
     const encoder = new TextEncoder();
+    const steps = (unfinished?.steps ?? []).map((one) => [encodeRecord(one.record), [...one.receipts]]);
     const content = encodeCbor([
       record === undefined ? null : encodeRecord(record),
       pending === undefined
@@ -348,6 +363,7 @@ export class KeyFolder {
             unfinished.custodians.map(({ pin, endpoint }) => [pin, encoder.encode(endpoint)]),
             ...(unfinished.previous === undefined ? [] : [encodeRecord(unfinished.previous)]),
           ],
+      ...(steps.length === 0 ? [] : [steps]),
     ]);
     await writeAtomically(this.#file(name), content);
   }

@@ -20,11 +20,11 @@ import { nativeSignatures } from "../../runtime/device-signatures.js";
 import type { Logger } from "../../runtime/log.js";
 import type { Custodian } from "./custodian.js";
 import type { Mandates } from "./mandates.js";
-import { type HeldVersion, type ShareVault, hex } from "./share-vault.js";
+import { type HeldVersion, type ShareVault, hex, versionOf } from "./share-vault.js";
 
 export interface CaretakerOptions {
   readonly custodian: Pick<Custodian, "run" | "finish">;
-  readonly vault: Pick<ShareVault, "mandated">;
+  readonly vault: Pick<ShareVault, "mandated" | "key" | "inTurn">;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
   readonly clock: Clock;
@@ -165,6 +165,14 @@ export class Caretaker {
     const before = custodians.filter((_, i) => i < position && !reasons.has(i)).length;
     if (now - since < before * TURN_SECONDS || now - tried < RETRY_SECONDS) return;
     this.#due.set(id, { since, change, tried: now });
+    if (mandate.isListed && (await mandates.isReplacedAfter(held.record))) return;
+    if (mandate.isListed && reasons.size === 0 && (await this.#awaitsListing(held.record))) {
+      log.warn(
+        { key: id },
+        "the refresh of a custody key waits until the customer has had older shares erased (`swarmkeep keys agent`)",
+      );
+      return;
+    }
 
     const standby = reasons.size === 0 ? [] : await this.#prepare(id, held, [...reasons.keys()]);
     if (standby.length < reasons.size) {
@@ -187,16 +195,33 @@ export class Caretaker {
     );
   }
 
+  /**
+   * Whether other custodians still have the previous version, and so refuse a refresh. One that came from standby cannot see that in its own
+   * files.
+   */
+  async #awaitsListing({ plan: { keyId, previous, custodians } }: KeyRecord): Promise<boolean> {
+    if (previous === null) return false;
+    const others = custodians.filter(({ pin }) => !equalBytes(pin, this.#options.identity.pin));
+    const answers = await Promise.allSettled(others.map((target) => this.#client.status(target, keyId)));
+    return answers.some(
+      (one) => one.status === "fulfilled" && one.value.records.some((digest) => equalBytes(digest, previous)),
+    );
+  }
+
   /** Gives the other custodians the proofs, and finds custodians on standby that know the newest record. */
   async #prepare(id: string, { record, receipts }: HeldVersion, replaced: readonly number[]): Promise<Target[]> {
     const { plan } = record;
-    const { identity } = this.#options;
+    const { identity, vault } = this.#options;
     const staying = plan.custodians.filter((one, i) => !replaced.includes(i) && !equalBytes(one.pin, identity.pin));
     const proofs = await this.#options.mandates.proofs(id);
+    const kept = await vault.inTurn(id, () => vault.key(id));
+    const reports = proofs.map((proof) => {
+      const about = kept && versionOf(kept, proof.record)?.record;
+      const isEarlier = about !== undefined && about.plan.version < plan.version;
+      return { keyId: plan.keyId, proof, ...(isEarlier && { record: about }) };
+    });
     // A proof can be about an older version that they do not have any more.
-    await Promise.allSettled(
-      staying.flatMap((target) => proofs.map((proof) => this.#client.report(target, plan.keyId, proof))),
-    );
+    await Promise.allSettled(staying.flatMap((target) => reports.map((report) => this.#client.report(target, report))));
     const ready = await Promise.all(
       (plan.mandate?.standby ?? []).map((target) =>
         this.#finish(target, { record, receipts }).then(

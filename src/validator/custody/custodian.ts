@@ -54,18 +54,19 @@ import { SwarmkeepError } from "../../statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import {
   afterCompletion,
+  canFollowListed,
   expectCustomer,
   expectHeld,
   expectRoom,
   expectStaying,
   isNextCustomer,
-  isOldest,
   isParty,
   isUser,
   isWithoutShares,
   keyExists,
   newest,
   ownRemoval,
+  reportedRecord,
   versionUnknown,
   withVersion,
   withoutShares,
@@ -203,8 +204,7 @@ export class Custodian {
       throw notPermitted();
     }
     const { record, stored = 0, receipts = [] } = held;
-    // If the ledger lists the key, an older version here is still the listed one, which the next version has to follow.
-    const canFollow = !plan.mandate?.isListed || isOldest(record, kept);
+    const canFollow = !plan.mandate?.isListed || canFollowListed(plan, record, kept);
     if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
     if (!isOfCustomer) throw notPermitted();
     expectApproved(kept?.changes ?? [], plan, record.plan, this.nowSeconds());
@@ -263,16 +263,13 @@ export class Custodian {
   }
 
   /** Keeps a proof that another custodian of a key is dishonest, and has it replaced if the key has a mandate. */
-  async report(body: Uint8Array): Promise<void> {
-    const { keyId, proof } = decodeReport(body);
+  async report(body: Uint8Array, user: Uint8Array): Promise<void> {
+    const report = decodeReport(body);
     const { vault, mandates, onAccused } = this.#options;
-    const id = hex(keyId);
-    const isNew = await vault.inTurn(id, async () => {
-      const kept = await vault.key(id);
-      const held = kept && versionOf(kept, proof.record);
-      if (held === undefined) throw versionUnknown();
-      return mandates.accuse(held.record, proof);
-    });
+    const id = hex(report.keyId);
+    const isNew = await vault.inTurn(id, async () =>
+      mandates.accuse(reportedRecord(report, await vault.key(id), user), report.proof),
+    );
     if (isNew) onAccused?.(id);
   }
 

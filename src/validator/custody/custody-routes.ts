@@ -66,7 +66,7 @@ export function custodyRoutes(custodian: Custodian, calling?: CallerOptions): Ro
 function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
   return new Map<string, Answer>([
     ...[...operationHandlers(custodian.operations)].map(([path, { answer }]) => [path, answer] as const),
-    [PATH.custodyReport, (body) => custodian.report(body).then(() => encodeCbor(null))],
+    [PATH.custodyReport, (body, user) => custodian.report(body, user).then(() => encodeCbor(null))],
     [PATH.custodyRecord, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
     [PATH.custodyBeacon, (body, user) => custodian.beacons.answer(body, user)],
     [PATH.custodyStatus, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],

@@ -12,9 +12,10 @@ import {
 } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import type { HeldKey } from "../../custody/run.js";
+import type { Report } from "../../custody/signed-part.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
-import { HANDOVER_VERSIONS, type KeptKey, MAXIMUM_VERSIONS, versionOf } from "./share-vault.js";
+import { HANDOVER_VERSIONS, type KeptKey, MAXIMUM_VERSIONS, newestComplete, versionOf } from "./share-vault.js";
 
 /**
  * Versions with the same number that custodians may deal without the customer. The other places are for the customer's own: otherwise a
@@ -85,9 +86,40 @@ export function afterCompletion(
   return { ...kept, versions, ...(isChanged && { changes: [] }) };
 }
 
-/** Whether a custodian has no older version than this one. */
-export function isOldest({ plan }: KeyRecord, kept: KeptKey | undefined): boolean {
-  return (kept?.versions ?? []).every(({ record }) => record.plan.version >= plan.version);
+/**
+ * Whether a plan under the mandate may follow a version of a key that the ledger lists. Older versions stay until the customer has listed
+ * a later one. Until then custodians are still replaced, but no further refresh takes up a place: it would erase no share.
+ */
+export function canFollowListed(plan: KeyPlan, { plan: before }: KeyRecord, kept: KeptKey | undefined): boolean {
+  const versions = kept?.versions ?? [];
+  // It could bring back a custodian that was replaced.
+  if ((newestComplete({ versions })?.record.plan.version ?? 0) > before.version) return false;
+  const plans = versions.map(({ record }) => record.plan);
+  const oldest = Math.min(...plans.map(({ version }) => version));
+  if (before.version === oldest) return true;
+  const isRefresh = plan.custodians.every(({ pin }) => positionOf(before, pin) !== undefined);
+  // The ledger may list a version of the customer that is not complete here. One with a higher number would supersede it.
+  const isOvertaking = plans.some((one) => one.version > oldest && hasCustomerNonce(one));
+  return !isRefresh && !isOvertaking;
+}
+
+/**
+ * The version that a report is about. Clients use the listed one, which a custodian from standby never had: it accepts that record from
+ * another custodian, since the accused one has signed its digest.
+ * @throws SwarmkeepError `custody-version`
+ */
+export function reportedRecord(
+  { keyId, proof, record }: Report,
+  kept: KeptKey | undefined,
+  user: Uint8Array,
+): KeyRecord {
+  if (kept === undefined) throw versionUnknown();
+  const held = versionOf(kept, proof.record);
+  if (held !== undefined) return held.record;
+  const { plan } = (newestComplete(kept) ?? newest(kept)).record;
+  const isAccepted = plan.mandate?.isListed === true && positionOf(plan, user) !== undefined;
+  if (!isAccepted || record === undefined || !equalBytes(record.plan.keyId, keyId)) throw versionUnknown();
+  return record;
 }
 
 /** @throws SwarmkeepError `custody-customer` */
@@ -159,7 +191,8 @@ export function expectRoom(others: readonly HeldKey[], { version, customer }: Ke
   const beside = others.filter(({ record }) => record.plan.version >= version).length;
   const isHandover = !equalBytes(others[0]?.record.plan.customer ?? customer, customer);
   const room = MAXIMUM_VERSIONS + (isHandover ? HANDOVER_VERSIONS : 0);
-  if (others.length < room && (isOfCustomer || beside < MAXIMUM_MANDATED)) return;
+  // The last place is the customer's.
+  if (isOfCustomer ? others.length < room : others.length < room - 1 && beside < MAXIMUM_MANDATED) return;
   throw new SwarmkeepError(`this custodian has ${others.length} versions of the key that are not finished`, {
     kind: "refused",
     code: "custody-versions",

@@ -6,7 +6,7 @@ import type { DeviceSignatures } from "../../certificate/signatures.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { pinOfKey } from "../../custody/message.js";
 import { type KeyPlan, positionOf, supersedes } from "../../custody/plan.js";
-import type { KeyRecord } from "../../custody/record.js";
+import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { type PartProof, culpritOfPart } from "../../custody/signed-part.js";
 import { type CompleteRecord, isSuccessor, replacedByMandate } from "../../custody/succession.js";
 import { blstBls } from "../../runtime/blst.js";
@@ -122,6 +122,11 @@ export class Mandates {
     return this.#options.files.steps(id);
   }
 
+  /** Whether this custodian was replaced after a version. It keeps its shares of a listed key until the customer has them erased. */
+  async isReplacedAfter({ plan }: KeyRecord): Promise<boolean> {
+    return (await this.steps(hex(plan.keyId))).some(({ record }) => record.plan.version > plan.version);
+  }
+
   /**
    * Keeps the last record with each set of custodians, and the one by which this custodian has left. Otherwise clients that were away
    * could not verify the newest one once too few of the custodians that they know are left.
@@ -131,7 +136,9 @@ export class Mandates {
     const { plan } = next.record;
     const isSameSet = ({ record }: CompleteRecord): boolean =>
       record.plan.custodians.every(({ pin }) => positionOf(plan, pin) !== undefined);
-    const before = versions.findLast(({ record }) => record.plan.version < plan.version);
+    const before =
+      versions.find(({ record }) => plan.previous !== null && equalBytes(recordDigest(record), plan.previous)) ??
+      versions.findLast(({ record }) => record.plan.version < plan.version);
     if (plan.mandate === undefined || before === undefined || isSameSet(before)) return;
     const id = hex(plan.keyId);
     const steps = await this.steps(id);

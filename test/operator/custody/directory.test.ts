@@ -7,9 +7,14 @@ import { Wallet, getBytes } from "ethers";
 import { network } from "hardhat";
 
 import type { Target } from "../../../src/custody/mandate.js";
+import { STEP } from "../../../src/custody/message.js";
+import { encodePlan } from "../../../src/custody/plan.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../../../src/custody/record.js";
+import { encodeRunRequest } from "../../../src/custody/requests.js";
+import { mandatedPlan } from "../../../src/custody/succession.js";
 import { anchorLogs } from "../../../src/operator/custody/anchoring.js";
 import { auditKey } from "../../../src/operator/custody/audit.js";
+import { CustodianClient } from "../../../src/operator/custody/custodian-client.js";
 import { DirectoryClient } from "../../../src/operator/custody/directory-client.js";
 import { DirectoryReader } from "../../../src/operator/custody/directory-reader.js";
 import {
@@ -21,6 +26,7 @@ import {
   settle,
   usableRecord,
 } from "../../../src/operator/custody/custody-keys.js";
+import { type Successor, storeSuccessor } from "../../../src/operator/custody/following.js";
 import type { DirectoryMesh } from "../../../src/operator/custody/key-folder.js";
 import { PATH } from "../../../src/protocol/api.js";
 import { blstBls } from "../../../src/runtime/blst.js";
@@ -35,7 +41,7 @@ import { type Served, serve } from "../../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { TEST_MESH } from "../../runtime/test-mesh-file.js";
 import { asRecovery, recoveryFile } from "./approving.js";
-import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
 
 describe("the ledger's directory of custody keys", function () {
   this.timeout(240_000);
@@ -321,5 +327,134 @@ describe("the ledger's directory of custody keys", function () {
         .map(({ problem, custodian }) => [problem, custodian?.endpoint]),
     ).to.deep.equal([["truncated", liar.endpoint]]);
     expect(findings[0]?.detail).to.include("on the ledger since epoch 1");
+  });
+
+  describe("while the customer runs no program", () => {
+    const REFRESH = 30 * 86_400;
+    const MESSAGE = new TextEncoder().encode("a message");
+    let own: CustodianServer[];
+    /** By number, from 1. */
+    const versions: KeyRecord[] = [];
+
+    const server = (i: number): CustodianServer => own[i] as CustodianServer;
+    const version = (number: number): KeyRecord => versions[number] as KeyRecord;
+    const targetOf = (i: number): Target => ({ pin: server(i).identity.pin, endpoint: server(i).endpoint });
+    const revoke = (i: number): void => void revokedPins.add(Buffer.from(server(i).identity.pin).toString("hex"));
+    const heldBy = async (i: number, { plan }: KeyRecord): Promise<readonly Uint8Array[]> =>
+      (await client.custodians.status(targetOf(i), plan.keyId)).records;
+    /** Has a custodian look after its keys, also after its turn has come. Returns the holders of the newest version. */
+    const look = async (i: number): Promise<number[]> => {
+      await server(i).caretaker?.look();
+      await clock.advance(300_000);
+      await server(i).caretaker?.look();
+      const known = versions.at(-1) as KeyRecord;
+      const record = (await client.custodians.successor(known))?.record ?? known;
+      versions[record.plan.version] = record;
+      return record.plan.custodians.map(({ endpoint }) => own.findIndex((one) => one.endpoint === endpoint));
+    };
+    /** The answer of a custodian to the first step of a plan under the mandate. */
+    const joins = (
+      i: number,
+      before: KeyRecord,
+      replaced: readonly (readonly [number, Target])[],
+    ): Promise<unknown> => {
+      const plan = encodePlan(mandatedPlan(before, new Map(replaced), new Uint8Array(16)));
+      const body = encodeRunRequest({ plan, step: STEP.join, messages: [] });
+      return codeOf((async () => server(i).custodian?.run(body, server(i).identity.pin))());
+    };
+
+    before(async () => {
+      own = await startCustodians(join(path, "alone"), 6, [client.pin], clock);
+      const mandate = { standby: [3, 4, 5].map(targetOf), silence: 366 * 86_400, refresh: REFRESH };
+      // Its block is not final when the command ends.
+      versions[1] = await createKey(access, "alone", {
+        ...newKey(own.slice(0, 3), 2, client.folder.identity.pin),
+        mandate,
+      });
+    });
+    after(async () => {
+      revokedPins.clear();
+      for (const one of own) await one.stop();
+    });
+
+    it("custodians refresh the key once, and replace one another after that", async () => {
+      await clock.advance(REFRESH * 1_000);
+      expect(await look(0)).to.deep.equal([0, 1, 2]);
+      expect(versions.at(-1)?.plan.version, "refreshed").to.equal(2);
+      revoke(1);
+      expect(await look(0)).to.deep.equal([0, 3, 2]);
+      // In the listed version, which custodian 3 never had.
+      server(2).lie();
+      await server(1).stop();
+      const accused = new Promise<void>((resolve) => (server(0).onAccused = resolve));
+      const stale = new CustodianClient(client.folder.identity);
+      stale.successor = async () => undefined;
+      expect(await codeOf(stale.sign(version(1), MESSAGE))).to.equal("custody-too-few");
+      await accused.finally(() => stale.close());
+      await server(1).start();
+      await server(2).stop();
+      expect(await look(0)).to.deep.equal([0, 3, 4]);
+      expect(await heldBy(0, version(1)), "no share is erased").to.deep.equal(versions.slice(1).map(recordDigest));
+      expect(await access.directory.reader.listingOf(version(1))).to.equal("current");
+      expect(await codeOf(access.directory.reader.expectListed(version(4)))).to.equal("it worked");
+      const signature = await client.custodians.sign(version(4), MESSAGE);
+      expect(nativeSignatures.verifyEd25519(version(1).keys.ed25519, MESSAGE, signature)).to.equal(true);
+    });
+
+    it("they neither refresh it again nor go back to an earlier version", async () => {
+      await clock.advance(REFRESH * 1_000);
+      expect(await joins(0, version(4), []), "a refresh").to.equal("custody-mandate");
+      expect(await joins(0, version(1), []), "of the listed version").to.equal("custody-mandate");
+      // One from standby, and one that was replaced and would replace another one.
+      revokedPins.clear();
+      revoke(2);
+      for (const i of [4, 1]) {
+        const runs = join(server(i).folder, "custody", "runs");
+        const before = await readdir(runs);
+        await look(i);
+        expect(await readdir(runs), `runs of custodian ${i}`).to.deep.equal(before);
+      }
+      expect(versions.at(-1)?.plan.version).to.equal(4);
+    });
+
+    it("the customer lists all that it has missed, and older shares are erased once that is final", async () => {
+      // An operation has stored version 2 without listing it.
+      const second = (await client.custodians.newest(targetOf(0), version(1).plan.keyId, 1)) as Successor;
+      expect(second.record.plan.version).to.equal(2);
+      await storeSuccessor(client.folder, "alone", version(1), { ...second, steps: [] });
+      await storeSuccessor(
+        client.folder,
+        "alone",
+        version(2),
+        (await client.custodians.successor(version(2))) as Successor,
+      );
+      await keepUp(access);
+      expect(await access.directory.reader.listingOf(version(4))).to.equal("current");
+      expect(await codeOf(access.directory.reader.expectListed(version(3)))).to.equal("record-outdated");
+      expect(await heldBy(0, version(1)), "before it is final").to.have.length(4);
+      await mine();
+      await keepUp(access);
+      for (const i of [0, 3, 4]) expect(await heldBy(i, version(1))).to.deep.equal([recordDigest(version(4))]);
+      expect(await sharesAt(server(1)), "of the first one that was replaced").to.equal(0);
+    });
+
+    it("it lists later versions too, although a custodian that was replaced never answers", async () => {
+      expect((await client.folder.read("alone")).unfinished?.custodians).to.deep.equal([targetOf(2)]);
+      await look(0);
+      revoke(4);
+      expect(await look(0)).to.deep.equal([0, 3, 5]);
+      const before = await access.directory.reader.newest(client.folder.identity.pin);
+      await keepUp(access);
+      expect(await access.directory.reader.listingOf(version(6))).to.equal("current");
+      const after = await access.directory.reader.newest(client.folder.identity.pin);
+      expect(after.version - before.version, "updates for a refresh and a repair").to.equal(1);
+    });
+
+    it("it does not list other terms than its own", async () => {
+      const { plan, keys } = version(6);
+      const record = { keys, plan: { ...plan, version: 7, policy: { ...plan.policy, dailyLimit: 7 } } };
+      await storeSuccessor(client.folder, "alone", version(6), { record, receipts: [new Uint8Array(1)], steps: [] });
+      expect((await client.folder.read("alone")).unfinished).to.equal(undefined);
+    });
   });
 });
