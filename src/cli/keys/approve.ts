@@ -57,9 +57,13 @@ export function registerApprove(group: Command): void {
           }
           const approved = requestsFor(requests, digests, access.custodians.user);
           for (const one of approved) await approveOperation(access, record, one);
+          // The requests were read before this approval, so their numbers of approvals are out of date.
+          const lines = approved.map(
+            (one) => `approved  ${subjectOf(one)}  ${Buffer.from(one.digest).toString("hex")}`,
+          );
           context.print(
             { name, approved: approved.map(describeRequest) },
-            approved.map((one) => `approved  ${lineOf(one)}`).join("\n"),
+            [...lines, "next      the user that asked repeats its command within a day"].join("\n"),
           );
         });
       }),
@@ -92,7 +96,10 @@ function describeRequest({ action, user, digest, asked, approvals }: OperationRe
   };
 }
 
-function lineOf({ action, user, digest, asked, approvals }: OperationRequest): string {
-  const sha256 = Buffer.from(digest).toString("hex");
-  return `${when(asked)}  ${action.padEnd(7)}  by ${describeUser(user).slice(0, 18)}  ${approvals.length} approvals  ${sha256}`;
+function subjectOf({ action, user, asked }: OperationRequest): string {
+  return `${when(asked)}  ${action.padEnd(7)}  by ${describeUser(user).slice(0, 18)}`;
+}
+
+function lineOf(request: OperationRequest): string {
+  return `${subjectOf(request)}  ${request.approvals.length} approvals  ${Buffer.from(request.digest).toString("hex")}`;
 }

@@ -111,6 +111,11 @@ export function changeState({ missing, due }: Pick<PendingChange, "missing" | "d
   return `awaits ${missing} more ${missing === 1 ? "approval" : "approvals"}, and then the delay`;
 }
 
+/** The state of a change and its differences, in one line. */
+export function changeText(record: KeyRecord, change: Pick<PendingChange, "plan" | "missing" | "due">): string {
+  return `${differences(record.plan, change.plan).join(", ")}: ${changeState(change)}`;
+}
+
 /** Lines with each setting that a change removes (-) and adds (+). */
 export function differences(before: KeyPlan, next: KeyPlan): string[] {
   const [was, is] = [before, next].map(settingsOf) as [string[], string[]];
@@ -134,17 +139,19 @@ function settingsOf(plan: KeyPlan): string[] {
   );
 }
 
+/** @param brief fields that replace those of `more` in the text for people */
 export function printKey(
   context: CommandContext,
   name: string,
   record: KeyRecord,
   more: { readonly [key: string]: Printable } = {},
+  brief: { readonly [key: string]: Printable } = {},
 ): void {
   const fields = { name, ...describeKey(name, record), ...more };
   // With an empty line between custodians.
   context.print(
     fields,
-    describe(forPeople(fields))
+    describe(forPeople({ ...fields, ...brief }))
       .replaceAll(/ +$/gm, "")
       .replaceAll(/(?<!custodians)\n(?= {2}pin )/g, "\n\n"),
   );

@@ -18,7 +18,15 @@ import { readMeshFile } from "../../runtime/mesh-file.js";
 import { when } from "../../statements/time.js";
 import { action, readInput } from "../shared/command.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
-import { describeKey, describeMandate, describePolicy, printKey, publicLine, recoveryNote } from "./describe.js";
+import {
+  changeText,
+  describeKey,
+  describeMandate,
+  describePolicy,
+  printKey,
+  publicLine,
+  recoveryNote,
+} from "./describe.js";
 import { changing, using } from "./access.js";
 import { registerAgent } from "./agent.js";
 import { registerApprove } from "./approve.js";
@@ -138,29 +146,40 @@ export function register(group: Command): void {
           const record = await storedRecord(access.folder, name);
           if (options.out !== undefined) await writeAtomically(options.out, encodeRecord(record), PUBLIC_FILE);
           const custodians = await inspectKey(access, record);
-          printKey(context, name, record, {
-            directory: await access.directory?.reader.listingOf(record),
-            customer: hexlify(record.plan.customer),
-            policy: describePolicy(record.plan.policy),
-            ...(await recoveryNote(access.folder, name, record)),
-            mandate: describeMandate(record.plan),
-            custodians: custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
-              pin: hexlify(pin),
-              endpoint,
-              device,
-              shares,
-              state,
-              problem,
-              deletion: deletion === 0 ? undefined : when(deletion),
-              changes: changes.map(({ plan, missing, due }) => ({
-                customer: hexlify(plan.customer),
-                custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
-                policy: describePolicy(plan.policy),
-                missingApprovals: missing,
-                from: missing === 0 ? when(due) : undefined,
-              })),
+          const described = custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
+            pin: hexlify(pin),
+            endpoint,
+            device,
+            shares,
+            state,
+            problem,
+            deletion: deletion === 0 ? undefined : when(deletion),
+            changes: changes.map(({ plan, missing, due }) => ({
+              customer: hexlify(plan.customer),
+              custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
+              policy: describePolicy(plan.policy),
+              missingApprovals: missing,
+              from: missing === 0 ? when(due) : undefined,
             })),
-          });
+          }));
+          printKey(
+            context,
+            name,
+            record,
+            {
+              directory: await access.directory?.reader.listingOf(record),
+              customer: hexlify(record.plan.customer),
+              policy: describePolicy(record.plan.policy),
+              ...(await recoveryNote(access.folder, name, record)),
+              mandate: describeMandate(record.plan),
+              custodians: described,
+            },
+            {
+              // Each change once, instead of its whole policy at every custodian.
+              custodians: described.map((one) => ({ ...one, changes: one.changes.length || undefined })),
+              changes: [...new Set(custodians.flatMap(({ changes }) => changes.map((one) => changeText(record, one))))],
+            },
+          );
         });
       }),
     );

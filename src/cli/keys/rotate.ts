@@ -101,7 +101,7 @@ export function registerRotate(group: Command): void {
             { name, deletion: time },
             time === null
               ? `${name} is kept`
-              : `deleted at   ${time}\nuntil then   ${context.next(`keys delete --cancel ${name}`)}`,
+              : `${name} cannot be used, and will be deleted at ${time}\nto keep it: ${context.next(`keys delete --cancel ${name}`)}`,
           );
         });
       }),

@@ -227,6 +227,9 @@ describe("swarmkeep keys", function () {
     expectSentence(await keys("rotate", "team", "--daily", "5"), "refused", "custody-approval");
     const { custodians } = (await json("show", "team")) as { custodians: { changes: { policy: object }[] }[] };
     expect(custodians[0]?.changes[0]?.policy).to.include({ daily: 5 });
+    expect((await keys("show", "team")).stdout.match(/^.*daily.*$/gm), "once for people").to.deep.equal([
+      "  + daily 5: awaits 1 more approval, and then the delay",
+    ]);
     await json("rotate", "team", "--cancel");
     expect(JSON.parse((await own(...change)).stdout)).to.deep.equal({ name: "team", approved: true, missing: 1 });
     expectSentence(await keys(...change), "refused", "custody-approval");
