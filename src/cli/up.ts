@@ -9,7 +9,8 @@ import { type CommandContext, action } from "./shared/command.js";
 import { progressOf } from "./shared/progress.js";
 import { startExplorerProcess } from "./start/explorer-process.js";
 import { firstDeviceSteps } from "./start/first-device.js";
-import { type LocalMesh, bringUp } from "./start/local-mesh.js";
+import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./start/local-custody.js";
+import { type LocalMesh, bringUp, together } from "./start/local-mesh.js";
 import { grantRegistrar } from "./start/registrar.js";
 import { closeAll, runSession } from "./start/session.js";
 import { type Workspace, openWorkspace } from "./start/workspace.js";
@@ -69,24 +70,37 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
   if (setAside !== undefined) progress.say(`The earlier data is in ${setAside}.`);
   progress.say("");
   let next: readonly string[] = [];
+  let custody: FirstKey;
   await runSession({
     workspace,
     progress,
     async begin(running) {
+      const customer = await localCustomer(workspace);
       const local = await bringUp(workspace, running, progress, {
-        afterStart: () => startExplorerProcess(workspace, running, progress),
+        customers: [customer.pin],
+        afterStart: () =>
+          together(
+            startExplorerProcess(workspace, running, progress),
+            startCustodian(workspace, running, customer, progress),
+          ),
       });
       const registrar = await grantRegistrar(local, scopes, progress);
       next = await firstDeviceSteps(local, registrar, scopes);
+      custody = await firstKeySteps(local, customer);
       // The printed commands open the same folders.
       await closeAll(running);
       return local;
     },
-    begun: (local) => reportReady(context, local, next),
+    begun: (local) => reportReady(context, local, next, custody),
   });
 }
 
-function reportReady(context: CommandContext, { workspace, mesh, running }: LocalMesh, next: readonly string[]): void {
+function reportReady(
+  context: CommandContext,
+  { workspace, mesh, running }: LocalMesh,
+  next: readonly string[],
+  custody: FirstKey,
+): void {
   const rpc = mesh.rpc[0];
   const meshFile = workspace.folder.file("operator", "mesh.json");
   const explorer = running.explorer?.url;
@@ -103,6 +117,7 @@ function reportReady(context: CommandContext, { workspace, mesh, running }: Loca
       validators,
       est,
       next,
+      custody: { ...custody },
     },
     [
       "",
@@ -111,6 +126,10 @@ function reportReady(context: CommandContext, { workspace, mesh, running }: Loca
       `mesh file    ${meshFile}`,
       `validators   ${validators.join(", ")}`,
       `EST          ${est.join(", ")}`,
+      "",
+      "A first key in custody, in another terminal:",
+      "",
+      `  ${custody.next.join(" &&\n    ")}`,
       "",
       "The mesh runs until Ctrl-C. A first device, in another terminal:",
       "",

@@ -1,6 +1,6 @@
 /** Scenario: a user starts a mesh, runs the printed commands, and continues with the same mesh the next day. */
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -48,7 +48,7 @@ describe("swarmkeep up", function () {
     await removeScratchFolders();
   });
 
-  it("runs a mesh whose printed commands certify a device, stops at ^C, continues the same mesh, and leaves no process when it is killed", async () => {
+  it("runs a mesh whose printed commands certify a device and create a key, stops at ^C, continues the same mesh, and leaves no process when it is killed", async () => {
     const folder = join(await scratchFolder(), "our mesh");
     const [port = 0] = await freePorts(6);
     const first = await up(["--data", folder, "--validators", "4", "--port", String(port)]);
@@ -82,16 +82,29 @@ describe("swarmkeep up", function () {
       const { items } = (await (await fetch(`${explorer}/api/attestation/devices`)).json()) as { items: unknown[] };
       return items.length === 1 || undefined;
     });
+    const [firstKey = ""] = /^ {2}export .*\n.*$/m.exec(first.printed) ?? [];
+    expect(firstKey).to.match(/ keys create deploy --kind ed25519 --threshold 3 --custodians 5$/);
+    expect(JSON.parse(await pasted(`${firstKey} --json`))).to.include({ name: "deploy", threshold: 3, shares: 5 });
     first.child.kill("SIGINT");
     expect(await first.ended).to.include({ code: 0, stderr: "" });
     const mesh = await readFile(join(folder, "operator", "mesh.json"), "utf8");
 
+    // As in the folder of an earlier version, where a user has named another customer.
+    const [settingsFile, stranger] = [join(folder, "validators", "1", "validator.json"), "ab".repeat(32)];
+    await writeFile(settingsFile, JSON.stringify({ ...settings, customers: [stranger] }));
     const second = await up(["--data", folder, "--json"]);
     const lines = second.printed.split("\n").map((line) => JSON.parse(line) as Record<string, unknown>);
     expect(lines.at(-1)).to.include({ ready: true, rpc: `http://127.0.0.1:${port}` });
     expect(await readFile(join(folder, "operator", "mesh.json"), "utf8")).to.equal(mesh);
     // The device of the first start, with its certificate.
     expect(await pasted(enrol.replace("enroll", "renew"))).to.contain("is certified for grp:local");
+    const { next } = (lines.at(-1) as { custody: { next: string[] } }).custody;
+    expect(next[1]).to.contain("keys create deploy-2 ");
+    const keys = (words: string): Promise<string> =>
+      pasted(next.join(" && ").replace(/keys create .*/, `keys ${words}`));
+    expect(await keys("sign deploy /etc/passwd"), "the key of the first start").to.match(/^0x[0-9a-f]{128}$/m);
+    expect((await keys("custodians")).match(/ available$/gm)).to.have.length(5);
+    expect(await readFile(settingsFile, "utf8")).to.contain(stranger);
     second.child.kill("SIGKILL");
     await second.ended;
     await eventually("nothing of it runs any more", async () => (processesOf(folder).length === 0 ? true : undefined));

@@ -6,7 +6,7 @@ import { exclusion, judgeCandidates } from "../../operator/custody/choosing.js";
 import { type KeyAccess, inspectKey, storedRecord } from "../../operator/custody/custody-keys.js";
 import { action, alignColumns } from "../shared/command.js";
 import { using } from "./access.js";
-import { type CandidateOptions, parseCandidateOptions } from "./options.js";
+import { type CandidateOptions, candidatesOption, parseCandidateOptions } from "./options.js";
 
 interface Row {
   readonly pin: string;
@@ -26,7 +26,7 @@ export function registerCustodians(group: Command): void {
     .command("custodians")
     .description("list the custodians of a key with their state and trust; without a name, the candidates for new keys")
     .argument("[name]")
-    .option("--candidates <file>", "ask those in this file instead of those that offer themselves on the ledger")
+    .addOption(candidatesOption("ask those in this file instead of those that offer themselves on the ledger"))
     .option("--attested <digest...>", "appraisal policies: trust machines that satisfy one")
     .action(
       action<CandidateOptions>(async (context, options, name) => {

@@ -1,5 +1,5 @@
 /** Options of several `keys` commands: how a key is shared, and what it may do. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { parseHours } from "../../custody/hours.js";
 import { REFRESH, SILENCE } from "../../custody/mandate.js";
@@ -79,13 +79,18 @@ export interface CandidateOptions {
   readonly attested?: readonly string[];
 }
 
+export function candidatesOption(description: string): Option {
+  return new Option("--candidates <file>", description).env("SWARMKEEP_CANDIDATES");
+}
+
 /** @throws SwarmkeepError `bad-candidate`, `bad-hex` */
 export async function parseCandidateOptions({
   candidates,
   attested,
 }: CandidateOptions): Promise<Pick<KeySettings, "candidates" | "policies">> {
   return {
-    ...(candidates !== undefined && {
+    // An empty variable counts as not set.
+    ...(candidates && {
       candidates: parseCandidates(await readInput(candidates, MAXIMUM_CANDIDATES_BYTES), candidates),
     }),
     ...(attested && { policies: attested.map((digest) => parseHex(digest, "--attested", 32)) }),
@@ -106,9 +111,8 @@ export function withNewKeyOptions(command: Command): Command {
   const withPolicy = command
     .option("--custodian <pin@host:port...>", "custodians; a further `,2` gives one of them two shares")
     .option("--custodians <n>", "number of custodians to choose among those that offer themselves on the ledger")
-    .option(
-      "--candidates <file>",
-      "choose among the custodians in this file: pin@host:port and the operator on each line",
+    .addOption(
+      candidatesOption("choose among the custodians in this file: pin@host:port and the operator on each line"),
     )
     .option("--attested <digest...>", "appraisal policies (`attest policy check`): trust machines that satisfy one")
     .option("--shares <n>", "shares in all, divided among the custodians by trust (default: one for each)")
@@ -120,7 +124,7 @@ export function withNewKeyOptions(command: Command): Command {
     .option("--recovery-to <folder...>", "a folder for each recovery file (default: recovery in the data folder)")
     .option(
       "--deletion-delay <duration>",
-      "time in which deletions and changes can be cancelled",
+      "time in which deletions and changes can be cancelled, from 1h",
       `${DELETION_DELAY.standard}s`,
     );
   return withRules(withPolicy);

@@ -7,50 +7,26 @@ import { SILENCE } from "../../custody/mandate.js";
 import type { Custodian } from "../../custody/plan.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { createKey, keepUp, usableRecord } from "../../operator/custody/custody-keys.js";
-import { KEYS_ROLE, initialiseKeys } from "../../operator/custody/key-folder.js";
-import { fundLocally } from "../../operator/dev-account.js";
 import { contactsOf } from "../../operator/swarm-signature.js";
 import { systemClock } from "../../runtime/clock.js";
-import { openDataFolder } from "../../runtime/data-folder.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
-import { LIGHT_KDF } from "../../runtime/sealed-file.js";
-import type { MeshFile } from "../../runtime/mesh-file.js";
 import { type OpenAccess, openAccess } from "../../operator/custody/access.js";
 import type { Progress } from "../shared/progress.js";
 import { decryptByAge, signBySsh } from "./custody-tools.js";
 import { type DamagedCustodian, startDamagedCustodian } from "./damaged-custodian.js";
+import { createCustomer, customerFolder } from "./local-custody.js";
 import { type LocalMesh, together } from "./local-mesh.js";
-import type { Workspace } from "./workspace.js";
 
 const [SIGNING, DECRYPTING] = ["deploy", "backup"];
 const [CUSTODIANS, THRESHOLD] = [5, 3];
 const LOOK = 100;
 const RELEASE = new TextEncoder().encode("release 7 of the lamp's firmware");
 
-function customerFolder({ folder }: Workspace): string {
-  return folder.file("customer");
-}
-
 /** Founding validators in the committee; the gateway's keeps no keys. */
 async function custodiansOf({ workspace, ledger }: LocalMesh): Promise<Custodian[]> {
   const founding = workspace.validatorPorts.map((port) => `127.0.0.1:${port}`);
   const contacts = (await contactsOf(ledger)).filter(({ endpoint }) => founding.includes(endpoint));
   return contacts.slice(0, CUSTODIANS).map(({ tlsPin, endpoint }) => ({ pin: tlsPin, endpoint, shares: 1 }));
-}
-
-/**
- * Creates the customer's client, and returns the pin by which custodians know it.
- * @param mesh once it is founded
- */
-export async function createCustomer(workspace: Workspace, mesh?: MeshFile): Promise<string> {
-  const folder = await openDataFolder(customerFolder(workspace), KEYS_ROLE);
-  try {
-    const { pin, account } = await initialiseKeys(folder, workspace.passphrase, LIGHT_KDF, mesh);
-    if (mesh !== undefined && account !== undefined) await fundLocally(mesh, account);
-    return Buffer.from(pin).toString("hex");
-  } finally {
-    await folder.close();
-  }
 }
 
 /** Creates the keys, uses them with stock programs, and has the custodians replace one of them that signs wrong parts. */

@@ -28,7 +28,7 @@ import {
 import type { AcmeSettings } from "../../validator/acme/settings.js";
 import type { CustodySettings } from "../../validator/custody/open-custodian.js";
 import type { Progress } from "../shared/progress.js";
-import type { ExplorerProcess } from "./daemon-process.js";
+import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import type { Workspace } from "./workspace.js";
 
@@ -46,6 +46,8 @@ export interface Running {
   explorer?: ExplorerProcess | undefined;
   /** A validator on a gateway of the fleet, in addition to the founding ones. */
   gateway?: ValidatorProcess | undefined;
+  /** A custodian in addition to the validators. */
+  custodian?: DaemonProcess | undefined;
   closers: (() => Promise<void> | void)[];
   /** Aborted for a shutdown: nothing more is started, and processes that are not ready yet are stopped. */
   readonly stop: AbortController;
@@ -183,14 +185,14 @@ async function initialiseAll(
         const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...given };
         const initialise = (before?: ValidatorSettings): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, {
-            settings: { ...settings, ...before, ...given },
+            settings: { ...settings, ...before, ...given, ...allCustomers(before, given) },
             cost: LIGHT_KDF,
           });
         const existing = await readIfPresent(folder.file("member.json"));
         if (existing !== undefined && given.customers !== undefined) {
           const before = await readSettings(path);
           // An earlier version created the mesh.
-          if (before.customers === undefined) await initialise(before);
+          if (given.customers.some((pin) => !before.customers?.includes(pin))) await initialise(before);
         }
         const member =
           existing === undefined
@@ -204,6 +206,11 @@ async function initialiseAll(
     const { n, t, f } = quorumOf(members.length);
     return { detail: `keys for ${n}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
   });
+}
+
+/** Keeps the customers that a user has added to a validator. */
+function allCustomers(before: CustodySettings | undefined, { customers }: CustodySettings): CustodySettings {
+  return customers === undefined ? {} : { customers: [...new Set([...(before?.customers ?? []), ...customers])] };
 }
 
 async function found(
