@@ -63,9 +63,12 @@ interface Setting {
   processorTime(): Promise<number>;
 }
 
+const hasEnded = ({ exitCode, signalCode }: ChildProcess): boolean => exitCode !== null || signalCode !== null;
+
 async function ask<Answer>(child: ChildProcess, request: StartRequest | KeepRequest): Promise<Answer> {
   child.send(request);
-  const [answer] = (await once(child, "message")) as [Answer];
+  const [answer] = (await Promise.race([once(child, "message"), once(child, "exit")])) as [Answer];
+  if (hasEnded(child)) throw new Error("the process of the custodians has ended");
   return answer;
 }
 
@@ -99,7 +102,8 @@ async function withCustodians<T>(
     const give = async (kind: KeyKind): Promise<KeyRecord> => {
       const customer = access.folder.identity.pin;
       const fresh = { keyId: randomBytes(16), version: 1, nonce: randomBytes(16), previous: null, customer };
-      const { policy } = newKeyOf({ custodians: [] }, customer);
+      const approvers = [1, 2].map((byte) => new Uint8Array(32).fill(byte));
+      const { policy } = newKeyOf({ custodians: [], approvers }, customer);
       const record = { plan: { kind, threshold, custodians, policy, ...fresh }, keys };
       await ask(child, { record: Buffer.from(encodeRecord(record)).toString("hex") });
       return record;
@@ -116,7 +120,7 @@ async function withCustodians<T>(
     access.close();
     for (const link of links) link.close();
     child.kill();
-    await once(child, "exit");
+    if (!hasEnded(child)) await once(child, "exit");
     await removeScratchFolders();
   }
 }
