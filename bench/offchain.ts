@@ -12,7 +12,7 @@ import { custodyOperations } from "./offchain/custodyOperations.js";
 import { custodyRepairSeconds } from "./offchain/custodyRepairSeconds.js";
 import { drlProofBytes1048576 } from "./offchain/drlProofBytes1048576.js";
 import { drlProofBytes131072 } from "./offchain/drlProofBytes131072.js";
-import { enrolOverHandshake } from "./offchain/enrolOverHandshake.js";
+import { enrolOverHandshake, enrolWorkOverHandshake } from "./offchain/enrolOverHandshake.js";
 import { estOverCfssl } from "./offchain/estOverCfssl.js";
 import {
   explorerIndexOverGetLogs,
@@ -57,6 +57,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   issuedPerSecondOverBareSign,
   renewedPerSecondOverBareSign,
   enrolOverHandshake,
+  enrolWorkOverHandshake,
   enrolOverRoundTrip,
   renewOverRoundTrip,
   enrolWithDeadValidatorOverEnrol,

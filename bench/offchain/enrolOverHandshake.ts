@@ -8,6 +8,7 @@ import { parseEndpoint } from "../../src/net/endpoint.js";
 import type { OffchainFigure } from "../figure.js";
 import { median, seconds } from "../ratio.js";
 import { withLocalMesh } from "./local-mesh.js";
+import { timeOf } from "./processor-time.js";
 
 /** A device may have sixteen certificates in a period. */
 const TURNS = 11;
@@ -27,7 +28,8 @@ export const enrolOverHandshake: OffchainFigure = {
       const [member] = (await local.validators()).members;
       if (member === undefined) throw new Error("the committee is empty");
       const endpoint = parseEndpoint(member.endpoint);
-      const ratios: number[] = [];
+      const processorTime = timeOf(local.running.validators.map(({ pid }) => pid));
+      const [ratios, work]: [number[], number[]] = [[], []];
       for (let turn = 0; turn < TURNS; turn++) {
         const handshakes: number[] = [];
         for (let i = 0; i < HANDSHAKES; i++) {
@@ -39,11 +41,22 @@ export const enrolOverHandshake: OffchainFigure = {
           );
         }
         const { agent } = await openDevice(path, workspace.passphrase);
-        const enrolment = await seconds(async () => void (await agent.enrol()));
+        let enrolment = 0;
+        const milliseconds = await processorTime(async () => {
+          enrolment = await seconds(async () => void (await agent.enrol()));
+        });
         await agent.close();
         // The first turns are warm-up.
-        if (turn >= 3) ratios.push(enrolment / median(handshakes));
+        if (turn < 3) continue;
+        ratios.push(enrolment / median(handshakes));
+        work.push(milliseconds / 1000 / median(handshakes));
       }
-      return median(ratios);
+      return { enrolOverHandshake: median(ratios), enrolWorkOverHandshake: median(work) };
     }),
+};
+
+export const enrolWorkOverHandshake: OffchainFigure = {
+  ...enrolOverHandshake,
+  operation: "enrolWorkOverHandshake",
+  unit: "x the same handshake: the processor time of the device and all validators for it",
 };
