@@ -168,7 +168,7 @@ export function awaitingApproval(from: number, missing: number): SwarmkeepError 
     kind: "refused",
     code: "custody-approval",
     advice:
-      "Approvers run `swarmkeep keys approve NAME`, on their own client or with --recovery FILE. Run this command again after the delay; `swarmkeep keys rotate NAME --cancel` cancels the change.",
+      "While approvals are missing, approvers run `swarmkeep keys approve NAME`, on their own client or with --recovery FILE. Run this command again after the delay; `swarmkeep keys rotate NAME --cancel` cancels the change.",
     details: { from, missing },
   });
 }
