@@ -4,4 +4,4 @@ import { parentPort } from "node:worker_threads";
 import { x509Issuer } from "./x509-issuer.js";
 
 const issue = x509Issuer();
-parentPort?.on("message", (count: number) => void issue(count).then(() => parentPort?.postMessage(count)));
+parentPort?.on("message", (count: number) => void issue(count).then(() => parentPort?.postMessage(count, [])));

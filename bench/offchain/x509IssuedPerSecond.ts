@@ -31,7 +31,7 @@ async function onAllCores(): Promise<number> {
   const file = new URL("x509-issuer-thread.js", import.meta.url);
   const threads = Array.from({ length: availableParallelism() }, () => new Worker(file));
   const issue = async (): Promise<void> => {
-    for (const thread of threads) thread.postMessage(COUNT);
+    for (const thread of threads) thread.postMessage(COUNT, []);
     await Promise.all(threads.map((thread) => once(thread, "message")));
   };
   try {
