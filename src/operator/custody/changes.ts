@@ -24,7 +24,7 @@ export interface PendingChange {
   readonly due: number;
 }
 
-/** What any custodian of a key reports, with the most approvals that one has. Custodians that do not answer are left out. */
+/** Reports of any custodian of a key, with the most approvals that one has. Custodians that do not answer are left out. */
 export async function pendingChanges({ custodians }: Asking, record: KeyRecord): Promise<readonly PendingChange[]> {
   const { plan: before } = record;
   const next = { version: before.version + 1, previous: recordDigest(record) };
