@@ -7,10 +7,10 @@ import { expect } from "chai";
 import { createProgram } from "../../src/cli/program.js";
 
 /**
- * Created from commit 2da8fb2, with one item on each line: `export <path> <name> <type>`, or `command <words> [<option
+ * The commits of the releases. The list of each has one item on each line: `export <path> <name> <type>`, or `command <words> [<option
  * as in the help>]`. A line is removed only with a new major version.
  */
-const RELEASED = new URL("./surface-2da8fb2.txt", import.meta.url);
+const RELEASES = ["2da8fb2", "566d5392"];
 
 /** Removes the names of an option's arguments, which may change. Their number may not. */
 function withoutNames(flags: string): string {
@@ -44,25 +44,26 @@ async function commandLine(): Promise<string[]> {
   return commandsBelow(program, []);
 }
 
-describe("the released interface", () => {
-  let released: string[];
+for (const release of RELEASES)
+  describe(`the interface of release ${release}`, () => {
+    let released: string[];
 
-  before(async () => {
-    released = (await readFile(RELEASED, "utf8")).trimEnd().split("\n");
-  });
+    before(async () => {
+      released = (await readFile(new URL(`./surface-${release}.txt`, import.meta.url), "utf8")).trimEnd().split("\n");
+    });
 
-  it("still has its exports in the package", async () => {
-    const promised = released.filter((line) => line.startsWith("export "));
-    const paths = new Set(promised.map((line) => line.split(" ")[1] ?? ""));
-    const found = new Set((await Promise.all([...paths].map(exportsOf))).flat());
-    expect(promised).to.have.length.above(200);
-    expect(promised.filter((line) => !found.has(line))).to.deep.equal([]);
-  });
+    it("still has its exports in the package", async () => {
+      const promised = released.filter((line) => line.startsWith("export "));
+      const paths = new Set(promised.map((line) => line.split(" ")[1] ?? ""));
+      const found = new Set((await Promise.all([...paths].map(exportsOf))).flat());
+      expect(promised).to.have.length.above(200);
+      expect(promised.filter((line) => !found.has(line))).to.deep.equal([]);
+    });
 
-  it("still has its commands with their options", async () => {
-    const promised = released.filter((line) => line.startsWith("command "));
-    const found = new Set(await commandLine());
-    expect(promised).to.have.length.above(200);
-    expect(promised.filter((line) => !found.has(withoutNames(line)))).to.deep.equal([]);
+    it("still has its commands with their options", async () => {
+      const promised = released.filter((line) => line.startsWith("command "));
+      const found = new Set(await commandLine());
+      expect(promised).to.have.length.above(200);
+      expect(promised.filter((line) => !found.has(withoutNames(line)))).to.deep.equal([]);
+    });
   });
-});
