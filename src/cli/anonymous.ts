@@ -6,7 +6,8 @@ import { encodePolicy, policyDigest } from "../attestation/policy.js";
 import { parsePolicyFile } from "../attestation/policy-file.js";
 import { type AnonymousClaim, verifyAnonymousPresentation } from "../certificate/anonymous-presentation.js";
 import type { AnonymousCredentials } from "../device/anonymous.js";
-import { PUBLIC_FILE, writeAtomically } from "../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../runtime/atomic-file.js";
+import { writeOutput } from "../runtime/output.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { when } from "../statements/time.js";
 import { withDevice } from "./device/device.js";
@@ -116,7 +117,7 @@ async function present(context: CommandContext, options: PresentOptions): Promis
     // Tools for contracts expect the prefix.
     const digits = `${contract === undefined ? "" : "0x"}${bytesToHex(presentation)}`;
     if (out === undefined) return context.print({ presentation }, digits);
-    await writeAtomically(out, presentation, PUBLIC_FILE);
+    await writeOutput(out, presentation, PUBLIC_FILE);
     context.print({ file: out, bytes: presentation.length }, `the presentation is in ${out}`);
   });
 }

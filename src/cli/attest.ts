@@ -22,7 +22,8 @@ import { sourceOf } from "../device/evidence/settings.js";
 import { generateDeviceKey, softwareIdentity } from "../device/identity.js";
 import { batchWith, withAttestationLog } from "../operator/attestation-log.js";
 import { PATH } from "../protocol/api.js";
-import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../runtime/output.js";
 import { systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { readMeshFile } from "../runtime/mesh-file.js";
@@ -151,7 +152,7 @@ async function collect(context: CommandContext, options: EvidenceOptions & { rea
   const source = sourceOf(settings, softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519)));
   const { kind, evidence } = await source(new Uint8Array(randomBytes(32)));
   evidenceKind(kind).verify(evidence, nowSeconds());
-  await writeAtomically(options.out, encodeEvidenceFile({ kind, evidence }), PUBLIC_FILE);
+  await writeOutput(options.out, encodeEvidenceFile({ kind, evidence }), PUBLIC_FILE);
   const text = `evidence of this machine is in ${options.out}: \`swarmkeep attest policy init --from\` makes a policy of it`;
   context.print({ file: options.out, kind: kindName(kind), bytes: evidence.length }, text);
 }
@@ -235,7 +236,7 @@ async function initPolicy(context: CommandContext, options: InitOptions): Promis
   const digest = policyDigest(encodePolicy(policy));
   if (out === undefined) return context.print({ digest, policy: text }, text.trimEnd());
   // Values are added by hand, and must not be lost.
-  const existing = await readIfPresent(out);
+  const existing = await readReplaced(out);
   if (existing !== undefined && !equalBytes(existing, Buffer.from(text))) {
     throw new SwarmkeepError(`${out} already exists, and differs from this machine's policy`, {
       kind: "usage",
@@ -243,6 +244,6 @@ async function initPolicy(context: CommandContext, options: InitOptions): Promis
       advice: "Write the policy to another file, and copy its new values, or delete the existing one first.",
     });
   }
-  await writeAtomically(out, text, PUBLIC_FILE);
+  await writeOutput(out, text, PUBLIC_FILE);
   context.print({ digest, file: out }, `the policy is in ${out}: check each line, and give the file to the machines`);
 }

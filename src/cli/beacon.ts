@@ -10,7 +10,8 @@ import {
   verifyBeaconChain,
 } from "../protocol/beacon-chain.js";
 import { beaconChainOf, readRotationHistory } from "../operator/mesh/rotation-history.js";
-import { PUBLIC_FILE, writeAtomically } from "../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../runtime/atomic-file.js";
+import { writeOutput } from "../runtime/output.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { withLedger } from "../operator/ledger.js";
 import { type CommandContext, action, parseHex, readInput } from "./shared/command.js";
@@ -46,7 +47,7 @@ async function verify(context: CommandContext, options: VerifyOptions): Promise<
   const chain = options.file === undefined ? await fromLedger(context, options) : await fromFile(options.file, options);
   if (expected !== undefined) expectBeaconKeys(chain, expected);
   verifyBeaconChain(chain, nobleBls);
-  if (options.out !== undefined) await writeAtomically(options.out, formatBeaconChain(chain), PUBLIC_FILE);
+  if (options.out !== undefined) await writeOutput(options.out, formatBeaconChain(chain), PUBLIC_FILE);
 
   const { links, keys, meshId } = chain;
   const last = links.at(-1);

@@ -6,7 +6,8 @@ import type { Command } from "commander";
 import { checkNotRevoked, decodeDrlProof, decodeSignedDrlHead, verifyDrlHead } from "../certificate/drl.js";
 import { Refusal } from "../certificate/refusal.js";
 import { PATH } from "../protocol/api.js";
-import { PUBLIC_FILE, writeAtomically } from "../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../runtime/atomic-file.js";
+import { writeOutput } from "../runtime/output.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { COSE_ALG } from "../statements/cose.js";
 import { parseCount } from "../runtime/option-values.js";
@@ -69,7 +70,7 @@ export function register(group: Command): void {
           checkShowsDevice(body, index);
           return body;
         });
-        if (options.out !== undefined) await writeAtomically(options.out, proof, PUBLIC_FILE);
+        if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
         const fields = describeProof(proof, index);
         context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${Buffer.from(proof).toString("hex")}`);
       }),

@@ -24,7 +24,8 @@ import {
   shortenShards,
   withdrawHolder,
 } from "../operator/shards/shard-terms.js";
-import { readIfPresent, readLimited, writeAtomically } from "../runtime/atomic-file.js";
+import { readIfPresent, readLimited } from "../runtime/atomic-file.js";
+import { writeOutput } from "../runtime/output.js";
 import { systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { readPin } from "../runtime/passphrase.js";
@@ -419,7 +420,7 @@ async function verify(context: CommandContext, { signature, root, used }: Verify
   }
   // Stored before the caller acts on the result.
   if (used !== undefined) {
-    await writeAtomically(used, `${JSON.stringify({ ...seen, [name]: [...indexes] })}\n`);
+    await writeOutput(used, `${JSON.stringify({ ...seen, [name]: [...indexes] })}\n`);
   }
   context.print(
     { verified: true, index: signed.index },

@@ -22,7 +22,8 @@ import {
   simulateCollusion,
   trustCharts,
 } from "../simulation/custodian-trust.js";
-import { PUBLIC_FILE, PUBLIC_FOLDER, makeFolder, writeAtomically } from "../runtime/atomic-file.js";
+import { PUBLIC_FILE, PUBLIC_FOLDER, makeFolder } from "../runtime/atomic-file.js";
+import { writeOutput } from "../runtime/output.js";
 import { SwarmkeepError, exitCode } from "../runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../statements/quorum.js";
 import { parseCount } from "../runtime/option-values.js";
@@ -190,7 +191,7 @@ async function plotted(
   return Promise.all(
     charts().map(async ({ name, svg }) => {
       const path = join(folder, name);
-      await writeAtomically(path, svg, PUBLIC_FILE);
+      await writeOutput(path, svg, PUBLIC_FILE);
       return path;
     }),
   );

@@ -11,14 +11,8 @@
  */
 import { join, resolve } from "node:path";
 
-import {
-  PRIVATE_FILE,
-  PUBLIC_FILE,
-  PUBLIC_FOLDER,
-  makeFolder,
-  readIfPresent,
-  writeAtomically,
-} from "../runtime/atomic-file.js";
+import { PRIVATE_FILE, PUBLIC_FILE, PUBLIC_FOLDER, makeFolder } from "../runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../runtime/output.js";
 import { type Clock, systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import type { Agent } from "./agent.js";
@@ -74,9 +68,9 @@ export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSi
   const changed: TlsFileName[] = [];
   for (const [name, mode] of Object.entries(MODES) as [TlsFileName, number][]) {
     const path = join(folder, name);
-    const known = await readIfPresent(path, 1 << 27);
+    const known = await readReplaced(path, 1 << 27);
     if (known !== undefined && Buffer.from(known).toString("utf8") === contents[name]) continue;
-    await writeAtomically(path, contents[name], mode);
+    await writeOutput(path, contents[name], mode);
     changed.push(name);
   }
   return changed;

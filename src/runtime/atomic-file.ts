@@ -4,7 +4,7 @@
  * (`file-missing`, `file-forbidden`, `disk-full`, ...).
  */
 import { randomBytes } from "node:crypto";
-import { type FileHandle, chmod, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { type FileHandle, chmod, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
@@ -74,8 +74,13 @@ async function openToOthers(mode: number, change: () => Promise<void>): Promise<
 
 const TEMPORARY = /^\..+\.[0-9a-f]{12}\.tmp$/;
 
-/** Replaces the content of `path`. When it returns, the content survives a power failure. @throws SwarmkeepError */
-export async function writeAtomically(path: string, content: Uint8Array | string, mode = PRIVATE_FILE): Promise<void> {
+export type FileContent = Uint8Array | string | AsyncIterable<Uint8Array>;
+
+/**
+ * Replaces whatever is at `path`; paths that users name go to `writeOutput`. When it returns, the content survives a
+ * power failure. @throws SwarmkeepError
+ */
+export async function writeAtomically(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
   const temporary = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}.tmp`);
   let renamed = false;
   try {
@@ -83,7 +88,7 @@ export async function writeAtomically(path: string, content: Uint8Array | string
     try {
       await openToOthers(mode, () => handle.chmod(mode));
       failpoint("atomic-file.before-write");
-      await handle.writeFile(content);
+      await writeFile(handle, content);
       await handle.sync();
       failpoint("atomic-file.after-write");
     } finally {

@@ -15,6 +15,9 @@ const AFTER_GLOBALS = `
 Secrets are never arguments of a command. Without \`--passphrase-file\`, a passphrase is read from \`SWARMKEEP_PASSPHRASE\` or from the terminal.
 With \`--json\`, results and errors are one line of JSON each. The codes of errors are in [errors](errors.md).
 
+\`--out <file>\` replaces a file atomically, follows links, and writes to a device or a pipe. \`--out -\` is the standard output; the
+command then prints its result to the standard error.
+
 | exit code | |
 |---|---|
 | 0 | success |

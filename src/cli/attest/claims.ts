@@ -6,7 +6,8 @@ import { parsePolicyFile } from "../../attestation/policy-file.js";
 import { kindName } from "../../attestation/words.js";
 import { verifyClaimDisclosure } from "../../certificate/claim-disclosure.js";
 import { equalBytes } from "../../crypto/bytes.js";
-import { PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { parseCount } from "../../runtime/option-values.js";
 import { refused } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
@@ -32,7 +33,7 @@ export function registerClaims(group: Command): void {
 
 async function disclose(context: CommandContext, { claim, out }: { claim: string[]; out: string }): Promise<void> {
   await withDevice(context, {}, async ({ agent }, signal) => {
-    await writeAtomically(out, await agent.disclose(claim, { signal }), PUBLIC_FILE);
+    await writeOutput(out, await agent.disclose(claim, { signal }), PUBLIC_FILE);
     context.print({ file: out, claims: claim }, `the disclosure of ${claim.join(", ")} is in ${out}`);
   });
 }

@@ -7,7 +7,8 @@ import { formatPolicyFile, parsePolicyFile } from "../../attestation/policy-file
 import { type LogHead, readBatches, readFleetAppraisalPolicy } from "../../ledger/attestation-log.js";
 import { expectFleet, setAppraisalPolicy, withAttestationLog } from "../../operator/attestation-log.js";
 import { withLedger, withSender } from "../../operator/ledger.js";
-import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE, readIfPresent } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { readMeshFile } from "../../runtime/mesh-file.js";
 import { parseCount } from "../../runtime/option-values.js";
@@ -97,7 +98,7 @@ async function showPolicy(context: CommandContext, options: ShowOptions): Promis
     const policy = formatPolicyFile(decodePolicy(found.encoded));
     const { version, digest, blockNumber: block } = found;
     if (options.out === undefined) return context.print({ version, digest, block, policy }, policy.trimEnd());
-    await writeAtomically(options.out, policy, PUBLIC_FILE);
+    await writeOutput(options.out, policy, PUBLIC_FILE);
     const facts = { version, digest, block, file: options.out };
     context.print(facts, describe(facts));
   });
@@ -137,7 +138,7 @@ async function followLog(
     const { number, blockNumber: block, digest } = batches.at(-1) ?? trusted;
     const head = { number, block, head: hexlify(digest) };
     if (options.head !== undefined) {
-      await writeAtomically(options.head, `${JSON.stringify(head, undefined, 2)}\n`, PUBLIC_FILE);
+      await writeOutput(options.head, `${JSON.stringify(head, undefined, 2)}\n`, PUBLIC_FILE);
     }
     const records = batches.reduce((sum, batch) => sum + batch.records, 0);
     const facts = { ...head, newBatches: batches.length, newRecords: records };

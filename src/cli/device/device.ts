@@ -15,7 +15,8 @@ import { type OpenOptions, openDevice } from "../../device/open.js";
 import { keyTypeName } from "../../device/provisioning.js";
 import { readDeviceFiles } from "../../device/store.js";
 import { type TlsFolderEvent, keepTlsFolder, runHook, writeTlsFolder } from "../../device/tls-folder.js";
-import { PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { limitYoungGeneration } from "../../runtime/memory.js";
 import { decodeText } from "../../statements/text.js";
@@ -301,7 +302,7 @@ async function makeCsr(context: CommandContext, { out, scope, name: names = [] }
       await makeCertificateRequest(fields, (message) => keystore.identity.sign(message)),
     );
     if (out === undefined) return context.print({ index, csr }, csr.trimEnd());
-    await writeAtomically(out, csr, PUBLIC_FILE);
+    await writeOutput(out, csr, PUBLIC_FILE);
     context.print(
       { index, file: out },
       `the request of device ${index} is in ${out}: send it to /.well-known/est/simpleenroll`,
@@ -418,7 +419,7 @@ async function prove(context: CommandContext, options: ProveOptions, text?: stri
       signal,
     });
     if (out === undefined) return context.print({ presentation }, Buffer.from(presentation).toString("hex"));
-    await writeAtomically(out, presentation, PUBLIC_FILE);
+    await writeOutput(out, presentation, PUBLIC_FILE);
     context.print({ file: out, bytes: presentation.length }, `${presentation.length} bytes in ${out}`);
   });
 }

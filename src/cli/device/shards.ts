@@ -1,12 +1,13 @@
 /** `device` commands for the key that is rebuilt from shards: sign once, compute IVs, seal and open files. */
 import { createReadStream } from "node:fs";
-import { type FileHandle, open as openFile, rename, rm, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 
 import type { Command } from "commander";
 
 import type { Agent } from "../../device/agent.js";
 import type { DeviceShards } from "../../device/shards.js";
-import { PRIVATE_FILE, PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { writeCheckedOutput, writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError, fileError } from "../../runtime/errors.js";
 import {
   type MessageContext,
@@ -71,7 +72,7 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
       withShards(context, async (shards, signal) => {
         const digest = await messageDigest(fileSource(file, (await sizeOf(file)).size).chunks());
         const { signature, root } = await shards.signOnce(digest, { offline, signal });
-        await writeAtomically(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
+        await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
         const { index, count } = signature;
         const name = Buffer.from(root).toString("hex");
         context.print(
@@ -115,7 +116,7 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
         const source = fileSource(file, (await sizeOf(file)).size);
         const epoch = await shards.withMessageKeys(
           async (keys, version, budget) => {
-            await writePieces(options.out, sealStream(keys, contextOf(options, version), source, budget));
+            await writeOutput(options.out, sealStream(keys, contextOf(options, version), source, budget));
             return version;
           },
           { offline: options.offline === true, signal },
@@ -136,7 +137,8 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
       withShards(context, async (shards, signal) => {
         const source = fileSource(file, (await sizeOf(file)).size);
         await shards.withMessageKeys(
-          (keys, epoch) => writePieces(options.out, openStream(keys, contextOf(options, epoch), source.chunks())),
+          (keys, epoch) =>
+            writeCheckedOutput(options.out, () => openStream(keys, contextOf(options, epoch), source.chunks())),
           { offline: options.offline === true, signal },
         );
         context.print({ file: options.out }, `opened in ${options.out}`);
@@ -178,21 +180,4 @@ async function sizeOf(path: string): Promise<{ readonly size: number }> {
 /** A file that can be read several times. */
 function fileSource(path: string, length: number): Source {
   return { length, chunks: () => createReadStream(path, { highWaterMark: 1 << 20 }) as AsyncIterable<Uint8Array> };
-}
-
-/** Writes to a temporary file and renames it at the end, so that unauthenticated content never appears at `path`. */
-async function writePieces(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-  const temporary = `${path}.part`;
-  let file: FileHandle | undefined;
-  try {
-    file = await openFile(temporary, "w", PRIVATE_FILE);
-    for await (const piece of pieces) await file.writeFile(piece);
-    await file.sync();
-    await file.close();
-    await rename(temporary, path);
-  } catch (error) {
-    await file?.close().catch(() => undefined);
-    await rm(temporary, { force: true });
-    throw error instanceof SwarmkeepError ? error : fileError(path, error);
-  }
 }

@@ -10,7 +10,7 @@ import { readPublicKeys } from "../../operator/fleets/public-keys.js";
 import { grantedScopes, nextBase } from "../../operator/fleets/registrar.js";
 import { createRegistrarFolder } from "../../operator/fleets/registrar-folder.js";
 import { findMaster } from "../../operator/shards/shard-master.js";
-import { writeAtomically } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { readMeshFile } from "../../runtime/mesh-file.js";
 import { readPassphrase, readPin } from "../../runtime/passphrase.js";
@@ -123,7 +123,7 @@ async function code(
         }),
       );
       const { out } = options;
-      if (out !== undefined) await writeAtomically(out, `${given.code}\n`);
+      if (out !== undefined) await writeOutput(out, `${given.code}\n`);
       const missed = given.validators.filter(({ error }) => error !== undefined).map(({ account }) => account);
       context.print(
         { device: index, ...(out === undefined ? { code: given.code } : { file: out }), expires: given.expiry, missed },

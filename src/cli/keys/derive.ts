@@ -7,7 +7,7 @@ import { hexlify } from "ethers";
 import { DERIVED_BYTES, authenticationCode, deriveKey } from "../../custody/derivation.js";
 import { MAXIMUM_FILE_BYTES } from "../../operator/custody/age-files.js";
 import { usableRecord } from "../../operator/custody/custody-keys.js";
-import { writeAtomically } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { parseCount } from "../../runtime/option-values.js";
 import { action, parseHex, readInput } from "../shared/command.js";
@@ -39,7 +39,7 @@ export function registerDerive(group: Command): void {
             length,
           );
           if (options.out !== undefined) {
-            await writeAtomically(options.out, key);
+            await writeOutput(options.out, key);
             context.print({ name, context: from, file: options.out });
           } else if (given === undefined) {
             context.print({ name, context: from, key: hexlify(key) });

@@ -11,7 +11,8 @@ import { addRecord, exportedRecord } from "../../operator/custody/exported-keys.
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../operator/custody/key-folder.js";
 import { fundLocally } from "../../operator/dev-account.js";
 import { custodianText } from "../../operator/custody/new-key.js";
-import { PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { openDataFolder } from "../../runtime/data-folder.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { readMeshFile } from "../../runtime/mesh-file.js";
@@ -144,7 +145,7 @@ export function register(group: Command): void {
       action<{ readonly out?: string }>(async (context, options, name = "") => {
         await using(context, async (access) => {
           const record = await storedRecord(access.folder, name);
-          if (options.out !== undefined) await writeAtomically(options.out, encodeRecord(record), PUBLIC_FILE);
+          if (options.out !== undefined) await writeOutput(options.out, encodeRecord(record), PUBLIC_FILE);
           const custodians = await inspectKey(access, record);
           const described = custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
             pin: hexlify(pin),

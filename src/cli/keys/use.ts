@@ -7,7 +7,8 @@ import { MAXIMUM_MESSAGE_BYTES } from "../../custody/requests.js";
 import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../../operator/custody/age-files.js";
 import { usableRecord } from "../../operator/custody/custody-keys.js";
 import { isSignature, signMessage } from "../../operator/custody/signatures.js";
-import { PUBLIC_FILE, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { action, parseHex, readInput } from "../shared/command.js";
 import { using } from "./access.js";
@@ -24,7 +25,7 @@ export function registerUse(group: Command): void {
         const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
         await using(context, async ({ folder, custodians }) => {
           const signature = await signMessage(custodians, await usableRecord(folder, name), message);
-          if (options.out !== undefined) await writeAtomically(options.out, signature, PUBLIC_FILE);
+          if (options.out !== undefined) await writeOutput(options.out, signature, PUBLIC_FILE);
           context.print({ signature: hexlify(signature) }, hexlify(signature));
         });
       }),
@@ -65,7 +66,7 @@ export function registerUse(group: Command): void {
         await using(context, async ({ folder }) => {
           const record = await usableRecord(folder, name);
           expectKind(record.plan, "x25519");
-          await writeAtomically(options.out, await encryptFile(record, content), PUBLIC_FILE);
+          await writeOutput(options.out, await encryptFile(record, content), PUBLIC_FILE);
           context.print({ name, file: options.out });
         });
       }),
@@ -82,7 +83,7 @@ export function registerUse(group: Command): void {
         const content = await readInput(file, MAXIMUM_FILE_BYTES);
         await using(context, async ({ folder, custodians }) => {
           const decrypted = await decryptFile(custodians, await usableRecord(folder, name), content);
-          await writeAtomically(options.out, decrypted);
+          await writeOutput(options.out, decrypted);
           context.print({ name, file: options.out });
         });
       }),

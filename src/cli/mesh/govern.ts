@@ -8,7 +8,8 @@ import { withLedger, withSender } from "../../operator/ledger.js";
 import { PROPOSAL_KINDS } from "../../operator/proposals/kinds.js";
 import type { ProposalPlace } from "../../operator/proposals/proposal-fields.js";
 import { type AnyProposalKind, proposedDigest } from "../../operator/proposals/proposal-kind.js";
-import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../../runtime/output.js";
 import { shellWord } from "../../statements/shell.js";
 import { type CommandContext, action, readInput } from "../shared/command.js";
 import { text, withOperator, withValidators } from "../shared/sessions.js";
@@ -58,8 +59,8 @@ async function propose(
   proposal: ProposalPlace,
   out: string,
 ): Promise<void> {
-  const isReplaced = (await readIfPresent(out)) !== undefined;
-  await writeAtomically(out, kind.format(proposal), PUBLIC_FILE);
+  const isReplaced = (await readReplaced(out)) !== undefined;
+  await writeOutput(out, kind.format(proposal), PUBLIC_FILE);
   const proposed = kind.proposed(proposal);
   context.print(
     { statement: out, digest: proposedDigest(proposed) },

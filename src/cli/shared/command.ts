@@ -9,6 +9,7 @@ import { readLimited } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { readStream } from "../../runtime/limited-stream.js";
 import type { DurationLimits } from "../../runtime/option-values.js";
+import { isStandardOutput } from "../../runtime/output.js";
 import { type GivenPassphrase, givenPassphrase } from "../../runtime/passphrase.js";
 import { parseEther } from "../../statements/ether.js";
 import { shellWord } from "../../statements/shell.js";
@@ -59,11 +60,28 @@ export function action<Options>(
   return async (...given) => {
     const command = given.at(-1) as Command;
     const operands = given.slice(0, -2) as string[];
-    await work(contextOf(command.optsWithGlobals<GlobalOptions>()), command.opts() as Options, ...operands);
+    const context = contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command));
+    await work(context, command.opts() as Options, ...operands);
   };
 }
 
-export function contextOf(globals: GlobalOptions): CommandContext {
+/**
+ * Returns the stream for a command's result: the standard error if `--out` takes the standard output.
+ * @throws SwarmkeepError `not-a-folder` for `-` in place of a folder
+ */
+function resultStream(command: Command): NodeJS.WriteStream {
+  const { out } = command.opts<{ out?: string }>();
+  if (out === undefined || !isStandardOutput(out)) return process.stdout;
+  if (!command.options.some(({ flags }) => flags === "--out <folder>")) return process.stderr;
+  throw new SwarmkeepError(`--out must be a folder, not the standard output (${out}): there are several files`, {
+    kind: "usage",
+    code: "not-a-folder",
+    advice: "Give the path of a folder.",
+    details: { path: out },
+  });
+}
+
+export function contextOf(globals: GlobalOptions, results: NodeJS.WriteStream = process.stdout): CommandContext {
   let given: Promise<GivenPassphrase> | undefined;
   return {
     globals,
@@ -75,7 +93,7 @@ export function contextOf(globals: GlobalOptions): CommandContext {
       return ["swarmkeep", words, ...given.flatMap((one) => one || []).map(shellWord)].join(" ");
     },
     print(value, text = describe(value)) {
-      process.stdout.write(globals.json === true ? `${toJson(value)}\n` : `${text}\n`);
+      results.write(globals.json === true ? `${toJson(value)}\n` : `${text}\n`);
     },
   };
 }

@@ -1,17 +1,21 @@
 /** Compiles native/dtls.c on this machine. Node has no DTLS, and the system's mbed TLS gets the system's security updates. */
 import { type ExecFileException, execFile } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-import { PUBLIC_FOLDER, makeFolder } from "../../runtime/atomic-file.js";
-import { SwarmkeepError, fileError } from "../../runtime/errors.js";
+import { PUBLIC_FOLDER, makeFolder, readLimited } from "../../runtime/atomic-file.js";
+import { SwarmkeepError } from "../../runtime/errors.js";
+import { writeOutput } from "../../runtime/output.js";
 
 const FLAGS = ["-O2", "-fstack-protector-strong", "-D_FORTIFY_SOURCE=2"];
 const LIBRARIES = ["-lmbedtls", "-lmbedx509", "-lmbedcrypto"];
+const EXECUTABLE = 0o755;
+/** Above the size of a static build with debug information. */
+const MAXIMUM_PROGRAM_BYTES = 64 << 20;
 const TIMEOUT_MILLISECONDS = 120_000;
 /** Messages of GCC, Clang and their linkers about a missing header or library. */
 const LIBRARY_MISSING = /mbedtls\/\w+\.h'?:? (No such file|file not found)|(cannot find|not found for) -lmbed/;
@@ -23,26 +27,27 @@ function sourcePath(): string {
 }
 
 /**
- * Builds the program at `path`, which is replaced as a whole.
+ * Builds the program and writes it to `path` (`writeOutput`).
  * @param environment with the usual CC, CFLAGS and LDFLAGS
  * @throws SwarmkeepError `compiler-missing`, `library-missing`, `build-failed`, and those of files
  */
 export async function buildDtlsProgram(path: string, environment: NodeJS.ProcessEnv = process.env): Promise<void> {
   const words = (name: string): string[] => (environment[name] ?? "").split(/\s+/).filter((word) => word !== "");
   const [compiler = "cc", ...given] = words("CC");
-  const unfinished = `${path}.${randomBytes(6).toString("hex")}.unfinished`;
+  await makeFolder(dirname(path), PUBLIC_FOLDER);
+  const folder = await mkdtemp(join(tmpdir(), "swarmkeep-dtls-"));
+  const unfinished = join(folder, "dtls");
   const args = [...given, ...FLAGS, ...words("CFLAGS"), sourcePath(), "-o", unfinished, ...words("LDFLAGS")];
   // Swarmkeep's own settings include the passphrase. The messages are compared in English.
   const inherited = Object.entries(environment).filter(([name]) => !name.startsWith("SWARMKEEP_"));
   const env = { ...Object.fromEntries(inherited), LC_ALL: "C" };
-  await makeFolder(dirname(path), PUBLIC_FOLDER);
   try {
     await promisify(execFile)(compiler, [...args, ...LIBRARIES], { env, timeout: TIMEOUT_MILLISECONDS }).catch(
       (error: ExecFileException) => Promise.reject(buildError(compiler, error)),
     );
-    await rename(unfinished, path).catch((error: unknown) => Promise.reject(fileError(path, error)));
+    await writeOutput(path, await readLimited(unfinished, MAXIMUM_PROGRAM_BYTES), EXECUTABLE);
   } finally {
-    await rm(unfinished, { force: true });
+    await rm(folder, { recursive: true, force: true });
   }
 }
 

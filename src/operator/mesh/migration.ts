@@ -11,7 +11,8 @@ import { LedgerError } from "../../ledger/errors.js";
 import { placesOf } from "../../ledger/places.js";
 import { NEWEST_RELEASE, type Release, releaseOf } from "../../ledger/release.js";
 import type { TransactionSender } from "../../ledger/sender.js";
-import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { quorumOf } from "../../statements/quorum.js";
 import { decodeText } from "../../statements/text.js";
@@ -164,7 +165,7 @@ async function keptProposal(
 ): Promise<SuccessorProposal> {
   const now = BigInt(Math.floor(Date.now() / 1000));
   const meshId = hexlify(mesh.meshId);
-  const existing = await readIfPresent(path, 65_536);
+  const existing = await readReplaced(path, 65_536);
   if (existing !== undefined) {
     const known = SUCCESSOR.parse(decodeText(existing));
     const isSame = known.anchor === addresses.anchor && known.nextAnchor === nextAnchor && known.meshId === meshId;
@@ -180,7 +181,7 @@ async function keptProposal(
     expiry: now + PROPOSAL_SECONDS,
     parameters,
   };
-  await writeAtomically(path, SUCCESSOR.format(proposal), PUBLIC_FILE);
+  await writeOutput(path, SUCCESSOR.format(proposal), PUBLIC_FILE);
   return proposal;
 }
 

@@ -1,0 +1,104 @@
+/**
+ * Writes to paths that users name, such as the value of `--out`. A file is replaced atomically, a link is followed, a
+ * device or pipe is written to, and `-` is the standard output.
+ */
+import { type Stats, fstatSync, statSync } from "node:fs";
+import { open, readlink, realpath, stat } from "node:fs/promises";
+import { basename, dirname, isAbsolute, join } from "node:path";
+
+import { type FileContent, PRIVATE_FILE, readIfPresent, writeAtomically } from "./atomic-file.js";
+import { fileError, systemCode } from "./errors.js";
+
+/** Folders whose entries stand for open descriptors: replacing the file behind one would detach it from its reader. */
+const DESCRIPTORS = /^\/(proc\/.+|dev)\/fd$/;
+/** The limit of Linux (MAXSYMLINKS); `stat` refuses longer chains first. */
+const MAXIMUM_LINKS = 40;
+
+type Target =
+  | { readonly kind: "standard-output" }
+  | { readonly kind: "stream"; readonly flags: "w" | "a" }
+  | { readonly kind: "file"; readonly path: string };
+
+/** Returns whether `path` is `-`, or another name of this process's standard output, such as /dev/stdout. */
+export function isStandardOutput(path: string): boolean {
+  if (path === "-") return true;
+  try {
+    const [named, own] = [statSync(path), fstatSync(1)];
+    // The same device twice, such as /dev/null or a terminal, needs no separation of data and messages.
+    return !named.isCharacterDevice() && named.ino !== 0 && named.dev === own.dev && named.ino === own.ino;
+  } catch {
+    return false;
+  }
+}
+
+/** @param mode permissions if a file is written. @throws SwarmkeepError those of files, and those of `content` */
+export async function writeOutput(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
+  await write(path, await targetOf(path), content, mode);
+}
+
+/**
+ * Same as `writeOutput`, for pieces that are known to be valid only after the last one. A file appears when all are
+ * written. A stream cannot take them back, so `pieces` is read to its end once before.
+ */
+export async function writeCheckedOutput(path: string, pieces: () => AsyncIterable<Uint8Array>): Promise<void> {
+  const target = await targetOf(path);
+  if (target.kind !== "file") for await (const piece of pieces()) void piece;
+  await write(path, target, pieces(), PRIVATE_FILE);
+}
+
+/** Returns the content that `writeOutput` would replace; none for a stream, which must not be read. */
+export async function readReplaced(path: string, maximumBytes?: number): Promise<Uint8Array | undefined> {
+  return (await targetOf(path)).kind === "file" ? readIfPresent(path, maximumBytes) : undefined;
+}
+
+async function write(path: string, target: Target, content: FileContent, mode: number): Promise<void> {
+  if (target.kind === "file") return writeAtomically(target.path, content, mode);
+  const pieces = typeof content === "string" || content instanceof Uint8Array ? [content] : content;
+  try {
+    if (target.kind === "standard-output") {
+      for await (const piece of pieces) await print(piece);
+      return;
+    }
+    const handle = await open(path, target.flags, mode);
+    try {
+      for await (const piece of pieces) await handle.writeFile(piece);
+    } finally {
+      await handle.close();
+    }
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}
+
+function print(piece: Uint8Array | string): Promise<void> {
+  return new Promise((resolve, reject) => process.stdout.write(piece, (error) => (error ? reject(error) : resolve())));
+}
+
+async function targetOf(path: string): Promise<Target> {
+  if (isStandardOutput(path)) return { kind: "standard-output" };
+  try {
+    // The kernel follows the links first, so that it can refuse those of other users in shared folders.
+    const found: Stats | undefined = await stat(path).catch(ignoring("ENOENT"));
+    if (found !== undefined && !found.isFile()) return { kind: "stream", flags: "w" };
+    let current = path;
+    for (let links = 0; links < MAXIMUM_LINKS; links++) {
+      const next = await readlink(current).catch(ignoring("ENOENT", "EINVAL"));
+      if (next === undefined) break;
+      const folder = await realpath(dirname(current));
+      if (DESCRIPTORS.test(folder)) return { kind: "stream", flags: "a" };
+      // Not joined: `..` after a link to a folder is for the kernel to resolve.
+      const joined = isAbsolute(next) ? next : `${folder}/${next}`;
+      current = join(await realpath(dirname(joined)), basename(joined));
+    }
+    return { kind: "file", path: current };
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}
+
+function ignoring(...codes: readonly string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!codes.includes(systemCode(error) ?? "")) throw error;
+    return undefined;
+  };
+}
