@@ -26,6 +26,10 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
   const name = `command ${words.join(" ")}`;
   return [
     name,
+    ...command
+      .createHelp()
+      .visibleOptions(command)
+      .map(({ flags }) => `${name} ${withoutNames(flags)}`),
     // Includes hidden options: a former name of an option continues to work.
     ...command.options.map(({ flags }) => `${name} ${withoutNames(flags)}`),
     ...command.commands.flatMap((one) =>
