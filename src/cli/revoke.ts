@@ -17,7 +17,7 @@ import { REVOCATION_REASON } from "../statements/cose.js";
 import { parseCount } from "../runtime/option-values.js";
 import { type CommandContext, action } from "./shared/command.js";
 import { progressOf } from "./shared/progress.js";
-import { withRegistrar, withValidators } from "./shared/sessions.js";
+import { withSharedRegistrar, withValidators } from "./shared/sessions.js";
 
 interface RevokeOptions {
   readonly index: readonly string[];
@@ -46,9 +46,9 @@ async function revoke(context: CommandContext, options: RevokeOptions): Promise<
     throw usage("option-conflict", "--hold and --release exclude each other");
   }
   const kind = options.hold === true ? "hold" : options.release === true ? "release" : undefined;
-  await withRegistrar(context, (registrar) =>
+  await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
-      withSender(ledger.endpoint, registrar.wallet, async (sender) => {
+      withSender(ledger.endpoint, registrar, async (sender) => {
         if (kind !== undefined) return hold(context, ledger, sender, kind, indexes);
         const already = await revokedAlready(ledger, indexes);
         const before = already.length === 0 ? [] : [`before       ${already.join(", ")}: already revoked`];

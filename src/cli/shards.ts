@@ -9,13 +9,14 @@ import { getBytes } from "ethers";
 
 import { decodeHolders } from "../certificate/shard-map.js";
 import { MAXIMUM_INDEXES } from "../operator/proposals/kinds/grant.js";
-import { type MeshLedger, blockTime, withSender, withLedger } from "../operator/ledger.js";
-import { type Run, type ShardOrder, keptRuns } from "../operator/shards/shard-folder.js";
+import { blockTime, withSender, withLedger } from "../operator/ledger.js";
+import { type Run } from "../operator/shards/shard-folder.js";
 import { checkHolders, replaceHolders } from "../operator/shards/shard-keeping.js";
-import { batchesFolder } from "../operator/fleets/registrar-folder.js";
+import { type VersionInForce, versionInForce } from "../operator/shards/shard-recovery.js";
+import { FIRST_ORDER, type OrderChanges, nextOrder } from "../operator/shards/shard-settings.js";
 import { createMaster, createTokenMaster, openMaster } from "../operator/shards/shard-master.js";
 import { type Generator, countOf, generateShards } from "../operator/shards/shard-runs.js";
-import { type ShardEvent, keepShards } from "../operator/shards/shard-service.js";
+import { type GeneratorTurn, type ShardEvent, generatorTurns, keepShards } from "../operator/shards/shard-service.js";
 import {
   invalidateShards,
   limitDevice,
@@ -29,24 +30,24 @@ import { writeOutput } from "../runtime/output.js";
 import { systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { readPin } from "../runtime/passphrase.js";
-import { DEFAULT_ONE_TIME_KEYS, decodeOneTimeSignature, messageDigest, verifyOnce } from "../shards/one-time-keys.js";
+import { decodeOneTimeSignature, messageDigest, verifyOnce } from "../shards/one-time-keys.js";
 import { SCHEME } from "../shards/splitting.js";
 import { when } from "../statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../runtime/option-values.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "./shared/command.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "./shared/options.js";
-import { withRegistrar } from "./shared/sessions.js";
+import { withRegistrar, withSharedRegistrar } from "./shared/sessions.js";
 
 interface OrderOptions {
   readonly fleet: string;
-  readonly scheme: string;
-  readonly shards: string;
+  readonly scheme?: string;
+  readonly shards?: string;
   readonly threshold?: string;
-  readonly replicas: string;
-  readonly oneTimeKeys: string;
-  readonly oneTimeType: string;
-  readonly valid: string;
-  readonly grace: string;
+  readonly replicas?: string;
+  readonly oneTimeKeys?: string;
+  readonly oneTimeType?: string;
+  readonly valid?: string;
+  readonly grace?: string;
 }
 
 export function register(group: Command): void {
@@ -114,63 +115,61 @@ export function register(group: Command): void {
     .action(action(verify));
 }
 
+/** Without defaults of their own: an option that is not given keeps the value of the version in force. */
 function orderOptions(command: Command): Command {
+  const kept = (first: string | number): string => `by default as in the version in force, at first ${first}`;
   return command
     .requiredOption("--fleet <number>", "number of the fleet")
     .option(
       "--scheme <name>",
-      "shamir: a threshold of shards rebuilds a key; segments: all shards are needed",
-      "shamir",
+      `shamir: a threshold of shards rebuilds a key; segments: all shards are needed; ${kept("shamir")}`,
     )
-    .option("--shards <number>", "number of shards for each key", "5")
-    .option("--threshold <number>", "shards that rebuild a key; by default 3, for segments all")
-    .option("--replicas <number>", "number of holders for each shard", "3")
-    .option("--one-time-keys <number>", "one-time keys for each device", String(DEFAULT_ONE_TIME_KEYS))
-    .option("--one-time-type <type>", "type of the one-time keys: ed25519 or p256", "ed25519")
-    .option("--valid <time>", "validity of the version", "24h")
-    .option("--grace <time>", "grace period in which devices may still use the version", "1h");
+    .option("--shards <number>", `number of shards for each key; ${kept(FIRST_ORDER.shards)}`)
+    .option("--threshold <number>", `shards that rebuild a key; ${kept(FIRST_ORDER.threshold)}, for segments all`)
+    .option("--replicas <number>", `number of holders for each shard; ${kept(FIRST_ORDER.replicas)}`)
+    .option("--one-time-keys <number>", `one-time keys for each device; ${kept(FIRST_ORDER.oneTimeKeys)}`)
+    .option("--one-time-type <type>", `type of the one-time keys: ed25519 or p256; ${kept("ed25519")}`)
+    .option("--valid <time>", `validity of the version; ${kept("24h")}`)
+    .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`);
 }
 
-function orderOf(options: OrderOptions): ShardOrder {
-  const scheme = choose(SCHEME, options.scheme, "--scheme");
-  const shards = parseCount(options.shards, "--shards", 32);
-  const threshold = options.threshold ?? (scheme === SCHEME.segments ? options.shards : "3");
+function changesOf(options: OrderOptions): OrderChanges {
+  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, valid, grace } = options;
   return {
     fleetId: parseCount(options.fleet, "--fleet"),
-    scheme,
-    shards,
-    threshold: parseCount(threshold, "--threshold", 32),
-    replicas: parseCount(options.replicas, "--replicas", 16),
-    oneTimeKeys: parseCount(options.oneTimeKeys, "--one-time-keys", 16_384),
-    oneTimeType: parseKeyType(options.oneTimeType, "--one-time-type"),
-    validSeconds: parseDuration(options.valid, "--valid"),
-    graceSeconds: parseDuration(options.grace, "--grace"),
+    ...(scheme !== undefined && { scheme: choose(SCHEME, scheme, "--scheme") }),
+    ...(shards !== undefined && { shards: parseCount(shards, "--shards", 32) }),
+    ...(threshold !== undefined && { threshold: parseCount(threshold, "--threshold", 32) }),
+    ...(replicas !== undefined && { replicas: parseCount(replicas, "--replicas", 16) }),
+    ...(oneTimeKeys !== undefined && { oneTimeKeys: parseCount(oneTimeKeys, "--one-time-keys", 16_384) }),
+    ...(oneTimeType !== undefined && { oneTimeType: parseKeyType(oneTimeType, "--one-time-type") }),
+    ...(valid !== undefined && { validSeconds: parseDuration(valid, "--valid") }),
+    ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace") }),
   };
 }
 
-async function withGenerator(
+/** Opens the registrar's folder and its master, and provides turns with a fleet's generator. */
+async function withTurns(
   context: CommandContext,
-  work: (generator: Generator, ledger: MeshLedger) => Promise<void>,
+  fleetId: number,
+  work: (turn: GeneratorTurn) => Promise<void>,
 ): Promise<void> {
-  await withRegistrar(context, async (registrar) => {
+  await withSharedRegistrar(context, async (registrar) => {
     const source = await openMaster(registrar);
-    const { wallet, sealer } = registrar;
-    const folder = await registrar.folder.folder("shards");
-    const batches = batchesFolder(registrar);
-    const nowSeconds = (): number => Math.floor(Date.now() / 1000);
     try {
-      await withLedger(registrar.mesh, (ledger) =>
-        withSender(ledger.endpoint, wallet, (sender) =>
-          work(
-            { ledger, sender, wallet, sealer, folder, batches, source, nowSeconds, onProgress: progressBar() },
-            ledger,
-          ),
-        ),
-      );
+      await work(generatorTurns(registrar, source, fleetId, progressBar()));
     } finally {
       await source.close();
     }
   });
+}
+
+function withGenerator(
+  context: CommandContext,
+  fleetId: number,
+  work: (generator: Generator) => Promise<void>,
+): Promise<void> {
+  return withTurns(context, fleetId, (turn) => turn(work));
 }
 
 /** Draws a progress bar that overwrites its line, on a terminal. */
@@ -220,23 +219,27 @@ function describeRun(run: Run): { readonly fields: Record<string, number | strin
 }
 
 async function generate(context: CommandContext, options: OrderOptions): Promise<void> {
-  const order = orderOf(options);
-  await withGenerator(context, async (generator) => {
+  const changes = changesOf(options);
+  await withGenerator(context, changes.fleetId, async (generator) => {
+    const inForce = await versionInForce(generator, changes.fleetId);
+    if (inForce !== undefined && inForce.run === undefined)
+      process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
+    const order = nextOrder(inForce?.order, changes);
     const { fields, text } = describeRun(await generateShards(generator, order));
     context.print(fields, text);
   });
 }
 
 async function serve(context: CommandContext, options: OrderOptions & { readonly interval: string }): Promise<void> {
-  const order = orderOf(options);
+  const changes = changesOf(options);
   const intervalSeconds = parseDuration(options.interval, "--interval");
   const controller = new AbortController();
   const stop = (): void => controller.abort();
   process.once("SIGINT", stop).once("SIGTERM", stop);
   try {
-    await withGenerator(context, (generator) =>
+    await withTurns(context, changes.fleetId, (turn) =>
       keepShards(
-        { generator, order, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
+        { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
         controller.signal,
       ),
     );
@@ -250,6 +253,19 @@ function tell(context: CommandContext, event: ShardEvent): void {
     case "rotated": {
       const { fields, text } = describeRun(event.run);
       return context.print({ event: event.event, ...fields }, text);
+    }
+    case "version-recovered": {
+      const { fields, text } = describeRun(event.run);
+      const note =
+        "recovered    the ledger has a version that this folder lacked; its entries were read from the holders";
+      return context.print({ event: event.event, ...fields }, `${note}\n${text}`);
+    }
+    case "version-unknown": {
+      const { version, order } = event.inForce;
+      return context.print(
+        { event: event.event, fleetId: order.fleetId, version },
+        `unknown      ${describeUnknown(event.inForce)}`,
+      );
     }
     case "holder-failed":
       return context.print(
@@ -265,13 +281,18 @@ function tell(context: CommandContext, event: ShardEvent): void {
   }
 }
 
+function describeUnknown({ version, order }: VersionInForce): string {
+  const keys = `the next one gets ${order.oneTimeKeys} one-time keys unless --one-time-keys is given`;
+  return `neither this folder nor the holders have all entries of version ${version}, so its holders cannot be checked; ${keys}`;
+}
+
 async function check(
   context: CommandContext,
   options: { readonly fleet: string; readonly replace?: boolean },
 ): Promise<void> {
   const fleetId = parseCount(options.fleet, "--fleet");
-  await withGenerator(context, async (generator) => {
-    const run = (await keptRuns(generator.folder)).findLast((one) => one.fleetId === fleetId && one.isOnLedger);
+  await withGenerator(context, fleetId, async (generator) => {
+    const run = (await versionInForce(generator, fleetId))?.run;
     if (run === undefined) throw noVersion(fleetId);
     const checks = await checkHolders(generator, run);
     const failed = checks.filter(({ isGood }) => !isGood).map(({ holder }) => holder);
@@ -388,9 +409,9 @@ async function withRegistrarOnLedger(
   context: CommandContext,
   work: (on: Pick<Generator, "ledger" | "sender">) => Promise<void>,
 ): Promise<void> {
-  await withRegistrar(context, (registrar) =>
+  await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
-      withSender(ledger.endpoint, registrar.wallet, (sender) => work({ ledger, sender })),
+      withSender(ledger.endpoint, registrar, (sender) => work({ ledger, sender })),
     ),
   );
 }

@@ -14,6 +14,7 @@ import { LedgerError, isPassing } from "../ledger/errors.js";
 import { type Places, placesOf } from "../ledger/places.js";
 import { type Release, releaseOf } from "../ledger/release.js";
 import { TransactionSender } from "../ledger/sender.js";
+import { SharedSender } from "../ledger/shared-sender.js";
 import { hexNumber } from "../ledger/source.js";
 import type { MeshFile } from "../runtime/mesh-file.js";
 import { SwarmkeepError } from "../runtime/errors.js";
@@ -189,17 +190,23 @@ export async function firstEndpoint(urls: readonly string[], chainId: bigint): P
   throw last;
 }
 
-/** Runs `work` with a sender for one account, given by its private key or as a wallet, and closes it afterwards. */
+/** An account that several processes use, with the folder of the lock by which they take turns. */
+export interface SharedAccount {
+  readonly wallet: BaseWallet;
+  readonly turns: string;
+}
+
+/** Runs `work` with a sender for one account, which a string gives by its private key, and closes it afterwards. */
 export async function withSender<T>(
   endpoint: Endpoint,
-  account: string | BaseWallet,
+  account: string | BaseWallet | SharedAccount,
   work: (sender: TransactionSender) => Promise<T>,
 ): Promise<T> {
-  const sender = new TransactionSender({
-    endpoint,
-    wallet: typeof account === "string" ? new Wallet(account) : account,
-    pollMs: 250,
-  });
+  const given = typeof account === "string" ? new Wallet(account) : account;
+  const sender =
+    "turns" in given
+      ? new SharedSender({ endpoint, wallet: given.wallet, turns: given.turns, pollMs: 250 })
+      : new TransactionSender({ endpoint, wallet: given, pollMs: 250 });
   try {
     return await work(sender);
   } finally {

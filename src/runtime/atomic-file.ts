@@ -197,9 +197,18 @@ export async function syncPath(path: string): Promise<void> {
   }
 }
 
-/** Removes temporary files that killed processes left in `folder` and its subfolders. */
-export async function sweepTemporaries(folder: string): Promise<void> {
-  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
-    if (entry.isFile() && TEMPORARY.test(entry.name)) await rm(join(entry.parentPath, entry.name), { force: true });
+/**
+ * Removes temporary files that killed processes left in `folder` and its subfolders.
+ * @param isOwn selects files and subfolders by the names of their path in `folder`; running processes may write to others
+ */
+export async function sweepTemporaries(
+  folder: string,
+  isOwn: (names: readonly string[]) => boolean = () => true,
+): Promise<void> {
+  for (const entry of await readdir(folder, { withFileTypes: true })) {
+    if (!isOwn([entry.name])) continue;
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) await sweepTemporaries(path, (names) => isOwn([entry.name, ...names]));
+    else if (entry.isFile() && TEMPORARY.test(entry.name)) await rm(path, { force: true });
   }
 }

@@ -14,7 +14,7 @@ import {
   writeAtomically,
 } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
-import { takeLock } from "./lock.js";
+import { type Lock, takeLock } from "./lock.js";
 
 /** Increased when a newer program writes data that older ones cannot read. */
 const FORMAT = 1;
@@ -34,20 +34,39 @@ export interface DataFolder {
 /**
  * Opens a data folder; creates it if it does not exist.
  * @param role of the folder, such as `validator`; a folder of another role is refused
+ * @param isLocked selects the paths that the folder's lock covers, as for `sweepTemporaries`; by default all
  * @throws SwarmkeepError `folder-locked`, `folder-newer`, `folder-role`, `folder-damaged`, and those of files
  */
-export async function openDataFolder(path: string, role: string): Promise<DataFolder> {
+export async function openDataFolder(
+  path: string,
+  role: string,
+  isLocked?: (names: readonly string[]) => boolean,
+): Promise<DataFolder> {
   const root = resolve(path);
   await makeLastingFolder(root);
   const lock = await takeLock(root);
   try {
     await chmod(root, PRIVATE_FOLDER);
-    await sweepTemporaries(root);
+    await sweepTemporaries(root, isLocked);
     await checkVersion(root, role);
   } catch (error) {
     await lock.release();
     throw fileError(root, error);
   }
+  return folderAt(root, lock);
+}
+
+/**
+ * Opens an existing data folder without its lock, to read it, or to change parts that have locks of their own.
+ * @throws SwarmkeepError `folder-newer`, `folder-role`, `folder-damaged`, and those of files
+ */
+export async function openSharedFolder(path: string, role: string): Promise<DataFolder> {
+  const root = resolve(path);
+  await checkVersion(root, role);
+  return folderAt(root, { release: async () => undefined });
+}
+
+function folderAt(root: string, lock: Lock): DataFolder {
   const file = (...names: string[]): string => join(root, ...names);
   return {
     path: root,

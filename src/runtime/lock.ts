@@ -9,6 +9,7 @@
 import { randomBytes } from "node:crypto";
 import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 
 import { PRIVATE_FILE, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
@@ -43,6 +44,22 @@ export async function takeLock(folder: string): Promise<Lock> {
     }
   } catch (error) {
     throw fileError(folder, error);
+  }
+}
+
+const RETRY_MILLISECONDS = 25;
+
+/** Same as `takeLock`, but waits for a lock that is in use. @throws also if `signal` is aborted while it waits */
+export async function waitForLock(folder: string, milliseconds: number, signal?: AbortSignal): Promise<Lock> {
+  const end = performance.now() + milliseconds;
+  for (;;) {
+    try {
+      return await takeLock(folder);
+    } catch (error) {
+      const isHeld = error instanceof SwarmkeepError && error.code === "folder-locked";
+      if (!isHeld || performance.now() >= end) throw error;
+    }
+    await setTimeout(RETRY_MILLISECONDS, undefined, { signal });
   }
 }
 

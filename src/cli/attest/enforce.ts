@@ -7,7 +7,7 @@ import { type MeshLedger, withLedger, withSender } from "../../operator/ledger.j
 import { askPatiently, contactsOf } from "../../operator/swarm-signature.js";
 import { readMeshFile } from "../../runtime/mesh-file.js";
 import { type CommandContext, action, describe } from "../shared/command.js";
-import { meshFileOf, withRegistrar } from "../shared/sessions.js";
+import { meshFileOf, withSharedRegistrar } from "../shared/sessions.js";
 import { fetchFromAny } from "../shared/trust.js";
 
 /** Milliseconds for one page, including waits that a validator demands. */
@@ -47,12 +47,12 @@ async function enforce(context: CommandContext, options: EnforceOptions): Promis
     const { calls, ...facts } = await withLedger(mesh, (ledger) => dueOn(ledger, options));
     return context.print({ ...facts, transactions: calls }, describe({ ...facts, transactions: calls.length }));
   }
-  await withRegistrar(context, async (registrar) => {
+  await withSharedRegistrar(context, async (registrar) => {
     const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
     await withLedger(mesh, async (ledger) => {
       const { calls, toHold, toRelease } = await dueOn(ledger, options);
       let gas = 0n;
-      await withSender(ledger.endpoint, registrar.wallet, async (sender) => {
+      await withSender(ledger.endpoint, registrar, async (sender) => {
         for (const call of calls) {
           try {
             gas += (await sender.send({ ...call, action: "enforce deadlines of attestations" })).gasUsed;

@@ -16,7 +16,7 @@ import { refused } from "../../statements/errors.js";
 import { parseJsonObject } from "../../statements/json.js";
 import { wholeNumber } from "../../statements/text.js";
 import { type CommandContext, action, describe, readInput } from "../shared/command.js";
-import { meshFileOf, text, withRegistrar } from "../shared/sessions.js";
+import { meshFileOf, text, withSharedRegistrar } from "../shared/sessions.js";
 
 const MESH_OPTION = ["--mesh <file>", "the mesh file; by default that of the operator's folder"] as const;
 
@@ -63,10 +63,10 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
     });
   }
   const encoded = file === undefined ? new Uint8Array() : encodePolicy(parsePolicyFile(await readInput(file), file));
-  await withRegistrar(context, async (registrar) => {
+  await withSharedRegistrar(context, async (registrar) => {
     const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
     await withLedger(mesh, async (ledger) => {
-      const receipt = await withSender(ledger.endpoint, registrar.wallet, (sender) =>
+      const receipt = await withSender(ledger.endpoint, registrar, (sender) =>
         setAppraisalPolicy(ledger, sender, fleetId, encoded),
       );
       const policy = file === undefined ? "none" : hexlify(policyDigest(encoded));

@@ -6,7 +6,7 @@ import { payIntoPool } from "../../operator/validators/rewards.js";
 import { formatEther } from "../../statements/ether.js";
 import { parseCount } from "../../runtime/option-values.js";
 import { type CommandContext, action, parseAmount } from "../shared/command.js";
-import { withRegistrar } from "../shared/sessions.js";
+import { withSharedRegistrar } from "../shared/sessions.js";
 
 const U32 = 0xffff_ffff;
 
@@ -25,9 +25,9 @@ async function pay(
 ): Promise<void> {
   const amount = parseAmount(options.amount, "--amount");
   const grantId = options.grant === undefined ? undefined : BigInt(parseCount(options.grant, "--grant", U32));
-  await withRegistrar(context, (registrar) =>
+  await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
-      withSender(ledger.endpoint, registrar.wallet, async (sender) => {
+      withSender(ledger.endpoint, registrar, async (sender) => {
         const paid = await payIntoPool(ledger, sender, { amount, grantId });
         const { transactionHash: transaction } = paid.receipt;
         context.print(

@@ -85,7 +85,7 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
       maximumLifetime: longest ?? lifetimeSeconds,
       scopes: options.scope ?? [scope],
     };
-    return withSender(ledger.endpoint, registrar.wallet, (sender) =>
+    return withSender(ledger.endpoint, registrar, (sender) =>
       registerFleet(ledger, sender, batch, { grantId, policy }),
     );
   });
@@ -111,7 +111,7 @@ async function append(
 ): Promise<void> {
   const fleetId = parseCount(options.fleet, "--fleet");
   await onLedger(context, name, options.rebase === true, (ledger, registrar, batch) =>
-    withSender(ledger.endpoint, registrar.wallet, (sender) => appendBatch(ledger, sender, batch, fleetId)),
+    withSender(ledger.endpoint, registrar, (sender) => appendBatch(ledger, sender, batch, fleetId)),
   );
 }
 

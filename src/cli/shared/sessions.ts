@@ -5,7 +5,11 @@ import { join } from "node:path";
 import type { TransactionSender } from "../../ledger/sender.js";
 import { type MeshLedger, formerPlace, withLedger, withSender } from "../../operator/ledger.js";
 import { type OperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
-import { type RegistrarFolder, openRegistrarFolder } from "../../operator/fleets/registrar-folder.js";
+import {
+  type RegistrarFolder,
+  openRegistrarFolder,
+  openSharedRegistrar,
+} from "../../operator/fleets/registrar-folder.js";
 import { type Validators, openValidators } from "../../operator/swarm-signature.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../runtime/mesh-file.js";
@@ -51,12 +55,21 @@ export async function withOperator<T>(
   }
 }
 
-export async function withRegistrar<T>(
+/** Opens the registrar's folder for a command that changes no batch and creates no master: others may run meanwhile. */
+export function withSharedRegistrar<T>(
   context: CommandContext,
   work: (registrar: RegistrarFolder) => Promise<T>,
 ): Promise<T> {
+  return withRegistrar(context, work, openSharedRegistrar);
+}
+
+export async function withRegistrar<T>(
+  context: CommandContext,
+  work: (registrar: RegistrarFolder) => Promise<T>,
+  open: typeof openRegistrarFolder = openRegistrarFolder,
+): Promise<T> {
   const folder = context.dataFolder("registrar");
-  const registrar = await openRegistrarFolder(folder, await context.passphrase(folder));
+  const registrar = await open(folder, await context.passphrase(folder));
   try {
     return await work(registrar);
   } finally {

@@ -7,19 +7,25 @@
  * token.json       or: the PKCS#11 token with the account's key, and its address (token-file.ts)
  * seal.json        salt of the sealing key
  * batches/NAME/    a batch of devices (batch-folder.ts)
+ * shards/          the generator of shards (../shards/shard-folder.ts)
+ * locks/           the turn to send a transaction of the account
  * ```
+ *
+ * The folder's lock covers batches and the master. The shards of each fleet have a lock of their own, and the other
+ * files never change, so commands that need no more than these run beside all others.
  */
 import { type BaseWallet, Wallet } from "ethers";
 
 import { readAccountKeystore, writeAccountKeystore } from "../../runtime/account-keystore.js";
 import { readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
-import { type DataFolder, hasDataFolder, openDataFolder } from "../../runtime/data-folder.js";
+import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../../runtime/data-folder.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../runtime/mesh-file.js";
 import { readPin } from "../../runtime/passphrase.js";
 import { type TokenPlace, createTokenSigner } from "../../runtime/pkcs11.js";
 import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../../runtime/sealed-file.js";
 import { type TokenAccount, openTokenAccount } from "../../runtime/token-account.js";
+import { fleetOfFile } from "../shards/fleet-lock.js";
 import { type TokenFile, formatTokenFile, parseTokenFile } from "../token-file.js";
 import { removeUnfinishedBatches } from "./batch-folder.js";
 
@@ -32,6 +38,8 @@ export interface RegistrarFolder {
   readonly address: string;
   /** Signs for the account. */
   readonly wallet: BaseWallet;
+  /** Folder of the lock by which processes take turns with the account. */
+  readonly turns: string;
   readonly sealer: Sealer;
   close(): Promise<void>;
 }
@@ -60,7 +68,7 @@ export async function createRegistrarFolder(
   cost: KdfCost = STRONG_KDF,
   token?: AccountToken,
 ): Promise<RegistrarFolder> {
-  const folder = await openDataFolder(path, REGISTRAR_ROLE);
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
   try {
     if (await hasAccount(folder)) {
       throw new SwarmkeepError(`${folder.path} already contains a registrar's account`, {
@@ -93,7 +101,7 @@ export async function openRegistrarFolder(
   pin: () => Promise<string> = readPin,
 ): Promise<RegistrarFolder> {
   if (!(await hasDataFolder(path))) throw noRegistrar(path);
-  const folder = await openDataFolder(path, REGISTRAR_ROLE);
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
   try {
     if (!(await hasAccount(folder))) throw noRegistrar(path);
     await removeUnfinishedBatches(batchesFolder({ folder }));
@@ -102,6 +110,26 @@ export async function openRegistrarFolder(
     await folder.close();
     throw error;
   }
+}
+
+/**
+ * Opens the folder without its lock: the caller changes no batch and creates no master.
+ * @throws the errors of `openRegistrarFolder`, except `folder-locked`
+ */
+export async function openSharedRegistrar(
+  path: string,
+  passphrase: string,
+  pin: () => Promise<string> = readPin,
+): Promise<RegistrarFolder> {
+  if (!(await hasDataFolder(path))) throw noRegistrar(path);
+  const folder = await openSharedFolder(path, REGISTRAR_ROLE);
+  if (!(await hasAccount(folder))) throw noRegistrar(path);
+  return opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin);
+}
+
+function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
+  if (first !== "shards") return first !== "locks";
+  return second !== "locks" && fleetOfFile(second) === undefined;
 }
 
 async function hasAccount(folder: DataFolder): Promise<boolean> {
@@ -161,6 +189,7 @@ async function opened(
     mesh,
     address: wallet.address,
     wallet,
+    turns: folder.file("locks"),
     sealer,
     async close() {
       close();

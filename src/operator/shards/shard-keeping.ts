@@ -148,14 +148,18 @@ interface Copying {
   readonly recipient: RootRecipient;
 }
 
-/** A shard or an entry that moves to other holders. */
-interface Moving {
+/** A shard or an entry to fetch from holders. */
+export interface Wanted {
   readonly id: Uint8Array;
   readonly device: number;
   /** @throws the reason if it is invalid */
   readonly isGood: (shown: Uint8Array) => boolean;
   /** Remaining holders that have it, in the order of the requests. */
   readonly from: readonly Holder[];
+}
+
+/** A shard or an entry that moves to other holders. */
+interface Moving extends Wanted {
   readonly to: readonly Holder[];
 }
 
@@ -208,7 +212,11 @@ async function movingOf(copying: Copying, encoded: Uint8Array): Promise<Moving[]
 }
 
 /** Returns a valid copy of each, in order, from the first holder that has one. @throws SwarmkeepError `shards-lost` */
-async function goodCopies(open: OpenHolders, run: Run, moving: readonly Moving[]): Promise<readonly Uint8Array[]> {
+export async function goodCopies(
+  open: OpenHolders,
+  run: Run,
+  moving: readonly Wanted[],
+): Promise<readonly Uint8Array[]> {
   const copies: (Uint8Array | undefined)[] = moving.map(() => undefined);
   for (let place = 0; place < run.replicas; place++) {
     const asked = new Map<Holder, number[]>();
@@ -221,11 +229,11 @@ async function goodCopies(open: OpenHolders, run: Run, moving: readonly Moving[]
       [...asked].map(async ([holder, places]) => {
         for (let at = 0; at < places.length; at += MAXIMUM_IDS) {
           const some = places.slice(at, at + MAXIMUM_IDS);
-          const ids = some.map((i) => (moving[i] as Moving).id);
+          const ids = some.map((i) => (moving[i] as Wanted).id);
           // A holder that is unavailable or sends invalid data has no valid copy.
           const { shards } = await open.sample(holder, run, ids).catch(() => ({ shards: [] }));
           for (const [j, i] of some.entries())
-            if (isGoodCopy(moving[i] as Moving, shards[j])) copies[i] = shards[j] ?? undefined;
+            if (isGoodCopy(moving[i] as Wanted, shards[j])) copies[i] = shards[j] ?? undefined;
         }
       }),
     );
@@ -240,7 +248,7 @@ async function goodCopies(open: OpenHolders, run: Run, moving: readonly Moving[]
   });
 }
 
-function isGoodCopy({ isGood }: Moving, shown: Uint8Array | null | undefined): boolean {
+function isGoodCopy({ isGood }: Wanted, shown: Uint8Array | null | undefined): boolean {
   try {
     return shown !== undefined && shown !== null && isGood(shown);
   } catch {

@@ -34,13 +34,18 @@ export async function rootRecipients(
     [];
   for (const name of (await readdir(batches).catch(() => [])).filter((one) => !one.startsWith("."))) {
     const { facts, file, records: read } = await openBatchFolder(join(batches, name));
-    if (facts.registered?.fleetId !== fleetId) continue;
+    // The ledger has a batch before `fleet register` records that in its folder, and a backup may be older than both.
+    const listed = appended.find(
+      ({ args }) => args.manifestRoot === hexlify(facts.manifestRoot) && Number(args.base) === facts.base,
+    );
+    if (listed === undefined && facts.registered?.fleetId !== fleetId) continue;
     const hasRoots = (await readIfPresent(file(...deliveryPath(0), SHARD_ROOT_FILE))) !== undefined;
     const given = hasRoots ? facts.deliveries : 0;
     if (given >= facts.count) continue;
     const records = await read();
     const root = manifestOf(records, facts.base, facts.deviceClass).root();
-    const onLedger = appended.find(({ args }) => Number(args.batch) === facts.registered?.batch)?.args.manifestRoot;
+    const onLedger = (listed ?? appended.find(({ args }) => Number(args.batch) === facts.registered?.batch))?.args
+      .manifestRoot;
     if (onLedger === undefined || !equalBytes(root, getBytes(onLedger))) throw otherManifest(name, root, onLedger);
     parts.push({ first: facts.base + given, end: facts.base + facts.count, base: facts.base, records });
   }

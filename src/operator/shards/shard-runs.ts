@@ -4,6 +4,8 @@
  * the tree (64 MB for each million), and can be resumed: chunks that `run.json` records as delivered are not created
  * again.
  */
+import { isDeepStrictEqual } from "node:util";
+
 import { getBytes, hexlify } from "ethers";
 
 import { decodeHolders, encodeHolders } from "../../certificate/shard-map.js";
@@ -80,7 +82,7 @@ export async function devicesOf({ contracts, mesh }: MeshLedger, fleetId: number
 }
 
 /**
- * Creates the next version of a fleet's map, or continues an interrupted one.
+ * Creates the next version of a fleet's map, or continues an interrupted one. The caller holds the fleet's lock.
  * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, those of the ledger;
  * ShardError `bad-scheme`
  */
@@ -90,7 +92,7 @@ export async function generateShards(generator: Generator, order: ShardOrder): P
   const version = Number(await ledger.contracts.shards.latestVersion(order.fleetId, 0)) + 1;
   const name = { fleetId: order.fleetId, subject: 0, version };
   const path = runFolder(folder, name);
-  let run = await resumable(path);
+  let run = await resumable(path, order);
   run ??= await newRun(generator, order, version);
   const entries = await openEntryFile(path, run);
   const holders = openHolders(generator, decodeHolders(getBytes(run.holders)));
@@ -100,7 +102,7 @@ export async function generateShards(generator: Generator, order: ShardOrder): P
     chain = await chainFor(sealer, folder, source, ledger.mesh.meshId, name);
     run = await generateAll({ generator, path, entries, holders, chain }, run);
     run = await placeAll({ generator, path, entries, holders }, run);
-    run = await saveRun(path, { ...run, validFrom: run.validFrom || (await blockTime(ledger.endpoint)) });
+    run = await saveRun(path, { ...run, validFrom: await blockTime(ledger.endpoint) });
     await putOnLedger(generator, run);
     run = await saveRun(path, { ...run, isOnLedger: true });
   } finally {
@@ -132,12 +134,12 @@ function checkOrder(order: ShardOrder): void {
 }
 
 /**
- * Returns the interrupted run of a version if all its holders are still registered; otherwise its shards are created
- * again, for others.
+ * Returns the interrupted run of a version if it has the same settings and all its holders respond; otherwise its shards
+ * are created again.
  */
-async function resumable(path: string): Promise<Run | undefined> {
+async function resumable(path: string, order: ShardOrder): Promise<Run | undefined> {
   const run = await readRun(path);
-  if (run === undefined) return undefined;
+  if (run === undefined || !isDeepStrictEqual(run, { ...run, ...order })) return undefined;
   const holders = decodeHolders(getBytes(run.holders));
   return (await reachableHolders(holders)).length === holders.length ? run : undefined;
 }
@@ -166,7 +168,7 @@ interface Work {
   readonly holders: OpenHolders;
 }
 
-function deviceAt(run: Run, position: number): number {
+export function deviceAt(run: Run, position: number): number {
   let rest = position;
   for (const [first, count] of run.devices) {
     if (rest < count) return first + rest;

@@ -32,7 +32,10 @@ describe("devices with sealed roots", () => {
   const ledger = {
     mesh: TEST_MESH,
     contracts: {
-      fleets: { queryFilter: async () => appended, filters: { BatchAppended: () => undefined } },
+      fleets: {
+        queryFilter: async (fleet: number) => (fleet === FLEET ? appended : []),
+        filters: { BatchAppended: (fleet: number) => fleet },
+      },
     },
   } as unknown as MeshLedger;
 
@@ -53,7 +56,7 @@ describe("devices with sealed roots", () => {
       ...more,
     });
     const registered = { fleetId: FLEET, batch: appended.length + 1 };
-    appended.push({ args: { batch: BigInt(registered.batch), manifestRoot: hexlify(made.facts.manifestRoot) } });
+    appended.push({ args: { batch: BigInt(registered.batch), base, manifestRoot: hexlify(made.facts.manifestRoot) } });
     return made.save({ ...made.facts, registered });
   }
 
@@ -76,6 +79,12 @@ describe("devices with sealed roots", () => {
     expect(recipient(259)).to.equal(undefined);
     expect((await rootRecipients(folder, ledger, FLEET + 1))(256)).to.equal(undefined);
     expect((await rootRecipients(join(folder, "none"), ledger, FLEET))(256)).to.equal(undefined);
+  });
+
+  it("include a batch that is on the ledger before its folder records that", async () => {
+    const made = await batch("new", 256);
+    await made.save({ ...made.facts, registered: undefined });
+    expect((await rootRecipients(folder, ledger, FLEET))(256)).to.deep.equal(keys[0]?.key);
   });
 
   it("are refused if a key in the folder was replaced", async () => {
