@@ -119,8 +119,8 @@ export class CustodianServer {
       identity: this.identity,
       routes,
       log: silentLogger,
-      // All custodians of a test share one thread.
-      limits: { eventLoopDelayMilliseconds: 60_000 },
+      // All custodians of a test share one thread, and all its clients one address.
+      limits: { eventLoopDelayMilliseconds: 60_000, requestsPerAddress: 1_000_000 },
     });
     this.#port = server.port;
     this.#running = { server, folder, vault };
