@@ -60,6 +60,7 @@ const LONG = new Set(
     "ledger/block-ranges.test.ts",
     "operator/custody/killed-custodian.test.ts",
     "operator/custody/killed-refresh.test.ts",
+    "operator/custody/whole-key/whole-key.test.ts",
     "operator/fleets/killed-factory.test.ts",
     "package/install.test.ts",
     "protocol/ceremony/engine.test.ts",

@@ -24,6 +24,8 @@ export interface WrappedFileKey {
   /** The sender's key for this stanza, 32 bytes. */
   readonly ephemeralKey: Uint8Array;
   readonly sealed: Uint8Array;
+  /** If the recipient is the public key of an Ed25519 key of SSH: the first 4 bytes of its SHA-256. */
+  readonly sshTag?: Uint8Array;
 }
 
 /** The public key in the form of X25519, 32 bytes. */
@@ -60,14 +62,23 @@ export function decodeAgeIdentity(text: string): Uint8Array | undefined {
 }
 
 /**
- * Reads a stanza of the type `X25519`; undefined for all other types.
+ * Reads a stanza of the type `X25519` or `ssh-ed25519`; undefined for all other types.
  * @throws SwarmkeepError `age-stanza` unless it is exactly as the format says
  */
-export function decodeX25519Stanza({ words, body }: Stanza): WrappedFileKey | undefined {
-  const [type, key = "", ...others] = words;
-  if (type !== "X25519") return undefined;
-  const ephemeralKey = fromBase64(key);
-  if (ephemeralKey?.length === 32 && others.length === 0 && body.length === 32) return { ephemeralKey, sealed: body };
+export function decodeFileKeyStanza({ words, body }: Stanza): WrappedFileKey | undefined {
+  const [type, ...values] = words;
+  if (type !== "X25519" && type !== "ssh-ed25519") return undefined;
+  const decoded = values.map(fromBase64);
+  const ephemeralKey = decoded.pop();
+  const isComplete = ephemeralKey?.length === 32 && body.length === 32;
+  if (type === "ssh-ed25519") {
+    // The format's specification does not have this type, so a malformed one counts as unknown.
+    const [sshTag, ...others] = decoded;
+    return isComplete && sshTag?.length === 4 && others.length === 0
+      ? { ephemeralKey, sealed: body, sshTag }
+      : undefined;
+  }
+  if (isComplete && decoded.length === 0) return { ephemeralKey, sealed: body };
   throw new SwarmkeepError("the header of the file has a malformed X25519 stanza", {
     kind: "refused",
     code: "age-stanza",

@@ -77,6 +77,7 @@ export const PATH = {
   custodyRecord: "/v1/custody/record",
   custodyApprove: "/v1/custody/approve",
   custodyAudit: "/v1/custody/audit",
+  custodySubkeys: "/v1/custody/subkeys",
   /** Requests in the name of others (src/custody/order.ts). */
   custodyGranted: "/v1/custody/granted",
   custodyCoordinate: "/v1/custody/coordinate",

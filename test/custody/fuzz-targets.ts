@@ -24,7 +24,7 @@ import {
   decodeAnchors,
   encodeAnchorUpdate,
 } from "../../src/custody/audit-anchor.js";
-import { ageIdentity, decodeAgeIdentity, decodeX25519Stanza } from "../../src/custody/age-format.js";
+import { ageIdentity, decodeAgeIdentity, decodeFileKeyStanza } from "../../src/custody/age-format.js";
 import {
   type TrustBeacon,
   decodeBeaconAnswer,
@@ -102,6 +102,7 @@ import {
   encodeComplete,
   encodeRecordRequest,
 } from "../../src/custody/succession.js";
+import { decodeSubkeys, decodeSubkeysRequest, encodeSubkeys, encodeSubkeysRequest } from "../../src/custody/subkeys.js";
 import { parseCandidates } from "../../src/operator/custody/candidates.js";
 import { TransitError, decodeBase64, parseVersioned } from "../../src/operator/custody/transit/values.js";
 import { SwarmkeepError } from "../../src/statements/errors.js";
@@ -257,8 +258,14 @@ export const custodyTargets: readonly FuzzTarget[] = [
   fuzzTarget("decodeAgeIdentity", [new TextEncoder().encode(ageIdentity(record))], (bytes) =>
     decodeAgeIdentity(text(bytes)),
   ),
-  fuzzTarget("decodeX25519Stanza", [new TextEncoder().encode("XEl0dJ6y3C7KZkgmgWUicg63EyXJiwBJW8PdYJ/cYBE")], (bytes) =>
-    decodeX25519Stanza({ words: ["X25519", text(bytes)], body: digest }),
+  fuzzTarget(
+    "decodeFileKeyStanza",
+    [new TextEncoder().encode("XEl0dJ6y3C7KZkgmgWUicg63EyXJiwBJW8PdYJ/cYBE")],
+    (bytes) =>
+      decodeFileKeyStanza({
+        words: [bytes.length > 43 ? "ssh-ed25519" : "X25519", ...text(bytes).split(" ")],
+        body: digest,
+      }),
   ),
   fuzzTarget(
     "decodePlan",
@@ -302,6 +309,13 @@ export const custodyTargets: readonly FuzzTarget[] = [
     decodeRecordRequest,
     encodeRecordRequest,
   ),
+  fuzzTarget(
+    "decodeSubkeysRequest",
+    [null, plan.keyId].map((after) => encodeSubkeysRequest({ keyId: plan.keyId, after })),
+    decodeSubkeysRequest,
+    encodeSubkeysRequest,
+  ),
+  fuzzTarget("decodeSubkeys", [encodeSubkeys([{ record, stored: 5, isComplete: true }])], decodeSubkeys, encodeSubkeys),
   fuzzTarget(
     "decodeHeld",
     [encodeHeld(held), encodeHeld({ ...held, stored: 5, receipts: [message] })],

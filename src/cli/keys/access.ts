@@ -2,7 +2,8 @@
 import { openAccess } from "../../operator/custody/access.js";
 import type { KeyAccess } from "../../operator/custody/custody-keys.js";
 import { KEYS_ROLE } from "../../operator/custody/key-folder.js";
-import { connectAs } from "../../operator/custody/recovery-files.js";
+import { connectAs, readRecoveryFiles } from "../../operator/custody/recovery-files.js";
+import { WholeKey } from "../../operator/custody/whole-key/whole-key.js";
 import type { CommandContext } from "../shared/command.js";
 
 /** For commands that only read the folder: they work beside an agent, and beside one another. */
@@ -32,11 +33,13 @@ export async function deciding(
   context: CommandContext,
   name: string,
   { recovery }: RecoveryOptions,
-  work: (access: KeyAccess) => Promise<void>,
+  work: (key: WholeKey, access: KeyAccess) => Promise<void>,
 ): Promise<void> {
   await using(context, async (access) => {
-    if (recovery === undefined) return work(access);
+    if (recovery === undefined) return work(new WholeKey(access, name), access);
+    const files = await readRecoveryFiles(recovery);
     const custodians = await connectAs(access.folder, name, recovery);
-    await work({ ...access, custodians }).finally(() => custodians.close());
+    const asFile = { ...access, custodians };
+    await work(new WholeKey(asFile, name, files), asFile).finally(() => custodians.close());
   });
 }

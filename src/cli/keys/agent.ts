@@ -5,6 +5,7 @@ import type { Command } from "commander";
 
 import { type KeyAccess, keepUp, usableRecord } from "../../operator/custody/custody-keys.js";
 import { anchorLogs } from "../../operator/custody/anchoring.js";
+import { presentKeys } from "../../operator/custody/deleted-keys.js";
 import { newKeyOf } from "../../operator/custody/new-key.js";
 import { pendingRequests } from "../../operator/custody/pending-requests.js";
 import { startSshAgent } from "../../operator/custody/ssh-agent.js";
@@ -71,11 +72,12 @@ function sharingOf({ custodian, threshold }: AgentOptions, client: Uint8Array): 
   return newKeyOf({ custodians: custodian, threshold: parseThreshold(threshold) }, client);
 }
 
-function sshAgent({ folder, custodians }: KeyAccess, path: string, log: Logger): ReturnType<typeof startSshAgent> {
+function sshAgent(access: KeyAccess, path: string, log: Logger): ReturnType<typeof startSshAgent> {
+  const { folder, custodians } = access;
   return startSshAgent({
     path,
     keys: async () => {
-      const keys = await folder.all();
+      const keys = await presentKeys(access, "noted");
       return keys.flatMap(({ name, record }) =>
         record?.plan.kind === "ed25519" ? [{ name, publicKey: record.keys.ed25519 }] : [],
       );
@@ -107,6 +109,7 @@ async function watchUntilStopped(access: KeyAccess, log: Logger): Promise<void> 
   };
   const look = (): void => {
     void warn().catch((error: unknown) => log.error({ error }, "pending requests could not be read"));
+    void presentKeys(access, "all").catch((error: unknown) => log.warn({ error }, "deleted keys could not be removed"));
     // Fails while a command changes the folder: the next look is soon enough.
     void keepUp(access).catch((error: unknown) => log.warn({ error }, "older shares of keys could not be erased yet"));
     void audit().catch((error: unknown) => log.warn({ error }, "the logs of custodians could not be anchored yet"));

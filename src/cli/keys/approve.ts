@@ -6,13 +6,13 @@ import type { OperationRequest } from "../../custody/operation-approval.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { describeUser } from "../../custody/users.js";
 import { MAXIMUM_FILE_BYTES } from "../../operator/custody/age-files.js";
-import { approveOperation, digestsOf, requestedOperations, requestsFor } from "../../operator/custody/approvals.js";
-import { type PendingChange, pendingChanges, requestChange } from "../../operator/custody/changes.js";
+import { digestsOf, requestsFor } from "../../operator/custody/approvals.js";
+import type { PendingChange } from "../../operator/custody/changes.js";
 import { newestRecord } from "../../operator/custody/custody-keys.js";
 import { when } from "../../statements/time.js";
 import { action, parseHex, readInput } from "../shared/command.js";
 import { RECOVERY, type RecoveryOptions, deciding } from "./access.js";
-import { changeState, differences } from "./describe.js";
+import { changeState, coverage, differences } from "./describe.js";
 
 export function registerApprove(group: Command): void {
   group
@@ -26,13 +26,13 @@ export function registerApprove(group: Command): void {
       action<RecoveryOptions & { readonly sha256?: string }>(async (context, options, name = "", file) => {
         const content = file === undefined ? undefined : await readInput(file, MAXIMUM_FILE_BYTES);
         const given = options.sha256 === undefined ? [] : [parseHex(options.sha256, "--sha256", 32)];
-        await deciding(context, name, options, async (access) => {
+        await deciding(context, name, options, async (key, access) => {
           const record = await newestRecord(access, name);
-          const requests = await requestedOperations(access, record);
+          const requests = await key.requests();
           const digests = content === undefined ? given : [...given, ...digestsOf(record, content)];
-          const changes = await pendingChanges(access, record);
+          const changes = await key.changes();
           if (content === undefined && given.length === 0) {
-            const lines = [...requests.map(lineOf), ...changes.map((one) => linesOf(record, one))];
+            const lines = [...requests.map(lineOf), ...changes.map((one) => linesOf(one.before, one))];
             const next = context.next(
               `keys approve ${name} --sha256 <digest>${options.recovery === undefined ? "" : " --recovery <file>"}`,
             );
@@ -40,7 +40,7 @@ export function registerApprove(group: Command): void {
               {
                 name,
                 requests: requests.map(describeRequest),
-                changes: changes.map((one) => describeChange(record, one)),
+                changes: changes.map((one) => describeChange(one.before, one)),
               },
               lines.length === 0 ? "no requests" : [...lines, `next  ${next}`].join("\n"),
             );
@@ -48,22 +48,23 @@ export function registerApprove(group: Command): void {
           const isGiven = ({ digest }: PendingChange): boolean => given.some((one) => equalBytes(one, digest));
           const change = changes.find(isGiven);
           if (change !== undefined) {
-            await requestChange(access, change.plan, record);
-            const now = (await pendingChanges(access, record)).find(isGiven) ?? change;
+            const now = await key.approveChange(change);
+            const { fields, text } = coverage(key);
             return context.print(
-              { name, approved: [describeChange(record, now)] },
-              `approved  ${linesOf(record, now)}`,
+              { name, approved: [describeChange(change.before, now)], ...fields },
+              `approved  ${linesOf(change.before, now)}${text}`,
             );
           }
           const approved = requestsFor(requests, digests, access.custodians.user);
-          for (const one of approved) await approveOperation(access, record, one);
+          for (const one of approved) await key.approveRequest(one);
+          const { fields, text } = coverage(key);
           // The requests were read before this approval, so their numbers of approvals are out of date.
           const lines = approved.map(
             (one) => `approved  ${subjectOf(one)}  ${Buffer.from(one.digest).toString("hex")}`,
           );
           context.print(
-            { name, approved: approved.map(describeRequest) },
-            [...lines, "next      the user that asked repeats its command within a day"].join("\n"),
+            { name, approved: approved.map(describeRequest), ...fields },
+            `${lines.join("\n")}${text}\nnext      the user that asked repeats its command within a day`,
           );
         });
       }),

@@ -15,6 +15,7 @@ import type { PendingChange } from "../../operator/custody/changes.js";
 import type { KeyFolder } from "../../operator/custody/key-folder.js";
 import { custodianText } from "../../operator/custody/new-key.js";
 import { recoveryPaths } from "../../operator/custody/recovery-files.js";
+import type { WholeKey } from "../../operator/custody/whole-key/whole-key.js";
 import { ed25519Key } from "../../runtime/device-signatures.js";
 import { when } from "../../statements/time.js";
 import { type CommandContext, type Printable, describe } from "../shared/command.js";
@@ -104,6 +105,13 @@ export async function recoveryNote(
   const next =
     "move each recovery file off this machine, to a different person or place: these files approve changes and deletions, and replace this client if it is lost";
   return { recovery: files, next };
+}
+
+/** The subkeys that a command has covered, and what it has left to do: as fields, and as lines after the command's own. */
+export function coverage({ covered, warnings }: WholeKey) {
+  const fields = { ...(covered.length > 0 && { subkeys: covered }), ...(warnings.length > 0 && { warnings }) };
+  const lines = [...(covered.length > 0 ? [`with ${covered.join(", ")}`] : []), ...warnings];
+  return { fields, text: lines.map((line) => `\n${line}`).join("") };
 }
 
 export function changeState({ missing, due }: Pick<PendingChange, "missing" | "due">): string {

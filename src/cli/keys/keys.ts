@@ -7,6 +7,7 @@ import { type KeyRecord, encodeRecord } from "../../custody/record.js";
 import { createKey, inspectKey, storedRecord } from "../../operator/custody/custody-keys.js";
 import { withCustodians } from "../../operator/custody/choosing.js";
 import { changeClientSettings } from "../../operator/custody/client-settings.js";
+import { presentKeys, releaseName } from "../../operator/custody/deleted-keys.js";
 import { addRecord, exportedRecord } from "../../operator/custody/exported-keys.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../operator/custody/key-folder.js";
 import { fundLocally } from "../../operator/dev-account.js";
@@ -109,11 +110,11 @@ export function register(group: Command): void {
 
   group
     .command("list")
-    .description("list the keys of this folder")
+    .description("list the keys of this folder, without those that custodians have deleted")
     .action(
       action(async (context) => {
-        await using(context, async ({ folder }) => {
-          const keys = await folder.all();
+        await using(context, async (access) => {
+          const keys = await presentKeys(access, "all");
           context.print(
             {
               keys: keys.map(({ name, record, damaged }) => ({
@@ -194,6 +195,7 @@ export function register(group: Command): void {
       action(async (context, _options, name = "", file = "") => {
         const record = recordIn(await readInput(file, 65_536), file);
         await changing(context, async (access) => {
+          await releaseName(access, name);
           await addRecord(access, name, record);
           printKey(context, name, record);
         });

@@ -3,17 +3,14 @@ import type { Command } from "commander";
 import { hexlify } from "ethers";
 
 import { equalBytes } from "../../crypto/bytes.js";
-import { changeDigest } from "../../custody/approval.js";
-import { needsApproval } from "../../custody/plan.js";
-import { cancelChange, deleteKey, pendingChanges } from "../../operator/custody/changes.js";
-import { type Rotation, approveRotation, newestRecord, rotateKey } from "../../operator/custody/custody-keys.js";
+import { notCustomer } from "../../operator/custody/changes.js";
+import { type Rotation, newestRecord } from "../../operator/custody/custody-keys.js";
 import { mandateParts, parseCustodian } from "../../operator/custody/new-key.js";
 import { newRecoveryFile } from "../../operator/custody/recovery-files.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
 import { when } from "../../statements/time.js";
 import { action, parseHex } from "../shared/command.js";
 import { RECOVERY, type RecoveryOptions, deciding, using } from "./access.js";
-import { changeState, printKey } from "./describe.js";
+import { changeState, coverage, printKey } from "./describe.js";
 import {
   type MandateOptions,
   type PolicyOptions,
@@ -56,31 +53,29 @@ export function registerRotate(group: Command): void {
     .action(
       action<RotateOptions>(async (context, options, name = "") => {
         const rotation = parseRotation(options);
-        await deciding(context, name, options, async (access) => {
+        await deciding(context, name, options, async (key, access) => {
           const { folder, custodians } = access;
           const { record, pending } = await folder.read(name);
           const customer = rotation.customer ?? (record ?? pending?.record)?.plan.customer ?? custodians.user;
           if (options.cancel === true) {
-            await cancelChange(access, await newestRecord(access, name));
+            await key.cancel();
             return context.print({ name, cancelled: true }, `${name} keeps its custodians and its policy`);
           }
           if (equalBytes(customer, custodians.user)) {
-            return printKey(context, name, await folder.alone(() => rotateKey(access, name, rotation)));
+            return printKey(context, name, await key.rotate(rotation), coverage(key).fields);
           }
           if (rotation.shares !== undefined) throw notCustomer("divide its shares by trust");
-          const before = await newestRecord(access, name);
-          const plan = await approveRotation(access, before, rotation);
-          if (!needsApproval(plan, before.plan)) throw notCustomer("replace its shares");
-          const digest = changeDigest(plan);
-          const change = (await pendingChanges(access, before)).find((one) => equalBytes(one.digest, digest));
+          const change = await key.request(rotation);
+          const { fields, text } = coverage(key);
           context.print(
             {
               name,
               approved: true,
               missing: change?.missing,
               from: change?.missing === 0 ? when(change.due) : undefined,
+              ...fields,
             },
-            `approved     the change ${change ? changeState(change) : "is requested"}\nthen         the customer runs the same command`,
+            `approved     the change ${change ? changeState(change) : "is requested"}${text}\nthen         the customer runs the same command`,
           );
         });
       }),
@@ -94,14 +89,15 @@ export function registerRotate(group: Command): void {
     .option(...RECOVERY)
     .action(
       action<RecoveryOptions & { readonly cancel?: boolean }>(async (context, options, name = "") => {
-        await deciding(context, name, options, async (access) => {
-          const deletion = await deleteKey(access, await newestRecord(access, name), options.cancel === true);
+        await deciding(context, name, options, async (key) => {
+          const deletion = await key.delete(options.cancel === true);
+          const { fields, text } = coverage(key);
           const time = deletion === 0 ? null : when(deletion);
           context.print(
-            { name, deletion: time },
+            { name, deletion: time, ...fields },
             time === null
-              ? `${name} is kept`
-              : `${name} cannot be used, and will be deleted at ${time}\nto keep it: ${context.next(`keys delete --cancel ${name}`)}`,
+              ? `${name} is kept${text}`
+              : `${name} cannot be used, and will be deleted at ${time}${text}\nto keep it: ${context.next(`keys delete --cancel ${name}`)}`,
           );
         });
       }),
@@ -134,12 +130,4 @@ function parseRotation(options: RotateOptions): Rotation {
     policy: parsePolicy(options),
     mandate: mandateParts(parseMandate(options)),
   };
-}
-
-function notCustomer(what: string): SwarmkeepError {
-  return new SwarmkeepError(`only the customer of a key can ${what}`, {
-    kind: "refused",
-    code: "not-customer",
-    advice: "Run the command on the customer's client. Approvers approve its request with `swarmkeep keys approve`.",
-  });
 }

@@ -6,6 +6,7 @@ import { expectKind } from "../../custody/plan.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../../custody/requests.js";
 import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../../operator/custody/age-files.js";
 import { usableRecord } from "../../operator/custody/custody-keys.js";
+import { expectKept } from "../../operator/custody/deleted-keys.js";
 import { isSignature, signMessage } from "../../operator/custody/signatures.js";
 import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
 import { writeOutput } from "../../runtime/output.js";
@@ -56,16 +57,17 @@ export function registerUse(group: Command): void {
 
   group
     .command("encrypt")
-    .description("encrypt a file for an X25519 key, in the format of age; needs no custodian")
+    .description("encrypt a file for an X25519 key, in the format of age, unless the key is being deleted")
     .argument("<name>")
     .argument("<file>", "- for standard input")
     .requiredOption("--out <file>", "the encrypted file")
     .action(
       action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
         const content = await readInput(file, MAXIMUM_FILE_BYTES);
-        await using(context, async ({ folder }) => {
-          const record = await usableRecord(folder, name);
+        await using(context, async (access) => {
+          const record = await usableRecord(access.folder, name);
           expectKind(record.plan, "x25519");
+          await expectKept(access, name, record);
           await writeOutput(options.out, await encryptFile(record, content), PUBLIC_FILE);
           context.print({ name, file: options.out });
         });

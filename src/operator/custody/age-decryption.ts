@@ -1,14 +1,20 @@
 /** File keys of age that are encrypted to an X25519 custody key. */
 import { createDecipheriv, hkdfSync } from "node:crypto";
 
+import { x25519 } from "@noble/curves/ed25519.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { equalBytes } from "../../crypto/bytes.js";
 import { type WrappedFileKey, x25519PublicKey } from "../../custody/age-format.js";
 import type { KeyRecord } from "../../custody/record.js";
+import { sshPublicKey } from "../../custody/ssh-format.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import type { CustodianClient } from "./custodian-client.js";
 
 /** Limit of stanzas to try: they do not name their recipient, and each costs an operation by the custodians. */
 const MAXIMUM_TRIED = 64;
 const INFO = "age-encryption.org/v1/X25519";
+const SSH_INFO = "age-encryption.org/v1/ssh-ed25519";
 const TAG_BYTES = 16;
 
 /**
@@ -21,24 +27,43 @@ export async function decryptFileKey(
   wrapped: readonly WrappedFileKey[],
   signal?: AbortSignal,
 ): Promise<Uint8Array | undefined> {
-  if (wrapped.length > MAXIMUM_TRIED) {
-    throw new SwarmkeepError(`the file is encrypted to ${wrapped.length} X25519 keys, more than ${MAXIMUM_TRIED}`, {
+  // Such a stanza names its recipient. Only an imported key has a public key of SSH.
+  const sshKey = sshPublicKey(record.keys.ed25519);
+  const ownTag = sha256(sshKey).subarray(0, 4);
+  const tried = wrapped.filter(({ sshTag }) => sshTag === undefined || equalBytes(sshTag, ownTag));
+  if (tried.length > MAXIMUM_TRIED) {
+    throw new SwarmkeepError(`the file is encrypted to ${tried.length} X25519 keys, more than ${MAXIMUM_TRIED}`, {
       kind: "refused",
       code: "age-recipients",
       advice: "Ask the sender to encrypt it to fewer recipients.",
-      details: { recipients: wrapped.length },
+      details: { recipients: tried.length },
     });
   }
   const recipient = x25519PublicKey(record);
-  for (const { ephemeralKey, sealed } of wrapped) {
-    const open = (secret: Uint8Array): Uint8Array | undefined => {
-      const key = hkdfSync("sha256", secret, Buffer.concat([ephemeralKey, recipient]), INFO, 32);
+  for (const { ephemeralKey, sealed, sshTag } of tried) {
+    const open = (agreed: Uint8Array): Uint8Array | undefined => {
+      const [secret, info] = sshTag === undefined ? [agreed, INFO] : [tweaked(agreed, sshKey), SSH_INFO];
+      if (secret === undefined) return undefined;
+      const key = hkdfSync("sha256", secret, Buffer.concat([ephemeralKey, recipient]), info, 32);
       return opened(new Uint8Array(key), sealed);
     };
     const fileKey = await custodians.decrypt(record, ephemeralKey, open, signal);
     if (fileKey !== undefined) return fileKey;
   }
   return undefined;
+}
+
+/**
+ * The secret times a scalar that is derived from the SSH key, as age's package `agessh` has it. Undefined for a point of small order, which a
+ * wrong part of a custodian can yield.
+ */
+function tweaked(secret: Uint8Array, sshKey: Uint8Array): Uint8Array | undefined {
+  const tweak = new Uint8Array(hkdfSync("sha256", new Uint8Array(), sshKey, SSH_INFO, 32));
+  try {
+    return x25519.getSharedSecret(tweak, secret);
+  } catch {
+    return undefined;
+  }
 }
 
 /** ChaCha20-Poly1305 with a nonce of zeros: every key is used once. */

@@ -2,7 +2,7 @@
  * Files in the format of age, encrypted to an X25519 custody key and decrypted with it. The format is that of the package
  * `age-encryption`, an optional peer dependency: most people have age itself, and `age-plugin-swarmkeep` needs no package.
  */
-import { ageRecipient, decodeX25519Stanza } from "../../custody/age-format.js";
+import { ageRecipient, decodeFileKeyStanza } from "../../custody/age-format.js";
 import type { KeyRecord } from "../../custody/record.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { decryptFileKey } from "./age-decryption.js";
@@ -53,7 +53,7 @@ export async function decryptFile(
   const decrypter = new Decrypter();
   decrypter.addIdentity({
     async unwrapFileKey(stanzas) {
-      const wrapped = stanzas.map(({ args, body }) => decodeX25519Stanza({ words: args, body }));
+      const wrapped = stanzas.map(({ args, body }) => decodeFileKeyStanza({ words: args, body }));
       const fileKey = await decryptFileKey(
         custodians,
         record,

@@ -8,7 +8,7 @@ import {
   type Stanza,
   type WrappedFileKey,
   decodeAgeIdentity,
-  decodeX25519Stanza,
+  decodeFileKeyStanza,
   encodeStanza,
   fromBase64,
 } from "../../custody/age-format.js";
@@ -16,6 +16,7 @@ import type { KeyRecord } from "../../custody/record.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { decryptFileKey } from "./age-decryption.js";
 import type { KeyAccess } from "./custody-keys.js";
+import { presentKeys } from "./deleted-keys.js";
 
 /** Limit of all input from age, for headers with thousands of recipients. */
 const MAXIMUM_INPUT_BYTES = 1 << 20;
@@ -75,7 +76,7 @@ export async function unwrapForAge({ input, write, open }: AgePluginOptions): Pr
     let malformed = false;
     for (const [i, stanza] of stanzas.entries()) {
       try {
-        const one = decodeX25519Stanza(stanza);
+        const one = decodeFileKeyStanza(stanza);
         if (one !== undefined) found.push(one);
       } catch (error) {
         malformed = true;
@@ -120,8 +121,9 @@ async function firstFileKey(
 }
 
 /** The keys that identities name; undefined names all X25519 keys. @throws SwarmkeepError `age-key` */
-async function recordsOf({ folder }: KeyAccess, keyIds: readonly (Uint8Array | undefined)[]): Promise<KeyRecord[]> {
-  const stored = await folder.all();
+async function recordsOf(access: KeyAccess, keyIds: readonly (Uint8Array | undefined)[]): Promise<KeyRecord[]> {
+  const { folder } = access;
+  const stored = await presentKeys(access, "noted");
   const all = stored.flatMap((key) => (key.record?.plan.kind === "x25519" ? [key.record] : []));
   if (keyIds.includes(undefined) && all.length > 0) return all;
   const named = keyIds.map((id) => all.find(({ plan }) => id !== undefined && equalBytes(plan.keyId, id)));

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 
 import { concatBytes, equalBytes } from "../../crypto/bytes.js";
-import { decodeX25519Stanza } from "../../custody/age-format.js";
+import { decodeFileKeyStanza } from "../../custody/age-format.js";
 import { peerPoint } from "../../custody/decryption.js";
 import { type ApprovalSubject, type OperationRequest, isSameSubject } from "../../custody/operation-approval.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
@@ -83,8 +83,8 @@ function senderKeys(file: Uint8Array): Uint8Array[] {
   const text = Buffer.from(file.subarray(0, HEADER_BYTES)).toString("latin1");
   const [, armored] = /^-----BEGIN AGE ENCRYPTED FILE-----\r?\n([A-Za-z0-9+/=\r\n]*)/.exec(text) ?? [];
   const header = armored === undefined ? text : Buffer.from(armored, "base64").toString("latin1");
-  return [...header.matchAll(/^-> (X25519 \S+)\n(\S+)$/gm)].flatMap(([, words = "", body = ""]) => {
-    const stanza = decodeX25519Stanza({ words: words.split(" "), body: Uint8Array.from(Buffer.from(body, "base64")) });
+  return [...header.matchAll(/^-> (X25519 \S+|ssh-ed25519 \S+ \S+)\n(\S+)$/gm)].flatMap(([, words = "", body = ""]) => {
+    const stanza = decodeFileKeyStanza({ words: words.split(" "), body: Uint8Array.from(Buffer.from(body, "base64")) });
     return stanza === undefined ? [] : [stanza.ephemeralKey];
   });
 }

@@ -77,6 +77,14 @@ export function deleteKey({ custodians }: Asking, { plan }: KeyRecord, cancel: b
   return requestFromAll(plan.custodians, (target) => custodians.delete(target, plan.keyId, cancel));
 }
 
+export function notCustomer(what: string): SwarmkeepError {
+  return new SwarmkeepError(`only the customer of a key can ${what}`, {
+    kind: "refused",
+    code: "not-customer",
+    advice: "Run the command on the customer's client. Approvers approve its request with `swarmkeep keys approve`.",
+  });
+}
+
 /** Refusals that are answers to a request, and not failures of a custodian. */
 const ANSWERS = new Set(["custody-unapproved", "custody-approver", "custody-customer", "custody-own-removal"]);
 

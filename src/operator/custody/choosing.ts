@@ -14,7 +14,7 @@ import {
   runnersUp,
 } from "../../custody/choice.js";
 import { REFRESH } from "../../custody/mandate.js";
-import type { KeyPlan } from "../../custody/plan.js";
+import { type KeyPlan, positionOf, shareCount } from "../../custody/plan.js";
 import type { KeyRecord } from "../../custody/record.js";
 import type { Observation } from "../../custody/trust.js";
 import { seconds, systemClock } from "../../runtime/clock.js";
@@ -24,6 +24,8 @@ import { inParallel } from "../../runtime/in-parallel.js";
 import type { CustodianClient } from "./custodian-client.js";
 import { offeredCandidates } from "./candidates.js";
 import type { KeyAccess, NewKey } from "./custody-keys.js";
+import { releaseName } from "./deleted-keys.js";
+import { otherSettings } from "./import/same-settings.js";
 import {
   type KeySettings,
   type NamedKeySettings,
@@ -53,6 +55,7 @@ export async function withCustodians(
   settings: KeySettings,
   deal: (key: NewKey) => Promise<KeyRecord>,
 ): Promise<KeyRecord> {
+  await releaseName(access, name);
   const failed = new Map<string, string>();
   for (;;) {
     const key = await newKeyFor(access, name, settings, failed);
@@ -82,15 +85,30 @@ export async function newKeyFor(
   failed: ReadonlyMap<string, string> = new Map(),
 ): Promise<NewKey> {
   const { custodians, shares } = settings;
+  const { record, pending } = (await access.folder.find(name)) ?? {};
+  if (record !== undefined) expectSameCounts(name, record.plan, settings);
   const named =
     typeof custodians === "number" ? await choose(access, name, custodians, settings, failed) : { custodians };
   const key = newKeyOf({ ...settings, ...named }, access.folder.identity.pin);
   if (shares === undefined) return key;
   expectUnweighted(key.custodians);
-  const { record, pending } = (await access.folder.find(name)) ?? {};
-  if (record !== undefined) return { ...key, custodians: record.plan.custodians };
+  if (record !== undefined) {
+    const sharesOf = (pin: Uint8Array): number =>
+      record.plan.custodians[positionOf(record.plan, pin) ?? -1]?.shares ?? 1;
+    return { ...key, custodians: key.custodians.map((one) => ({ ...one, shares: sharesOf(one.pin) })) };
+  }
   const begun = pending === undefined ? [] : [pending.record.plan];
   return { ...key, custodians: await weighed(access, name, { ...key, shares, begun }) };
+}
+
+/** A repeated import keeps the custodians that were chosen, and their shares. @throws SwarmkeepError `key-exists` unless it asks for as many */
+function expectSameCounts(name: string, plan: KeyPlan, { custodians, shares }: KeySettings): void {
+  const count = typeof custodians === "number" ? custodians : undefined;
+  const options = [
+    ...(count === undefined || count === plan.custodians.length ? [] : ["--custodians"]),
+    ...([undefined, shareCount(plan)].includes(shares ?? count) ? [] : ["--shares"]),
+  ];
+  if (options.length > 0) throw otherSettings(name, options);
 }
 
 /** All candidates as the client judges them now, the best first; the verdict of usable ones is `behind`. @throws SwarmkeepError `no-candidates`, and those of the ledger */

@@ -32,13 +32,20 @@ import {
 } from "../../custody/requests.js";
 import { type Report, encodeReport } from "../../custody/signed-part.js";
 import { type CompleteRecord, decodeComplete, encodeComplete, encodeRecordRequest } from "../../custody/succession.js";
+import {
+  type HeldSubkey,
+  SUBKEYS_ANSWER_BYTES,
+  SUBKEYS_PAGE,
+  decodeSubkeys,
+  encodeSubkeysRequest,
+} from "../../custody/subkeys.js";
 import type { Client, ClientOptions } from "../../net/client.js";
 import type { TlsIdentity } from "../../net/tls-identity.js";
 import { PATH } from "../../protocol/api.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { type ClientSettings, userOf } from "./client-settings.js";
-import { CustodianConnections } from "./custodian-connections.js";
+import { CustodianConnections, type CustodianRequest } from "./custodian-connections.js";
 import { type Successor, findSuccessor } from "./following.js";
 import { Operations } from "./operations.js";
 import { Ordering } from "./ordering.js";
@@ -48,6 +55,10 @@ import type { TrustBook } from "./trust-book.js";
 /** Dealing takes seconds of work where custodians hold many shares. */
 const RUN_MILLISECONDS = 60_000;
 const RUN_ANSWER_BYTES = 100_000;
+/** Pages of subkeys that are read from one custodian, which has at most 10,000 keys. */
+const MAXIMUM_PAGES = 512;
+/** For all pages, so that no custodian can hold up a handover. */
+const LIST_MILLISECONDS = 30_000;
 /** Errors of operations whose record may have a successor. */
 const OUTDATED = new Set(["custody-version", "custody-too-few"]);
 
@@ -169,6 +180,12 @@ export class CustodianClient {
     }
   }
 
+  /** A request about a key. Those for many keys or versions exceed the rate that a custodian permits, and wait within their time limit. */
+  #manage(target: Target, path: string, request: CustodianRequest): Promise<Uint8Array> {
+    const signal = AbortSignal.timeout(2 * (request.timeoutMilliseconds ?? PART_MILLISECONDS));
+    return this.#connections.postPatiently(target, path, { ...request, signal });
+  }
+
   /** A custodian's trust beacon, with as many more bytes as asked for. */
   async beacon(target: Target, padding = 0): Promise<BeaconAnswer> {
     const request = { body: encodeBeaconRequest(padding), timeoutMilliseconds: PART_MILLISECONDS };
@@ -180,12 +197,26 @@ export class CustodianClient {
   async status(target: Target, keyId: Uint8Array): Promise<CustodyStatus> {
     const timeoutMilliseconds = PART_MILLISECONDS;
     return decodeCustodyStatus(
-      await this.#connections.post(target, PATH.custodyStatus, {
+      await this.#manage(target, PATH.custodyStatus, {
         body: encodeStatusRequest(keyId),
         timeoutMilliseconds,
         maximumAnswerBytes: STATUS_ANSWER_BYTES,
       }),
     );
+  }
+
+  /** The subkeys that one custodian reports for a main key, unverified. */
+  async subkeys(target: Target, keyId: Uint8Array): Promise<HeldSubkey[]> {
+    const held: HeldSubkey[] = [];
+    const signal = AbortSignal.timeout(LIST_MILLISECONDS);
+    for (let page = 0; page < MAXIMUM_PAGES; page++) {
+      const body = encodeSubkeysRequest({ keyId, after: held.at(-1)?.record.plan.keyId ?? null });
+      const request = { body, signal, maximumAnswerBytes: SUBKEYS_ANSWER_BYTES };
+      const more = decodeSubkeys(await this.#connections.postPatiently(target, PATH.custodySubkeys, request));
+      held.push(...more);
+      if (more.length < SUBKEYS_PAGE) break;
+    }
+    return held;
   }
 
   /** The log of a key at one custodian, unverified. */
@@ -220,7 +251,7 @@ export class CustodianClient {
 
   /** Has a custodian delete its shares later, or keep them; gives the time of the deletion, 0 for none. */
   async delete(target: Target, keyId: Uint8Array, cancel: boolean): Promise<number> {
-    const answer = await this.#connections.post(target, PATH.custodyDelete, {
+    const answer = await this.#manage(target, PATH.custodyDelete, {
       body: encodeDeleteRequest({ keyId, cancel }),
     });
     return uint()(decodeCbor(answer, "deletion"), "deletion");
@@ -244,7 +275,7 @@ export class CustodianClient {
     const shown = typeof known === "object" ? encodeComplete(known) : known;
     const body = encodeRecordRequest({ keyId, ...(shown !== undefined && { known: shown }) });
     const request = { body, timeoutMilliseconds: PART_MILLISECONDS };
-    return decodeComplete(await this.#connections.post(target, PATH.custodyRecord, request));
+    return decodeComplete(await this.#manage(target, PATH.custodyRecord, request));
   }
 
   /** Sends a custodian the proof that another one is dishonest. */
@@ -258,6 +289,6 @@ export class CustodianClient {
    */
   async change(target: Target, keyId: Uint8Array, plan: KeyPlan | undefined): Promise<number> {
     const body = encodeChangeRequest({ keyId, plan: plan === undefined ? null : encodePlan(plan) });
-    return uint()(decodeCbor(await this.#connections.post(target, PATH.custodyChange, { body }), "change"), "change");
+    return uint()(decodeCbor(await this.#manage(target, PATH.custodyChange, { body }), "change"), "change");
   }
 }

@@ -28,6 +28,7 @@ import {
 } from "../../custody/plan.js";
 import type { KeyPolicy } from "../../custody/policy.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
+import { mainKeyId } from "../../custody/subkeys.js";
 import { describeUser } from "../../custody/users.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -47,6 +48,8 @@ export interface KeyAccess {
 }
 
 export interface NewKey {
+  /** Of a subkey; drawn for other keys. */
+  readonly keyId?: Uint8Array;
   readonly kind: KeyKind;
   readonly threshold: number;
   readonly custodians: readonly Custodian[];
@@ -93,7 +96,7 @@ export async function firstPlan(
     });
   }
   const plan: KeyPlan = {
-    keyId: new Uint8Array(randomBytes(16)),
+    keyId: mainKeyId(randomBytes),
     version: 1,
     nonce: new Uint8Array(randomBytes(16)),
     previous: null,

@@ -11,28 +11,28 @@ import { SwarmkeepError } from "../../runtime/errors.js";
 import { readMeshFile } from "../../runtime/mesh-file.js";
 import { STRONG_KDF } from "../../runtime/sealed-file.js";
 import { type OpenAccess, openAccess } from "./access.js";
-import { approveOperation, requestedOperations } from "./approvals.js";
 import { type KeyAudit, auditKey } from "./audit.js";
 import type { AccountOwner } from "./account-signer.js";
-import { type PendingChange, cancelChange, deleteKey, pendingChanges, requestChange } from "./changes.js";
+import type { PendingChange } from "./changes.js";
 import { withCustodians } from "./choosing.js";
 import {
   type CustodianReport,
   type Rotation,
   createKey,
-  newestRecord,
   inspectKey,
-  rotateKey,
   storedRecord,
   usableRecord,
 } from "./custody-keys.js";
+import { expectKept, presentKeys, releaseName } from "./deleted-keys.js";
 import { addRecord, exportedRecord } from "./exported-keys.js";
 import { importKey } from "./import/import-key.js";
 import { readKeyFile } from "./import/key-file.js";
+import { type SecretKey, secretAs } from "./import/secret-key.js";
 import { KEYS_ROLE, initialiseKeys } from "./key-folder.js";
 import { type KeySettings, parseCustodian } from "./new-key.js";
 import { type DataBinding, openData, sealData } from "./sealed-data.js";
 import { isSignature, signMessage } from "./signatures.js";
+import { WholeKey } from "./whole-key/whole-key.js";
 
 /**
  * Creates a client of custodians in a folder, or keeps the one that is there, and returns its pin. The operators of custodians
@@ -101,8 +101,9 @@ export class CustodyKeys {
     return this.#access.close();
   }
 
-  names(): Promise<string[]> {
-    return this.#access.folder.names();
+  /** Leaves out the keys that custodians have deleted. */
+  async names(): Promise<string[]> {
+    return (await presentKeys(this.#access, "all")).map(({ name }) => name);
   }
 
   /** A key's plan and public keys. @throws SwarmkeepError `key-unknown`, `key-unfinished`, `record-outdated` */
@@ -121,20 +122,23 @@ export class CustodyKeys {
   /**
    * Deals an existing Ed25519 or X25519 key to custodians, and tries it. Other copies of the key stay as they are.
    * @param file its content, as OpenSSH, OpenSSL (PKCS#8) or age-keygen wrote it; erase it afterwards
+   * @param settings with the kind `x25519`, an Ed25519 key decrypts what age has encrypted to its public key
    * @param passphrase of the file, if it has one
    * @throws SwarmkeepError as `readKeyFile` and `importKey`
    */
   async import(
     name: string,
     file: Uint8Array,
-    settings: Omit<KeySettings, "kind">,
+    settings: Omit<KeySettings, "kind"> & { readonly kind?: SecretKey["kind"] },
     passphrase = "",
   ): Promise<KeyRecord> {
     const { folder } = this.#access;
     const secret = await readKeyFile(file, async () => passphrase);
     try {
       return await folder.alone(() =>
-        withCustodians(this.#access, name, settings, (key) => importKey(this.#access, name, key, secret)),
+        withCustodians(this.#access, name, settings, (key) =>
+          importKey(this.#access, name, key, secretAs(secret, settings.kind)),
+        ),
       );
     } finally {
       secret.scalar.fill(0);
@@ -150,9 +154,11 @@ export class CustodyKeys {
     return isSignature(await this.record(name), message, signature);
   }
 
-  /** Encrypts to a key of the kind `x25519` by HPKE. */
+  /** Encrypts to a key of the kind `x25519` by HPKE. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted */
   async encrypt(name: string, plaintext: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
-    return sealData(await this.record(name), plaintext, binding);
+    const record = await this.record(name);
+    await expectKept(this.#access, name, record);
+    return sealData(record, plaintext, binding);
   }
 
   /** @throws SwarmkeepError `wrong-data` for data that is not encrypted to this key, with another binding, or changed */
@@ -184,7 +190,7 @@ export class CustodyKeys {
     { without = [], custodians = [], shares, threshold }: RotationSettings = {},
   ): Promise<KeyRecord> {
     const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), shares, threshold };
-    return this.#access.folder.alone(() => rotateKey(this.#access, name, rotation));
+    return this.#whole(name).rotate(rotation);
   }
 
   /** What each custodian reports about its shares, and about requests that a user may want to cancel. */
@@ -199,24 +205,23 @@ export class CustodyKeys {
 
   /** Operations and deletions that other users of a key ask this one to approve. */
   async requests(name: string): Promise<readonly OperationRequest[]> {
-    return requestedOperations(this.#access, await newestRecord(this.#access, name));
+    return this.#whole(name).requests();
   }
 
   /** Changes of policy, custodians or customer that approvers have requested. */
   async changes(name: string): Promise<readonly PendingChange[]> {
-    return pendingChanges(this.#access, await newestRecord(this.#access, name));
+    return this.#whole(name).changes();
   }
 
   /** Approves one of the requests or changes. */
   async approve(name: string, request: OperationRequest | PendingChange): Promise<void> {
-    const record = await newestRecord(this.#access, name);
-    if ("plan" in request) await requestChange(this.#access, request.plan, record);
-    else await approveOperation(this.#access, record, request);
+    if ("plan" in request) await this.#whole(name).approveChange(request);
+    else await this.#whole(name).approveRequest(request);
   }
 
   /** Cancels the requested changes of a key. */
   async cancel(name: string): Promise<void> {
-    await cancelChange(this.#access, await newestRecord(this.#access, name));
+    await this.#whole(name).cancel();
   }
 
   /**
@@ -224,12 +229,12 @@ export class CustodyKeys {
    * @throws SwarmkeepError `custody-unapproved` until approvers have approved it
    */
   async delete(name: string): Promise<number> {
-    return deleteKey(this.#access, await storedRecord(this.#access.folder, name), false);
+    return this.#whole(name).delete(false);
   }
 
   /** Cancels the deletion of a key. */
   async keep(name: string): Promise<void> {
-    await deleteKey(this.#access, await storedRecord(this.#access.folder, name), true);
+    await this.#whole(name).delete(true);
   }
 
   /** What another client needs to use the key, if its policy permits it. */
@@ -239,7 +244,10 @@ export class CustodyKeys {
 
   /** Adds a key of another client, or a newer version of it. @throws Refusal `malformed`; SwarmkeepError `key-exists` */
   async add(name: string, exported: Uint8Array): Promise<KeyRecord> {
-    return this.#access.folder.alone(() => addRecord(this.#access, name, exportedRecord(exported)));
+    return this.#access.folder.alone(async () => {
+      await releaseName(this.#access, name);
+      return addRecord(this.#access, name, exportedRecord(exported));
+    });
   }
 
   /**
@@ -260,6 +268,10 @@ export class CustodyKeys {
     const record = await this.record(name);
     expectKind(record.plan, "bls");
     return { publicKey: record.keys.bls, sign: (message) => this.#access.custodians.signBls(record, message) };
+  }
+
+  #whole(name: string): WholeKey {
+    return new WholeKey(this.#access, name);
   }
 }
 

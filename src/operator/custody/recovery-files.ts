@@ -9,6 +9,7 @@ import { equalBytes } from "../../crypto/bytes.js";
 import { approversOf, isAmong, missingApprovers } from "../../custody/approval.js";
 import type { KeyPolicy } from "../../custody/policy.js";
 import { type KeyRecord, encodeRecord } from "../../custody/record.js";
+import { roleOf } from "../../custody/subkeys.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../net/tls-identity.js";
 import { makeFolder, readIfPresent, readLimited, writeAtomically } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -150,6 +151,28 @@ export async function connectAs(folder: KeyFolder, name: string, path: string): 
     custodians.close();
     throw error;
   }
+}
+
+/** The recovery file as which a client acts, and that of the key's first codes if they have their own. */
+export interface RecoveryFiles {
+  readonly own: RecoveryFile;
+  readonly ofCodes: RecoveryFile | undefined;
+}
+
+/**
+ * Reads `orders.1.recovery`, and `orders@mac.1.recovery` if it is in the same folder: earlier releases gave that key approvers of its own.
+ * @throws SwarmkeepError as `readRecoveryFile`
+ */
+export async function readRecoveryFiles(path: string): Promise<RecoveryFiles> {
+  const own = await readRecoveryFile(path);
+  const beside = path.replace(/\.[0-9]+\.recovery$/, "@mac$&");
+  const isThere = beside !== path && (await stat(beside).catch(() => undefined)) !== undefined;
+  const file = isThere ? await readRecoveryFile(beside) : undefined;
+  const [main, codes] = [own.record?.plan, file?.record?.plan];
+  // A later key with the same name has no such file, but the earlier key's may still be there.
+  const isStale = main && codes && roleOf(main.keyId) === "main" && roleOf(codes.keyId) === "unmarked";
+  const isOfKey = main && codes?.kind === "prf" && equalBytes(codes.customer, main.customer) && !isStale;
+  return { own, ofCodes: isOfKey ? file : undefined };
 }
 
 async function isInFolder(folder: KeyFolder, known: KeyRecord | undefined): Promise<boolean> {

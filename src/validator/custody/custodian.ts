@@ -52,6 +52,7 @@ import {
 import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../net/tls-identity.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
+import { HeldSubkeys } from "./held-subkeys.js";
 import {
   afterCompletion,
   canFollowListed,
@@ -103,6 +104,7 @@ export class Custodian {
   readonly operations: ShareOperations;
   readonly beacons: Beacons;
   readonly orders: Orders;
+  readonly subkeys: HeldSubkeys;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
   /** When keys are to be deleted, by id. */
@@ -115,6 +117,7 @@ export class Custodian {
     this.#signer = messageSigner(options.identity);
     this.operations = new ShareOperations({ ...options, signer: this.#signer });
     this.beacons = new Beacons({ ...options, signer: this.#signer });
+    this.subkeys = new HeldSubkeys(options.vault);
     this.orders = new Orders({ ...options, operations: this.operations });
   }
 
@@ -152,6 +155,7 @@ export class Custodian {
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
       expectStaying(plan, kept);
+      if (kept === undefined) await this.subkeys.expectAdmitted(plan, previous);
       const run = await vault.run(plan);
       // A step that is done needs no older shares, which may be gone by now.
       const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;

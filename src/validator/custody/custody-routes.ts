@@ -7,6 +7,7 @@ import { ENVELOPE_BYTES, decodeEnvelope, encodeOrderResult } from "../../custody
 import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../../custody/requests.js";
 import { RECORD_REQUEST_BYTES, encodeComplete } from "../../custody/succession.js";
 import { REPORT_BYTES } from "../../custody/signed-part.js";
+import { encodeSubkeys } from "../../custody/subkeys.js";
 import type { Route } from "../../net/server.js";
 import { PATH } from "../../protocol/api.js";
 import type { CallerOptions } from "../network/caller.js";
@@ -70,6 +71,7 @@ function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
     [PATH.custodyRecord, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
     [PATH.custodyBeacon, (body, user) => custodian.beacons.answer(body, user)],
     [PATH.custodyStatus, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
+    [PATH.custodySubkeys, async (body, user) => encodeSubkeys(await custodian.subkeys.list(body, user))],
     [PATH.custodyChange, async (body, user) => encodeCbor(await custodian.change(body, user))],
     [PATH.custodyApprove, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
     [PATH.custodyAudit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],

@@ -1,8 +1,10 @@
 /** `keys import` of keys that OpenSSH and age have made, and which they keep using. */
 import { randomBytes } from "node:crypto";
+import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { link, readFile, readdir, symlink, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { link, mkdir, readFile, readdir, symlink, writeFile } from "node:fs/promises";
+import { delimiter, join } from "node:path";
+import { promisify } from "node:util";
 
 import { bech32 } from "@scure/base";
 import { expect } from "chai";
@@ -12,7 +14,7 @@ import { x25519Secret } from "../../../src/operator/custody/import/secret-key.js
 import { type CustodianServer, startCustodians } from "../../operator/custody/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { run, withTool } from "../../tools.js";
-import { expectSentence, swarmkeep } from "../command-line.js";
+import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../command-line.js";
 
 describe("swarmkeep keys import", function () {
   this.timeout(300_000);
@@ -90,7 +92,9 @@ describe("swarmkeep keys import", function () {
       expect(existsSync(file)).to.equal(true);
 
       // The same command again deals nothing.
-      const again = await json(...imported("me", join(folder, "link"), ...opened, "--delete-source"));
+      const again = await json(
+        ...imported("me", join(folder, "link"), ...opened, "--delete-source", "--give-up", "decryption"),
+      );
       expect(again).to.include({ version: 1, tried: true });
       expect([existsSync(file), existsSync(`${file}.bak`)]).to.deep.equal([false, true]);
       expect((await readFile(join(folder, "same"))).every((byte) => byte === 0)).to.equal(true);
@@ -122,6 +126,48 @@ describe("swarmkeep keys import", function () {
       expect(await json(...imported("backup", identity))).to.include({ kind: "x25519", recipient, tried: true });
       await json("decrypt", "backup", join(folder, "dump.age"), "--out", join(folder, "opened"));
       expect(await readFile(join(folder, "opened"), "utf8")).to.equal("a dump");
+      expectSentence(await keys(...imported("signer", identity, "--kind", "ed25519")), "usage", "import-kind");
+    });
+
+    withTool("ssh-keygen", "keys of OpenSSH that age has encrypted to", () => {
+      it("keeps the file until custodians both sign and decrypt with the key, and encrypts until its deletion", async () => {
+        const [file, letter, bin] = ["both", "letter", "bin"].map((name) => join(folder, name)) as [
+          string,
+          string,
+          string,
+        ];
+        for (const path of [file, `${file}-other`])
+          await run("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", path]);
+        await writeFile(letter, "a letter");
+        await run("age", ["-R", `${file}-other.pub`, "-R", `${file}.pub`, "-o", `${letter}.age`, letter]);
+
+        expectSentence(await keys(...imported("login", file, "--delete-source")), "refused", "source-needed");
+        const stricter = imported("login", file, "--allow", "ssh-login", "--delete-source", "--give-up", "decryption");
+        expectSentence(await keys(...stricter), "usage", "key-exists");
+        expect(existsSync(file)).to.equal(true);
+        await json(...imported("letters", file, "--kind", "x25519", "--delete-source"));
+        expect(existsSync(file)).to.equal(false);
+
+        await json("decrypt", "letters", `${letter}.age`, "--out", `${letter}.opened`);
+        expect(await readFile(`${letter}.opened`, "utf8")).to.equal("a letter");
+        await mkdir(bin);
+        const plugin = `#!/bin/sh\nexec "${process.execPath}" "${join(MAIN, "..", "age-plugin.js")}" "$@"\n`;
+        await writeFile(join(bin, "age-plugin-swarmkeep"), plugin, { mode: 0o755 });
+        const env = {
+          PATH: `${bin}${delimiter}${process.env["PATH"]}`,
+          SWARMKEEP_DATA: join(folder, "client"),
+          SWARMKEEP_PASSPHRASE: PASSPHRASE,
+        };
+        const { stdout } = await promisify(execFile)("age", ["-d", "-j", "swarmkeep", `${letter}.age`], { env });
+        expect(stdout).to.equal("a letter");
+
+        const recovery = ["--recovery", join(folder, "client", "recovery", "letters.1.recovery")];
+        expectSentence(await keys("delete", "letters"), "refused", "custody-unapproved");
+        const [request] = (await json("approve", "letters", ...recovery))["requests"] as { sha256: string }[];
+        await json("approve", "letters", "--sha256", String(request?.sha256), ...recovery);
+        await json("delete", "letters");
+        expectSentence(await keys("encrypt", "letters", letter, "--out", `${letter}.lost`), "refused", "key-deleted");
+      });
     });
   });
 });

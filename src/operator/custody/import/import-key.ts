@@ -24,7 +24,9 @@ import {
   settledOrGivenUp,
   usableRecord,
 } from "../custody-keys.js";
+import { presentKeys } from "../deleted-keys.js";
 import type { RecoveryFile } from "../recovery-files.js";
+import { expectSameSettings } from "./same-settings.js";
 import type { SecretKey } from "./secret-key.js";
 
 const PURPOSE = utf8ToBytes("swarmkeep import ");
@@ -32,7 +34,7 @@ const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length
 
 /**
  * Has custodians take the shares of an existing key, and tries an operation with it. After an interruption, or to try again, repeat the
- * call: a key that is in custody already is not dealt again.
+ * call: a key that is in custody already is not dealt again, and has to have these settings.
  * @throws SwarmkeepError `key-exists`, `import-untested`, and those of `checkPlan`, `dealKey` and `storeKey`
  */
 export async function importKey(
@@ -42,6 +44,11 @@ export async function importKey(
   secret: SecretKey,
 ): Promise<KeyRecord> {
   await dealOnce(access, name, settings, secret);
+  return triedRecord(access, name);
+}
+
+/** @throws SwarmkeepError `import-untested`, and as an operation with the key */
+async function triedRecord(access: KeyAccess, name: string): Promise<KeyRecord> {
   const record = await usableRecord(access.folder, name);
   if (await isUsable(access, record)) return record;
   throw new SwarmkeepError(`the custodians of ${name} could not use the key`, {
@@ -52,17 +59,52 @@ export async function importKey(
   });
 }
 
+/**
+ * Expects custody to do all that the key's file does, before that is deleted. An Ed25519 key signs, and decrypts what `age -R` has encrypted to
+ * its public key: each use takes a key in the folder that works.
+ * @param imported the kind that `importKey` has just tried
+ * @param givenUp the kind that the user does without
+ * @throws SwarmkeepError `source-needed`, and as `importKey`
+ */
+export async function expectReplaced(
+  access: KeyAccess,
+  secret: SecretKey,
+  imported: SecretKey["kind"],
+  givenUp: SecretKey["kind"] | undefined,
+): Promise<void> {
+  const kind = imported === "ed25519" ? "x25519" : "ed25519";
+  if (secret.kind !== "ed25519" || kind === givenUp) return;
+  const other = (await presentKeys(access, "noted")).find(
+    ({ record }) => record && isImportOf(record, { ...secret, kind }),
+  );
+  if (other !== undefined) return void (await triedRecord(access, other.name));
+  const [use, option] =
+    kind === "x25519"
+      ? ["decrypts files that `age -R` has encrypted to its public key", "decryption"]
+      : ["signs", "signing"];
+  throw new SwarmkeepError(`the key is imported, but its file is kept: only the file ${use}`, {
+    kind: "refused",
+    code: "source-needed",
+    advice: `Import the file under a second name with --kind ${kind} and --delete-source. If that use is not needed, add --give-up ${option}.`,
+    details: { kind },
+  });
+}
+
+function isImportOf({ plan }: KeyRecord, { kind, publicKey }: SecretKey): boolean {
+  return plan.kind === kind && plan.imported !== undefined && equalBytes(plan.imported, publicKey);
+}
+
 async function dealOnce(
   access: KeyAccess,
   name: string,
   settings: Omit<NewKey, "kind">,
-  { kind, scalar, publicKey }: SecretKey,
+  secret: SecretKey,
 ): Promise<void> {
+  const { kind, scalar, publicKey } = secret;
   const { record, pending } = (await access.folder.find(name)) ?? {};
   if (record !== undefined) {
-    const { imported } = record.plan;
-    if (record.plan.kind === kind && imported !== undefined && equalBytes(imported, publicKey)) return;
-    throw keyExists(name);
+    if (!isImportOf(record, secret)) throw keyExists(name);
+    return expectSameSettings(access.folder, name, record, settings);
   }
   const { plan, files } = await firstPlan(access, name, { ...settings, kind, imported: publicKey });
   if (pending !== undefined) {

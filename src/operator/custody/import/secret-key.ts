@@ -8,6 +8,7 @@ import { ed25519, x25519 } from "@noble/curves/ed25519.js";
 import { bytesToNumberLE, equalBytes } from "../../../crypto/bytes.js";
 import { commit, ed, encodeScalar } from "../../../crypto/group.js";
 import { montgomeryCoordinate } from "../../../crypto/threshold-x25519.js";
+import { SwarmkeepError } from "../../../runtime/errors.js";
 
 export interface SecretKey {
   readonly kind: "ed25519" | "x25519";
@@ -22,6 +23,19 @@ export function ed25519Secret(seed: Uint8Array): SecretKey {
   const { head, prefix, scalar, pointBytes } = ed25519.utils.getExtendedPublicKey(seed);
   for (const secret of [head, prefix]) secret.fill(0);
   return { kind: "ed25519", scalar: encodeScalar(scalar), publicKey: pointBytes };
+}
+
+/**
+ * The key for one of its uses. age and ssh-to-age decrypt with the scalar of an Ed25519 key, and a custody key has one use only.
+ * @throws SwarmkeepError `import-kind`
+ */
+export function secretAs(secret: SecretKey, kind: SecretKey["kind"] = secret.kind): SecretKey {
+  if (kind === secret.kind || kind === "x25519") return { ...secret, kind };
+  throw new SwarmkeepError("the file has an X25519 key, which cannot sign", {
+    kind: "usage",
+    code: "import-kind",
+    advice: "Leave out --kind.",
+  });
 }
 
 /** @param secret 32 bytes */

@@ -5,6 +5,7 @@
 import { randomBytes, timingSafeEqual } from "node:crypto";
 
 import { authenticationCode } from "../../../custody/derivation.js";
+import type { KeyRecord } from "../../../custody/record.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../../../custody/requests.js";
 import { SwarmkeepError } from "../../../runtime/errors.js";
 import { type DataBinding, openData, sealData } from "../sealed-data.js";
@@ -59,10 +60,29 @@ function requestedVersion({ key }: Operation, fields: Fields): number {
   return integerOf(fields, "key_version", 0) || key.latest;
 }
 
+/** Returns the first result of a version's custody key, or else of its alternatives. */
+async function firstResult<T>(
+  record: KeyRecord,
+  alternatives: () => Promise<readonly KeyRecord[]>,
+  attempt: (record: KeyRecord) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  const result = await attempt(record);
+  if (result !== undefined) return result;
+  for (const other of await alternatives()) {
+    const found = await attempt(other).catch((error: unknown) => {
+      // An alternative that was deleted, or that is another customer's, says nothing about the input.
+      if (error instanceof SwarmkeepError && error.kind === "refused") return undefined;
+      throw error;
+    });
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
 async function sealed(operation: Operation, fields: Fields, plaintext: Uint8Array): Promise<Fields> {
   expectType(operation, ENCRYPTING, "encryption");
   const version = requestedVersion(operation, fields);
-  const record = await operation.keys.version(operation.key, version, "key_version");
+  const record = await operation.keys.recipient(operation.key, version);
   const bytes = await sealData(record, plaintext, bindingOf(fields));
   return { ciphertext: formatVersioned({ version, bytes }), key_version: version };
 }
@@ -75,7 +95,11 @@ async function opened(operation: Operation, fields: Fields): Promise<Uint8Array>
   const { version, bytes } = parseVersioned(text, "ciphertext");
   const record = await keys.version(key, version, "ciphertext");
   const { custodians } = keys.access;
-  const plaintext = await openData(custodians, record, bytes, bindingOf(fields), signal).catch((error: unknown) => {
+  const plaintext = await firstResult(
+    record,
+    () => keys.alternatives(key, version, false),
+    (one) => openData(custodians, one, bytes, bindingOf(fields), signal),
+  ).catch((error: unknown) => {
     // No share is used for a key that a sender cannot have drawn: the ciphertext was changed.
     if (error instanceof SwarmkeepError && error.code === "custody-point") return undefined;
     throw error;
@@ -134,9 +158,13 @@ const sign: Perform = async (operation, fields) => {
   return { signature: formatVersioned({ version, bytes }), key_version: version };
 };
 
-/** The code of an input by one version of the key. */
-async function codeOf(operation: Operation, fields: Fields, version: number, input: Uint8Array): Promise<Uint8Array> {
-  const { keys, key, signal } = operation;
+/** Returns the function that makes the code of an input with a custody key. */
+function codeMaker(
+  operation: Operation,
+  fields: Fields,
+  input: Uint8Array,
+): (record: KeyRecord) => Promise<Uint8Array> {
+  const { keys, signal } = operation;
   const algorithm = operation.algorithm ?? textOf(fields, "algorithm") ?? "sha2-256";
   const length = CODE_BYTES.get(algorithm);
   if (length === undefined) {
@@ -144,14 +172,16 @@ async function codeOf(operation: Operation, fields: Fields, version: number, inp
       `unsupported algorithm ${JSON.stringify(shortened(algorithm))}: use ${[...CODE_BYTES.keys()].join(", ")}`,
     );
   }
-  const record = await keys.macKey(key, version);
-  return authenticationCode((blinded) => keys.access.custodians.evaluate(record, blinded, signal), input, length);
+  return (record) =>
+    authenticationCode((blinded) => keys.access.custodians.evaluate(record, blinded, signal), input, length);
 }
 
 const hmac: Perform = async (operation, fields) => {
   const input = inputOf(fields, "missing input for HMAC");
   const version = requestedVersion(operation, fields);
-  return { hmac: formatVersioned({ version, bytes: await codeOf(operation, fields, version, input) }) };
+  const codeBy = codeMaker(operation, fields, input);
+  const bytes = await codeBy(await operation.keys.macKey(operation.key, version));
+  return { hmac: formatVersioned({ version, bytes }) };
 };
 
 const verify: Perform = async (operation, fields) => {
@@ -163,13 +193,23 @@ const verify: Perform = async (operation, fields) => {
   }
   if (code !== undefined) {
     const { version, bytes } = parseVersioned(code, "HMAC");
-    const expected = await codeOf(operation, fields, version, input);
-    return { valid: bytes.length === expected.length && timingSafeEqual(bytes, expected) };
+    const codeBy = codeMaker(operation, fields, input);
+    const matches = async (record: KeyRecord): Promise<true | undefined> => {
+      const expected = await codeBy(record);
+      return (bytes.length === expected.length && timingSafeEqual(bytes, expected)) || undefined;
+    };
+    const valid = await firstResult(
+      await keys.macKey(key, version),
+      () => keys.alternatives(key, version, true),
+      matches,
+    );
+    return { valid: valid === true };
   }
   expectType(operation, SIGNING, "signing");
   const { version, bytes } = parseVersioned(signature as string, "signature");
   const record = await keys.version(key, version, "signature");
-  return { valid: isSignature(record, input, bytes) };
+  const verifies = async (one: KeyRecord): Promise<true | undefined> => isSignature(one, input, bytes) || undefined;
+  return { valid: (await firstResult(record, () => keys.alternatives(key, version, false), verifies)) === true };
 };
 
 /** By the part of the path before the key's name. */

@@ -197,7 +197,7 @@ async function route(request: Request, grant: Grant, { keys, queue }: Service): 
     if (more.length > 0 || !["rotate", undefined].includes(action)) throw noRoute;
     if (method === "GET" && action === undefined) {
       expectGranted(grant, name);
-      const key = await keys.find(checkedName(name));
+      const key = await keys.findPresent(checkedName(name));
       if (key === undefined) throw new TransitError("", 404);
       return ok(await describeKey(keys, key));
     }
@@ -241,15 +241,16 @@ function checkedName(name: string): string {
   throw new TransitError("invalid key name: use 1 to 52 letters, digits, dots, hyphens and underscores");
 }
 
-async function describeKey(keys: TransitKeys, { name, type, latest, record }: TransitKey): Promise<Fields> {
+async function describeKey(keys: TransitKeys, key: TransitKey): Promise<Fields> {
+  const { name, type, latest } = key;
   const isSigning = SIGNING.includes(type);
   const versions = await Promise.all(
-    Array.from({ length: latest }, async (_, i): Promise<[string, unknown]> => {
-      const time = await keys.time(name, i + 1);
-      if (!isSigning) return [`${i + 1}`, time];
-      const { keys: made } = await keys.version({ name, type, latest, record }, i + 1, "version");
+    (await keys.versions(key)).map(async (version): Promise<[string, unknown]> => {
+      const time = await keys.time(name, version);
+      if (!isSigning) return [`${version}`, time];
+      const { keys: made } = await keys.version(key, version, "version");
       const publicKey = Buffer.from(type === "ed25519" ? made.ed25519 : made.bls).toString("base64");
-      return [`${i + 1}`, { name: type, public_key: publicKey, creation_time: new Date(time * 1_000).toISOString() }];
+      return [`${version}`, { name: type, public_key: publicKey, creation_time: new Date(time * 1_000).toISOString() }];
     }),
   );
   return {

@@ -4,14 +4,17 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { parseHours } from "../../../../src/custody/hours.js";
 import { STEP } from "../../../../src/custody/message.js";
 import type { OperationRequest } from "../../../../src/custody/operation-approval.js";
 import type { KeyRecord } from "../../../../src/custody/record.js";
 import { approveOperation, requestedOperations } from "../../../../src/operator/custody/approvals.js";
 import { newKeyFor } from "../../../../src/operator/custody/choosing.js";
-import { importKey } from "../../../../src/operator/custody/import/import-key.js";
-import { ed25519Secret, x25519Secret } from "../../../../src/operator/custody/import/secret-key.js";
+import { expectReplaced, importKey } from "../../../../src/operator/custody/import/import-key.js";
+import { ed25519Secret, secretAs, x25519Secret } from "../../../../src/operator/custody/import/secret-key.js";
+import { type KeySettings, custodianText } from "../../../../src/operator/custody/new-key.js";
 import { removeScratchFolders, scratchFolder } from "../../../runtime/scratch.js";
+import { deleteApproved } from "../approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "../custodian-servers.js";
 
 describe("the import of a key", function () {
@@ -65,6 +68,51 @@ describe("the import of a key", function () {
       importKey(client, "chosen", await newKeyFor(client, "chosen", { custodians: 3, candidates }), secret);
     const { plan } = await imported();
     expect((await imported()).plan).to.deep.equal(plan);
+  });
+
+  it("is refused if it is repeated with other settings, and names them", async () => {
+    const secret = ed25519Secret(randomBytes(32));
+    const custodians = settings().custodians.map(custodianText);
+    const expires = Math.floor(Date.now() / 1_000) + 86_400;
+    const imported = async (given: Partial<KeySettings>) =>
+      importKey(client, "twice", await newKeyFor(client, "twice", { custodians, expires, ...given }), secret);
+    await imported({});
+    await imported({ expires: expires + 60, custodians: custodians.toReversed() });
+    const other = new Uint8Array(randomBytes(32));
+    const differences: [string, Partial<KeySettings>][] = [
+      ["--custodian", { custodians: settings([1], 1).custodians.map(custodianText) }],
+      ["--custodians, --shares", { custodians: 4 }],
+      ["--shares", { shares: 5 }],
+      ["--threshold", { threshold: 3 }],
+      ["--user", { users: [other] }],
+      ["--allow", { operations: [2] }],
+      ["--daily", { dailyLimit: 5 }],
+      ["--lifetime", { expires: expires - 60 }],
+      ["--lifetime", { expires: expires + 86_400 }],
+      ["--lifetime", { expires: 0 }],
+      ["--deletion-delay", { deletionDelay: 3_600 }],
+      ["--hours", { hours: [parseHours("sat")] }],
+      ["--approver", { approvers: [other] }],
+      ["--change-approvals, --approver", { changeApprovals: 2 }],
+      ["--silence, --refresh", { refresh: 86_400 }],
+      ["--recovery-to", { recoveryTo: [folder] }],
+    ];
+    for (const [options, given] of differences) {
+      expect(await imported(given).catch((error: Error) => error.message)).to.equal(
+        `the key "twice" already exists, with other values of ${options}`,
+      );
+    }
+  });
+
+  it("replaces the file of an Ed25519 key only with both of its uses, in either order", async () => {
+    const secret = ed25519Secret(randomBytes(32));
+    await importKey(client, "decrypting", settings(), secretAs(secret, "x25519"));
+    expect(await codeOf(expectReplaced(client, secret, "x25519", undefined))).to.equal("source-needed");
+    await expectReplaced(client, secret, "x25519", "ed25519");
+    await importKey(client, "signing", settings(), secret);
+    await expectReplaced(client, secret, "ed25519", undefined);
+    await deleteApproved(client, "decrypting");
+    expect(await codeOf(expectReplaced(client, secret, "ed25519", undefined))).to.equal("custody-deletion");
   });
 
   it("is completed by the same call after an interruption, and leaves no shares behind if it is given up", async () => {
