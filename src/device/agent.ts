@@ -25,6 +25,7 @@ import type { DeviceKeystore } from "./keystore.js";
 import { Mesh } from "./mesh.js";
 import type { Nearby, NeighbourOptions } from "./nearby/nearby.js";
 import { type Transport } from "./transport.js";
+import { finalEnrolment } from "./early-delivery.js";
 import type { Provisioning } from "./provisioning.js";
 import { tooFewAnswers } from "./refusals.js";
 import { CRL_LIMITS, proofPath, revocationReaders } from "./revocation-data.js";
@@ -266,6 +267,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     refreshBundle: (validators, signal, recovered) => mesh.refresh(validators, signal, recovered),
 
     async enrol(given = {}) {
+      finalEnrolment(store.provisioning);
       const messages = Number(given.algorithm === COSE_ALG.eddsa) + Number(given.x509 !== false);
       await mesh.ensureCurrent(given.validators, given.signal, messages);
       const { csr } = given;

@@ -8,6 +8,7 @@ import { makeFolder } from "../runtime/atomic-file.js";
 import { writeOutput } from "../runtime/output.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { preSharedIdentityKey, softwareIdentity } from "./identity.js";
+import { finalEnrolment } from "./early-delivery.js";
 import type { Provisioning } from "./provisioning.js";
 
 /**
@@ -33,7 +34,7 @@ export async function writeCoapFiles(
   const { key, sign } = softwareIdentity(privateKey);
   // Validators ignore the subject. It makes the request differ from earlier ones, which they would refuse as used.
   const commonName = randomBytes(8).toString("hex");
-  const attributes = [enrolmentAttribute({ index, enrolment, scope })];
+  const attributes = [enrolmentAttribute({ index, enrolment: finalEnrolment({ index, enrolment }), scope })];
   const identity = preSharedKeyIdentity(meshId, index);
   const files = {
     identity: Buffer.from(identity),

@@ -9,6 +9,7 @@ import { parseEndpoint } from "../net/endpoint.js";
 import { nativeSignatures } from "../runtime/device-signatures.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
+import { completeProvisioning } from "./early-delivery.js";
 import type * as Settings from "./evidence/settings.js";
 import {
   type DeviceSecret,
@@ -53,7 +54,8 @@ export async function loadChecks(device: DeviceSignatures = nativeSignatures): P
 }
 
 /**
- * Creates a device's data folder from its factory delivery.
+ * Creates a device's data folder from its factory delivery, or completes one whose delivery was copied before its batch
+ * was registered.
  * @throws SwarmkeepError `device-exists`, `wrong-device-key`, and those of data folders
  * @example
  * ```ts
@@ -76,6 +78,7 @@ export async function initDevice(
       details: { index: provisioning.index },
     });
   }
+  if (await completeProvisioning(path, provisioning)) return;
   const store = await createDeviceStore(path, provisioning, async (folder) => {
     (await createSealedKeystore(folder, passphrase, secret, options)).close();
   });

@@ -11,7 +11,7 @@
  *   "lifetimeSeconds": 86400,                       requested lifetime: at most the fleet's maximumLifetime
  *   "scope": "geo:u33d",                            requested scope: within one of the fleet's
  *   "joinMethod": "identity-key",                   or "pre-shared-key" or "csr"
- *   "fleetId": 1, "batch": 0,                       the batch on the ledger ...
+ *   "fleetId": 1, "batch": 0,                       the batch on the ledger (fleet 0 until it is registered) ...
  *   "manifestRoot": "<32 bytes>", "base": 256, "count": 1000,
  *   "index": 300, "salt": "<32 bytes>", "class": 0, ... and the device's leaf in it (section 3.5)
  *   "keyType": "ed25519",                           or "p256"

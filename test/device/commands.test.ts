@@ -103,6 +103,26 @@ describe("commands of a device", function () {
 
   const identityKey = (): DeviceSecret => ({ kind: "key", privateKey: generateDeviceKey(KEY_TYPE.ed25519) });
 
+  it("report a delivery that was copied before its registration, and enrol with the final provisioning file", async () => {
+    const privateKey = generateDeviceKey(KEY_TYPE.ed25519);
+    const validators = [tls.mesh.validator(1).endpoint];
+    const final = tls.mesh.provision({ kind: "key", privateKey }, { validators });
+    const [file, key] = [join(folder, "provisioning.json"), join(folder, "key.pem")];
+    await writeFile(key, privateKey.export({ format: "pem", type: "pkcs8" }));
+    await writeFile(file, encodeProvisioning({ ...final, enrolment: { ...final.enrolment, fleetId: 0 } }));
+    const withFile = ["device", "init", "--provisioning", file];
+    expect(await succeed([...withFile, "--key", key])).to.contain("is not ready");
+    await fail(["device", "enroll"], 2, "delivery-not-final");
+    await fail(["device", "csr"], 2, "delivery-not-final");
+
+    await writeFile(file, encodeProvisioning(tls.mesh.provision(identityKey(), { validators })));
+    await fail([...withFile, "--key", key], 2, "wrong-device-key");
+    await writeFile(file, encodeProvisioning(final));
+    expect(JSON.parse(await succeed([...withFile, "--json"]))).to.include({ isReady: true });
+    expect(JSON.parse(await succeed(["device", "enroll", "--json"]))).to.include({ index: final.index });
+    await fail([...withFile, "--key", key], 2, "device-exists");
+  });
+
   it("serve neighbours until stopped, and report wrong interfaces", async () => {
     await init(identityKey());
     await fail(["device", "renew", "--announce", "127.0.0.1"], 2, "option-missing");

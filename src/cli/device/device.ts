@@ -11,6 +11,7 @@ import { REQUEST_LABELS } from "../../certificate/pkcs10.js";
 import { deviceName, meshLabel } from "../../certificate/x509-names.js";
 import { decodeBundle } from "../../certificate/bundle.js";
 import { CHALLENGE_LENGTH } from "../../certificate/presentation.js";
+import { finalEnrolment } from "../../device/early-delivery.js";
 import { type OpenOptions, openDevice } from "../../device/open.js";
 import { keyTypeName } from "../../device/provisioning.js";
 import { readDeviceFiles } from "../../device/store.js";
@@ -293,7 +294,8 @@ async function renew(
 
 async function makeCsr(context: CommandContext, { out, scope, name: names = [] }: CsrOptions): Promise<void> {
   await withDevice(context, {}, async ({ agent, keystore }) => {
-    const { index, meshId, enrolment, scope: own } = agent.provisioning;
+    const { index, meshId, scope: own } = agent.provisioning;
+    const enrolment = finalEnrolment(agent.provisioning);
     const { key } = keystore.identity;
     const attribute = enrolmentAttribute({ index, enrolment, scope: scope === undefined ? own : checkedScope(scope) });
     const fields = { commonName: deviceName(meshLabel(meshId), index), key, names, attributes: [attribute] };

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 
 import { parsePem } from "../../certificate/pem.js";
+import { completeProvisioning, isFinal } from "../../device/early-delivery.js";
 import { type DeviceSecret, readDelivery, readShardRoot } from "../../device/keystore.js";
 import { initDevice } from "../../device/open.js";
 import { readProvisioning } from "../../device/store.js";
@@ -45,15 +46,25 @@ async function init(context: CommandContext, options: InitOptions, delivery?: st
     });
   }
   const provisioning = await readProvisioning(file);
-  const passphrase = await context.passphrase();
-  const sealed = delivery === undefined ? undefined : await sealedDelivery(context, options, delivery);
-  const secret = await secretFrom(options, sealed);
-  // The delivery's root applies also if the device's key comes from another source.
-  const shardRoot = sealed && (await readShardRoot(sealed.file, sealed.passphrase));
   const folder = context.dataFolder("device");
-  await initDevice(folder, passphrase, provisioning, secret, { shardRoot }).finally(() => shardRoot?.fill(0));
+  if (!(await completeProvisioning(folder, provisioning))) {
+    const passphrase = await context.passphrase();
+    const sealed = delivery === undefined ? undefined : await sealedDelivery(context, options, delivery);
+    const secret = await secretFrom(options, sealed);
+    // The delivery's root applies also if the device's key comes from another source.
+    const shardRoot = sealed && (await readShardRoot(sealed.file, sealed.passphrase));
+    await initDevice(folder, passphrase, provisioning, secret, { shardRoot }).finally(() => shardRoot?.fill(0));
+  }
   const { index, joinMethod, scope } = provisioning;
-  context.print({ folder, index, joinMethod, scope }, `device ${index} is ready in ${folder}; next: enroll it`);
+  const isReady = isFinal(provisioning);
+  const notReady = [
+    `device ${index} is not ready: its key is in ${folder}, but the delivery was copied before its batch was registered`,
+    `after \`fleet register\`, copy its provisioning.json again, and run: ${context.next("device init --provisioning <file>")}`,
+  ];
+  context.print(
+    { folder, index, joinMethod, scope, isReady },
+    isReady ? `device ${index} is ready in ${folder}; next: enroll it` : notReady.join("\n"),
+  );
 }
 
 interface SealedDelivery {

@@ -1,0 +1,58 @@
+/**
+ * Deliveries that were copied before `fleet register`. They have the device's key, but not yet the numbers of its fleet
+ * and batch, which the ledger assigns.
+ */
+import { join } from "node:path";
+
+import { equalBytes } from "@noble/curves/utils.js";
+
+import type { Enrolment } from "../certificate/request.js";
+import { isSameKey } from "../certificate/same-key.js";
+import { readIfPresent, writeAtomically } from "../runtime/atomic-file.js";
+import { openDataFolder } from "../runtime/data-folder.js";
+import { SwarmkeepError } from "../runtime/errors.js";
+import { type Provisioning, decodeProvisioning, encodeProvisioning } from "./provisioning.js";
+import { DEVICE_ROLE } from "./store.js";
+
+/** Returns whether the file was written after its batch was registered; fleets are numbered from 1. */
+export function isFinal({ enrolment }: Pick<Provisioning, "enrolment">): boolean {
+  return enrolment.fleetId !== 0;
+}
+
+/** Returns the device's part of a request to enrol. @throws SwarmkeepError `delivery-not-final` */
+export function finalEnrolment(provisioning: Pick<Provisioning, "enrolment" | "index">): Enrolment {
+  if (isFinal(provisioning)) return provisioning.enrolment;
+  throw new SwarmkeepError(`the delivery of device ${provisioning.index} was copied before its batch was registered`, {
+    kind: "usage",
+    code: "delivery-not-final",
+    advice:
+      "After `fleet register`, copy the device's provisioning.json again, and run `device init --provisioning <file>`.",
+    details: { index: provisioning.index },
+  });
+}
+
+/**
+ * Gives a device whose delivery was copied before its batch was registered the final provisioning file. Its key stays.
+ * @returns false if the folder has no such device, or the file is that of another device
+ * @throws SwarmkeepError those of data folders
+ */
+export async function completeProvisioning(path: string, final: Provisioning): Promise<boolean> {
+  const file = join(path, "provisioning.json");
+  const content = await readIfPresent(file);
+  if (content === undefined) return false;
+  const early = decodeProvisioning(content, file);
+  // The index changes if the batch had to be moved behind another one.
+  const isSame =
+    equalBytes(early.meshId, final.meshId) &&
+    equalBytes(early.rootFingerprint, final.rootFingerprint) &&
+    equalBytes(early.enrolment.salt, final.enrolment.salt) &&
+    isSameKey(early.enrolment.key, final.enrolment.key);
+  if (isFinal(early) || !isSame) return false;
+  const folder = await openDataFolder(path, DEVICE_ROLE);
+  try {
+    await writeAtomically(file, encodeProvisioning(final));
+  } finally {
+    await folder.close();
+  }
+  return true;
+}
