@@ -6,7 +6,12 @@ import { fileURLToPath } from "node:url";
 
 import { defineConfig } from "vite";
 
-const ENTRIES = ["src/operator/mesh/ignition", "src/runtime/eip2335", "src/runtime/prometheus"];
+const ENTRIES = [
+  "src/operator/fleets/csv",
+  "src/operator/mesh/ignition",
+  "src/runtime/eip2335",
+  "src/runtime/prometheus",
+];
 
 const path = (name: string): string => fileURLToPath(new URL(`../${name}`, import.meta.url));
 

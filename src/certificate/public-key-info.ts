@@ -8,8 +8,9 @@ import type { DeviceKey } from "./cose-key.js";
 import { DER, type DerReader, DerReader as Reader, derBitString, derInteger, derOid, derSequence } from "./der.js";
 import { Refusal } from "./refusal.js";
 
+const EC_PUBLIC_KEY = "1.2.840.10045.2.1";
 const ED25519_ALGORITHM = derSequence(derOid("1.3.101.112"));
-const P256_KEY_ALGORITHM = derSequence(derOid("1.2.840.10045.2.1"), derOid("1.2.840.10045.3.1.7"));
+const P256_KEY_ALGORITHM = derSequence(derOid(EC_PUBLIC_KEY), derOid("1.2.840.10045.3.1.7"));
 const ECDSA_WITH_SHA256 = derSequence(derOid("1.2.840.10045.4.3.2"));
 
 /** The AlgorithmIdentifier of signatures by a key of this type. */
@@ -21,13 +22,16 @@ export function signatureAlgorithm(type: DeviceKey["type"]): Uint8Array {
 const ALGORITHM_NAMES: Readonly<Record<string, string>> = {
   "1.2.840.113549.1.1.1": "RSA",
   "1.2.840.113549.1.1.5": "RSA with SHA-1",
+  "1.2.840.113549.1.1.10": "RSA-PSS",
   "1.2.840.113549.1.1.11": "RSA with SHA-256",
-  "1.2.840.10045.2.1": "an elliptic curve",
+  [EC_PUBLIC_KEY]: "an elliptic curve",
   "1.2.840.10045.3.1.7": "P-256",
   "1.2.840.10045.4.1": "ECDSA with SHA-1",
   "1.2.840.10045.4.3.2": "ECDSA with SHA-256",
   "1.2.840.10045.4.3.3": "ECDSA with SHA-384",
   "1.2.840.10045.4.3.4": "ECDSA with SHA-512",
+  "1.3.36.3.3.2.8.1.1.7": "brainpoolP256r1",
+  "1.3.101.110": "X25519",
   "1.3.101.112": "Ed25519",
   "1.3.101.113": "Ed448",
   "1.3.132.0.10": "secp256k1",
@@ -41,7 +45,8 @@ export function readAlgorithmName(parent: DerReader): string {
   const names = [identifier.content(DER.oid)];
   if (identifier.has(DER.oid)) names.push(identifier.content(DER.oid));
   const [algorithm = "", curve] = names.map((oid) => ALGORITHM_NAMES[dotted(oid)] ?? dotted(oid));
-  return curve ?? algorithm;
+  if (curve === undefined) return algorithm;
+  return algorithm === ALGORITHM_NAMES[EC_PUBLIC_KEY] ? curve : `${algorithm} on ${curve}`;
 }
 
 /** Dotted form of an object identifier from its DER content. */
@@ -81,6 +86,12 @@ export function readSubjectPublicKeyInfo(parent: DerReader): DeviceKey {
   if (!isEd25519 && !info.skipIf(P256_KEY_ALGORITHM)) {
     const found = readAlgorithmName(info);
     info.bitString();
+    // RFC 5480, section 2.1.1, allows only named curves.
+    if (found === ALGORITHM_NAMES[EC_PUBLIC_KEY]) {
+      throw new Refusal("wrong-kind", "the public key has explicit curve parameters in place of the curve's name", {
+        advice: "Convert the key with `openssl ec -param_enc named_curve`, and make the request or certificate again.",
+      });
+    }
     throw new Refusal("wrong-kind", `the public key has the type ${found}; expected Ed25519 or P-256`, {
       advice: "Use a P-256 or Ed25519 key.",
     });

@@ -43,7 +43,9 @@ export function softwareIdentity(privateKey: KeyObject): DeviceIdentity {
  * ```
  */
 export function deviceKeyOf(publicKey: KeyObject): DeviceKey {
-  const jwk = publicKey.export({ format: "jwk" });
+  const { asymmetricKeyType: type, asymmetricKeyDetails: { namedCurve } = {} } = publicKey;
+  // Not every key has this form.
+  const jwk = type === "ed25519" || namedCurve === "prime256v1" ? publicKey.export({ format: "jwk" }) : {};
   if (jwk.crv === "Ed25519" && jwk.x !== undefined) {
     return { type: KEY_TYPE.ed25519, bytes: new Uint8Array(Buffer.from(jwk.x, "base64url")) };
   }
@@ -53,7 +55,7 @@ export function deviceKeyOf(publicKey: KeyObject): DeviceKey {
     return { type: KEY_TYPE.p256, bytes: Uint8Array.of(sign, ...Buffer.from(jwk.x, "base64url")) };
   }
   throw new SwarmkeepError(
-    `a device key must be Ed25519 or ECDSA on P-256, not ${jwk.kty ?? publicKey.type} ${jwk.crv ?? ""}`,
+    `a device key must be Ed25519 or ECDSA on P-256, not ${namedCurve ?? type?.toUpperCase() ?? publicKey.type}`,
     {
       kind: "usage",
       code: "unsupported-key",

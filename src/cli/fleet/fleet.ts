@@ -6,7 +6,7 @@ import { openBatchFolder } from "../../operator/fleets/batch-folder.js";
 import { type DeviceLot, provisionBatch, writeProvisioning } from "../../operator/fleets/factory.js";
 import { withLedger } from "../../operator/ledger.js";
 import { giveCode } from "../../operator/fleets/enrolment-code.js";
-import { readPublicKeys } from "../../operator/fleets/public-keys.js";
+import { type KeyPlaces, readPublicKeys } from "../../operator/fleets/public-keys.js";
 import { grantedScopes, nextBase } from "../../operator/fleets/registrar.js";
 import { createRegistrarFolder } from "../../operator/fleets/registrar-folder.js";
 import { findMaster } from "../../operator/shards/shard-master.js";
@@ -229,8 +229,12 @@ async function lotsOf(options: ProvisionOptions): Promise<DeviceLot[]> {
       advice: "Use one of these two.",
     });
   }
-  const keysOf = async (paths: readonly string[] = []): Promise<DeviceKey[]> =>
-    (await Promise.all(paths.map(async (path) => readPublicKeys(await readInput(path, 1 << 28), path)))).flat();
+  const places: KeyPlaces = new Map();
+  const keysOf = async (paths: readonly string[] = []): Promise<DeviceKey[]> => {
+    const lists: DeviceKey[][] = [];
+    for (const path of paths) lists.push(readPublicKeys(await readInput(path, 1 << 28), path, places));
+    return lists.flat();
+  };
   const lots: DeviceLot[] = [
     { join: "identity-key", keyType, count: parseCount(options.identityKeys, "--identity-keys") },
     { join: "pre-shared-key", count: parseCount(options.preSharedKeys, "--pre-shared-keys") },

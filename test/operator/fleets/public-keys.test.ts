@@ -1,11 +1,18 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 
+import type { DeviceKey } from "../../../src/certificate/cose-key.js";
 import { pem } from "../../../src/certificate/pem.js";
 import { subjectPublicKeyInfo } from "../../../src/certificate/public-key-info.js";
 import { readPublicKeys } from "../../../src/operator/fleets/public-keys.js";
 import { makeBareCsr, makeCsr } from "../../certificate/csr-fixture.js";
 import { ed25519Holder, p256Holder } from "../../certificate/fixtures.js";
+import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { savedForms } from "../../saved-texts.js";
+import { run, withTool } from "../../tools.js";
 
 const HOLDERS = [p256Holder("1"), ed25519Holder("2"), p256Holder("3")];
 const KEYS = HOLDERS.map(({ key }) => key);
@@ -84,6 +91,77 @@ describe("public keys of devices", () => {
       expectProblem(`${row}\nL-2,${DIGITS[0]}\n`, "line 1 has no key");
       expectProblem(`name,key\n${row}\nL-2,${DIGITS[0]}\n`, "line 2 has no key");
     }
+  });
+
+  it("are read from every row, whatever its other cells contain", () => {
+    for (const name of ["#001", '5" display', '"north; by the gate"', "north; by the gate", '"two\nlines"', "key"]) {
+      const rows = DIGITS.map((key, i) => `${name},02:00:00:00:00:0${i},${key}`);
+      expect(read(["name,mac,public_key", "# of line 4", ...rows, "# end"].join("\n")), name).to.deep.equal(KEYS);
+      expect(read(rows.join("\n")), name).to.deep.equal(KEYS);
+    }
+    expect(read(["Nummer;Wert", ...DIGITS.map((key, i) => `${i};${key}`)].join("\n"))).to.deep.equal(KEYS);
+    expect(read(["#Keys of line 4", "key", ...DIGITS, "#End"].join("\n"))).to.deep.equal(KEYS);
+  });
+
+  it("are refused by its line if a row has a remark in place of its key, wherever the row stands", () => {
+    for (const remark of ["pending", "ask Anna", "key follows", "no key", "#N/A", ""]) {
+      for (const heading of [[], ["serial,key"], ["Line 4,", "serial,Wert"]]) {
+        for (const [position, serial] of ["SN-1", "#002", "SN-3"].entries()) {
+          const rows = DIGITS.map((key, i) => (i === position ? `${serial},${remark}` : `SN-${i},${key}`));
+          expectProblem([...heading, ...rows].join("\n"), `line ${heading.length + position + 1} has no key`);
+        }
+      }
+    }
+    expectProblem(`gate,later on\nlamp,${DIGITS[0]}`, 'line 1 has no key in hexadecimal digits, but "later on"');
+    expectProblem(`key\npending\n${DIGITS[0]}`, "line 2 has no key");
+    expectProblem(`${DIGITS[0]}\n#N/A\n${DIGITS[1]}`, "line 2 has no key");
+  });
+
+  it("are refused where it is unclear whether a row is a device", () => {
+    const [first, second, third] = DIGITS;
+    expectProblem(`1,${first}\n# 2,${second}`, "line 2 has a key in a comment");
+    expectProblem(`${first}\n#${second}`, "line 2 has a key in a comment");
+    expectProblem(`1,"a,${first}\n2,b",${second}\n`, "line 1 has a quotation mark that encloses keys of other lines");
+    expectProblem(`1,"a\nb",${first}\n2,"b,${second}\n3,c,${third}`, "line 3 has a quotation mark that is not closed");
+    expectProblem(`1,${first},a\n2,,${second}`, "line 2 has a key in column 3, but line 1 in column 2");
+    expectProblem(`1,${first}\n${"x".repeat(70_000)}`, "line 2 has more than 65536 characters");
+  });
+
+  it("are refused if one stands twice, also in another file of the batch", () => {
+    const places = new Map<string, string>();
+    expect(() => read([...DIGITS, DIGITS[0].toUpperCase()].join("\n")))
+      .to.throw("line 4 of keys has the same key as line 1 of keys")
+      .with.property("code", "repeated-public-key");
+    readPublicKeys(Buffer.from(DIGITS[1]), "list", places);
+    expect(() => readPublicKeys(Buffer.from(REQUESTS.join("")), "requests", places)).to.throw(
+      /^block 2 .* of requests has the same key as line 1 of list$/,
+    );
+  });
+
+  withTool("openssl", "keys of OpenSSL", () => {
+    it("are refused with their true reason", async () => {
+      const pemOf = async (curve: string, ...options: string[]) => {
+        const made = await run("openssl", ["ecparam", "-genkey", "-noout", "-name", curve, ...options]);
+        const key = join(await scratchFolder(), "key");
+        await writeFile(key, made.stdout);
+        const request = await run("openssl", ["req", "-new", "-key", key, "-subj", "/CN=lamp"]);
+        return { request: request.stdout, key: (await run("openssl", ["pkey", "-in", key, "-pubout"])).stdout };
+      };
+      const explicit = await pemOf("prime256v1", "-param_enc", "explicit");
+      expectProblem(explicit.request, "has explicit curve parameters");
+      expect(() => read(explicit.request))
+        .to.throw()
+        .with.property("advice")
+        .that.contains("-param_enc named_curve");
+      const [{ bytes }] = read(explicit.key) as [DeviceKey];
+      for (const text of Object.values(await pemOf("brainpoolP256r1"))) expectProblem(text, "brainpoolP256r1");
+      expectProblem(`key\n${p256.Point.fromBytes(bytes).toHex(false)}`, "line 2 has an uncompressed point");
+      expectProblem(
+        `key\n${Buffer.from(bytes).toString("base64")}`,
+        "line 2 has no key in hexadecimal digits, but base64",
+      );
+      await removeScratchFolders();
+    });
   });
 
   it("are read from requests without the field of attributes", () => {
