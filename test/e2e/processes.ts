@@ -109,8 +109,8 @@ export async function pasted(line: string): Promise<string> {
 }
 
 /**
- * Starts a process whose log is written to a file. `ready` resolves with its first line on standard output, or rejects
- * at its end.
+ * Starts a process whose log is written to a file. `ready` resolves with its first line on standard output that reports
+ * no step, or rejects at its end.
  */
 export function daemon(
   args: readonly string[],
@@ -128,7 +128,8 @@ export function daemon(
   guarded(child);
   const ended = once(child, "exit").then(([code, signal]) => (signal ?? code) as NodeJS.Signals | number);
   const line = new Promise<string>((resolve) => {
-    if (child.stdout !== null) createInterface({ input: child.stdout }).once("line", resolve);
+    if (child.stdout === null) return;
+    createInterface({ input: child.stdout }).on("line", (text) => text.startsWith('{"step":') || resolve(text));
   });
   const ready = Promise.race([
     line,

@@ -10,7 +10,7 @@ import { expect } from "chai";
 import { takeNumbers } from "../../src/device/shard-counters.js";
 import { removeScratchFolders } from "../runtime/scratch.js";
 import type { Ended } from "./processes.js";
-import { STORED, StoredMesh } from "./stored-mesh.js";
+import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
 /** Exit code of a refused command. */
@@ -25,51 +25,50 @@ function expectWhole({ code, stdout, stderr }: Ended): void {
   expect(stdout).to.match(/✓ rebuild +the lamp fetches and verifies its shards, and reconstructs its key/);
 }
 
-describe("a mesh stored by release 2da8fb2", function () {
+describe("a mesh stored by a release", function () {
   this.timeout(3_600_000);
 
   let mesh: StoredMesh;
   let stored: Record<string, unknown>;
 
-  before(async function () {
-    const found = await StoredMesh.unpack();
-    if (found === undefined) {
-      console.log(`      skipped: there is no ${STORED}`);
-      return this.skip();
-    }
-    mesh = found;
+  async function unpack(release: "2da8fb2" | "566d5392", context: Mocha.Context): Promise<void> {
+    mesh = await StoredMesh.unpack(`start of ${release}`, context);
     stored = await mesh.state();
     expect(stored["isRevoked"]).to.equal(true);
-  });
+  }
 
-  after(async () => {
+  afterEach(async () => {
     await mesh?.stop();
     await removeScratchFolders();
   });
 
-  it("continues: group keys, revocations, shards and the numbers of one-time keys", async () => {
-    const counts = mesh.file("devices", "lamp", "one-time.json");
-    const counted = JSON.parse(await readFile(counts, "utf8")) as Record<string, number>;
-    expectWhole(await mesh.start());
-    expect(await mesh.state()).to.deep.equal(stored);
+  for (const release of ["2da8fb2", "566d5392"] as const) {
+    it(`continues from ${release}: group keys, revocations, shards and the numbers of one-time keys`, async function () {
+      await unpack(release, this);
+      const counts = mesh.file("devices", "lamp", "one-time.json");
+      const counted = JSON.parse(await readFile(counts, "utf8")) as Record<string, number>;
+      expectWhole(await mesh.start());
+      expect(await mesh.state()).to.deep.equal(stored);
 
-    expect(JSON.parse(await readFile(counts, "utf8"))).to.include(counted);
-    const sign = async (): Promise<string> => {
-      const words = ["device", "sign", counts, "--out", mesh.file("signature"), "--offline", "--json"];
-      const { index, root } = JSON.parse(await mesh.succeed("devices/lamp", ...words)) as {
-        index: number;
-        root: string;
+      expect(JSON.parse(await readFile(counts, "utf8"))).to.include(counted);
+      const sign = async (): Promise<string> => {
+        const words = ["device", "sign", counts, "--out", mesh.file("signature"), "--offline", "--json"];
+        const { index, root } = JSON.parse(await mesh.succeed("devices/lamp", ...words)) as {
+          index: number;
+          root: string;
+        };
+        return `${root}/${index}`;
       };
-      return `${root}/${index}`;
-    };
-    const used = [await sign(), await sign()];
-    expect(new Set(used).size).to.equal(2);
-    for (const [version, count] of Object.entries(counted)) {
-      expect(await takeNumbers(counts, Number(version), 1)).to.equal(count);
-    }
-  });
+      const used = [await sign(), await sign()];
+      expect(new Set(used).size).to.equal(2);
+      for (const [version, count] of Object.entries(counted)) {
+        expect(await takeNumbers(counts, Number(version), 1)).to.equal(count);
+      }
+    });
+  }
 
-  it("moves to the contracts of this version, also in several runs, and devices that were offline continue there", async () => {
+  it("moves from 2da8fb2 to the contracts of this version, also in several runs, and devices that were offline continue there", async function () {
+    await unpack("2da8fb2", this);
     const proposal = mesh.file("successor.json");
     const meshFile = mesh.file("operator", "mesh.json");
     const named = await readFile(meshFile, "utf8");

@@ -16,8 +16,12 @@ import { run } from "../tools.js";
 import { type Ended, command, daemon, forgetPid, succeed, watchPid } from "./processes.js";
 import { eventually } from "./waiting.js";
 
-/** The data folder of `swarmkeep start --persist --once` at commit 2da8fb2 (2 MB), stored beside the project. */
-export const STORED = fileURLToPath(new URL("../../../shared/compat/local-mesh-2da8fb2.tar.xz", import.meta.url));
+/** Archives beside the project (2 MB each) with data folders of the releases, and each folder's name in its archive. */
+const STORED = {
+  "start of 2da8fb2": ["local-mesh-2da8fb2.tar.xz", "compat"],
+  "start of 566d5392": ["meshes-566d5392.tar.xz", "demo"],
+  "up of 566d5392": ["meshes-566d5392.tar.xz", "up"],
+} as const;
 /** The gate, which was revoked before the mesh was stored. */
 const REVOKED = 2;
 const ATTEMPTS = 3;
@@ -33,7 +37,7 @@ export class StoredMesh {
   readonly #passphrase: string;
   readonly #ports: Ports;
   #node: LocalNode | undefined;
-  #validators: ReturnType<typeof daemon>[] = [];
+  #daemons: ReturnType<typeof daemon>[] = [];
 
   private constructor(folder: string, passphrase: string, ports: Ports) {
     this.folder = folder;
@@ -41,13 +45,18 @@ export class StoredMesh {
     this.#ports = ports;
   }
 
-  /** Returns undefined if the file does not exist. */
-  static async unpack(): Promise<StoredMesh | undefined> {
-    if (!existsSync(STORED)) return undefined;
+  /** Skips the tests of `context` if the archive does not exist. */
+  static async unpack(name: keyof typeof STORED, context: Mocha.Context): Promise<StoredMesh> {
+    const [file, inner] = STORED[name];
+    const archive = fileURLToPath(new URL(`../../../shared/compat/${file}`, import.meta.url));
+    if (!existsSync(archive)) {
+      console.log(`      skipped: there is no ${archive}`);
+      context.skip();
+    }
     const scratch = await scratchFolder();
-    const { code, stderr } = await run("tar", ["-xJf", STORED, "-C", scratch]);
+    const { code, stderr } = await run("tar", ["-xJf", archive, "-C", scratch]);
     expect(code, stderr).to.equal(0);
-    const folder = join(scratch, "compat");
+    const folder = join(scratch, inner);
     const passphrase = (await readFile(join(folder, "passphrase"), "utf8")).trim();
     const mesh = new StoredMesh(
       folder,
@@ -86,6 +95,13 @@ export class StoredMesh {
     }
   }
 
+  /** Starts a command that runs until it is stopped, and resolves with its first line. */
+  async serve(role: string, ...words: readonly string[]): Promise<string> {
+    const started = daemon(this.#words(role, words), this.file("..", `${words[0]}.log`), this.#environment);
+    this.#daemons.push(started);
+    return started.ready;
+  }
+
   /** Runs only the chain and the validators, until `stop`. */
   async run(): Promise<void> {
     this.#node = await startLocalNode({
@@ -94,14 +110,14 @@ export class StoredMesh {
       stateFile: this.file("chain.json"),
     });
     watchPid(this.#node.pid);
-    this.#validators = this.validators.map((name) =>
+    this.#daemons = this.validators.map((name) =>
       daemon(
         this.#words(`validators/${name}`, ["validator", "run", "--mesh", this.file("operator", "mesh.json")]),
         this.file(`move-${name}.log`),
         this.#environment,
       ),
     );
-    await Promise.all(this.#validators.map(({ ready }) => ready));
+    await Promise.all(this.#daemons.map(({ ready }) => ready));
   }
 
   /** Transfers to each validator its stake for the next contracts, and an amount for gas. */
@@ -121,8 +137,8 @@ export class StoredMesh {
   }
 
   async stop(): Promise<void> {
-    for (const { child } of this.#validators) child.kill("SIGTERM");
-    await Promise.all(this.#validators.splice(0).map(({ ended }) => ended));
+    for (const { child } of this.#daemons) child.kill("SIGTERM");
+    await Promise.all(this.#daemons.splice(0).map(({ ended }) => ended));
     const node = this.#node;
     this.#node = undefined;
     await node?.stop();

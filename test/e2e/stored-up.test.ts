@@ -1,0 +1,65 @@
+/** Scenario: the mesh that `swarmkeep up` of release 566d5392 stored continues, and all that it protected opens. */
+import { readFile } from "node:fs/promises";
+
+import { expect } from "chai";
+
+import { freePorts } from "../../src/net/free-ports.js";
+import { removeScratchFolders } from "../runtime/scratch.js";
+import { StoredMesh } from "./stored-mesh.js";
+
+describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
+  this.timeout(600_000);
+
+  let mesh: StoredMesh;
+  let message: string;
+  const sample = (name: string): string => mesh.file("..", "samples", name);
+  const textOf = async (name: string): Promise<string> => (await readFile(sample(name), "utf8")).trim();
+  const keys = (...words: string[]): Promise<string> => mesh.succeed("customer", "keys", ...words);
+
+  before(async function () {
+    mesh = await StoredMesh.unpack("up of 566d5392", this);
+    message = await textOf("message.txt");
+    expect(JSON.parse(await mesh.serve(".", "up", "--json"))).to.include({ ready: true });
+  });
+
+  after(async () => {
+    await mesh?.stop();
+    await removeScratchFolders();
+  });
+
+  it("opens a file that a device sealed", async () => {
+    const words = ["device", "open", sample("message.sealed"), "--out", "-"];
+    expect(await mesh.succeed("devices/lamp", ...words)).to.equal(message);
+  });
+
+  it("certifies its device, and still refuses the revoked one", async () => {
+    // The stored certificate can be renewed only for a day after its end.
+    const { code } = await mesh.command("devices/lamp", "device", "renew").ended;
+    if (code !== 0) await mesh.succeed("devices/lamp", "device", "enroll");
+    await mesh.succeed("../revoked", "device", "init", mesh.file("registrar", "batches", "lamps", "devices", "2"));
+    expect((await mesh.command("../revoked", "device", "enroll").ended).stderr).to.contain("(revoked)");
+  });
+
+  it("decrypts, derives and signs with its keys in custody", async () => {
+    expect(await keys("decrypt", "x25519-key", sample("message.age"), "--out", "-")).to.equal(message);
+    expect(await keys("derive", "prf-key", "tenant-1")).to.equal(await textOf("derived-tenant-1.txt"));
+    for (const name of ["ed25519-key", "bls-key"]) {
+      await keys("sign", name, sample("message.txt"), "--out", sample("signature"));
+      await keys("verify", name, sample("message.txt"), await readFile(sample("signature"), "hex"));
+    }
+  });
+
+  it("decrypts ciphertexts of both versions of its transit key", async () => {
+    const [port] = await freePorts(1);
+    await mesh.serve("customer", "keys", "agent", "--socket", mesh.file("socket"), "--vault", String(port));
+    const [token = ""] = (await readFile(mesh.file("customer", "vault-tokens"), "utf8")).split("\n");
+    const ciphertexts = (await textOf("transit-orders.txt")).split("\n");
+    expect(ciphertexts.map((text) => text.split(":")[1])).to.deep.equal(["v1", "v2"]);
+    for (const ciphertext of ciphertexts) {
+      const request = { method: "POST", headers: { "x-vault-token": token }, body: JSON.stringify({ ciphertext }) };
+      const answer = await fetch(`http://127.0.0.1:${port}/v1/transit/decrypt/orders`, request);
+      const { data } = (await answer.json()) as { data?: { plaintext: string } };
+      expect(atob(data?.plaintext ?? "").trim()).to.equal(message);
+    }
+  });
+});
