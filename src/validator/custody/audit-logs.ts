@@ -69,6 +69,7 @@ export class AuditLogs {
   async retire(id: string): Promise<void> {
     const log = this.#open.get(id);
     this.#open.delete(id);
+    this.#refusals.delete(id);
     await (await log)?.close();
     const now = new Date();
     await utimes(join(this.#folder, id), now, now).catch(ignoreMissing);

@@ -17,14 +17,18 @@ import type { TrustBook } from "../../operator/custody/trust-book.js";
 import { type Clock, seconds } from "../../runtime/clock.js";
 import { RemoteError } from "../../net/error-body.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
+import { inParallel } from "../../runtime/in-parallel.js";
 import type { Logger } from "../../runtime/log.js";
+import { addressOf } from "./contacts.js";
 import type { Custodian } from "./custodian.js";
+import { versionOf } from "./kept-key.js";
+import { Leftovers } from "./leftovers.js";
 import type { Mandates } from "./mandates.js";
-import { type HeldVersion, type ShareVault, hex, versionOf } from "./share-vault.js";
+import { type HeldVersion, type ShareVault, hex } from "./share-vault.js";
 
 export interface CaretakerOptions {
   readonly custodian: Pick<Custodian, "run" | "finish">;
-  readonly vault: Pick<ShareVault, "mandated" | "key" | "inTurn">;
+  readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
   readonly clock: Clock;
@@ -41,92 +45,140 @@ const CONTACT_SECONDS = 300;
 const TURN_SECONDS = 60;
 /** Between two attempts at the same change. */
 const RETRY_SECONDS = 300;
+/** Between two searches for the leftovers of a customer. */
+const SWEEP_SECONDS = 86_400;
+/** Custodians that are contacted at once for one customer. */
+const CONTACTS_AT_ONCE = 32;
 
 export class Caretaker {
   readonly #options: CaretakerOptions;
   readonly #client: CustodianClient;
-  readonly #contacted = new Map<string, number>();
+  readonly #leftovers: Leftovers;
+  /** When leftovers were last looked for, by customer. */
+  readonly #swept = new Map<string, number>();
   /** Since when the next version of a key is due, by id, and the changes for which it is. */
   readonly #due = new Map<string, { readonly since: number; readonly change: string; readonly tried?: number }>();
-  #isWoken = false;
   #pause = new AbortController();
 
   constructor(options: CaretakerOptions) {
     this.#options = options;
     this.#client = new CustodianClient(options.identity);
+    const { identity } = options;
+    const finish = (complete: CompleteRecord): Promise<void> => this.#finish(identity, complete);
+    this.#leftovers = new Leftovers({ ...options, client: this.#client, pin: identity.pin, finish });
   }
 
-  /** Looks after all keys until the signal is aborted. */
+  /** Looks after all keys until the signal is aborted. No customer waits for another, whose custodians may take minutes to answer. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     // A silent custodian would delay the end of the process for a minute.
     signal.addEventListener("abort", () => this.#client.abort(), { once: true });
+    const busy = new Map<string, Promise<void>>();
+    const waiting = new Set<string>();
+    const serve = async (customer: string): Promise<void> => {
+      while (waiting.delete(customer) && !signal.aborted) {
+        await this.#lookAfter(customer).catch((error: unknown) =>
+          log.error({ error }, "custody keys could not be looked after"),
+        );
+      }
+      busy.delete(customer);
+    };
     while (!signal.aborted) {
-      this.#isWoken = false;
-      await this.look().catch((error: unknown) => log.error({ error }, "custody keys could not be looked after"));
-      if (this.#isWoken) continue;
       this.#pause = new AbortController();
+      for (const customer of this.#customers()) {
+        waiting.add(customer);
+        if (!busy.has(customer)) busy.set(customer, serve(customer));
+      }
       await clock.sleep(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal])).catch(() => undefined);
     }
+    await Promise.all(busy.values());
     this.#client.close();
   }
 
   /** Looks at once instead of after the pause. */
   wake(): void {
-    this.#isWoken = true;
     this.#pause.abort();
   }
 
-  /** Contacts other custodians, and replaces the shares of all keys for which it is due. */
+  /** Contacts other custodians, replaces the shares of all keys for which it is due, and removes leftovers. */
   async look(): Promise<void> {
+    await Promise.all([...this.#customers()].map((customer) => this.#lookAfter(customer)));
+  }
+
+  /** Pins in hexadecimal. */
+  #customers(): ReadonlySet<string> {
+    const { vault, mandates } = this.#options;
+    const holding = [...vault.known.values()].map(({ customer }) => customer);
+    return new Set([...holding, ...mandates.followed.values(), ...mandates.contacts.customers]);
+  }
+
+  async #lookAfter(customer: string): Promise<void> {
     const { vault, log } = this.#options;
+    for (const id of this.#due.keys()) if (!vault.mandated.has(id)) this.#due.delete(id);
     for (const [id, held] of vault.mandated) {
+      if (hex(held.record.plan.customer) !== customer) continue;
       try {
         await this.#careFor(id, held);
       } catch (error) {
         log.warn({ key: id, error }, "the shares of a custody key could not be replaced yet");
       }
     }
-    await this.#contact();
+    await this.#contact(customer);
+    await this.#sweep(customer);
   }
 
-  /** Asks each other custodian for its newest record of a key that both have, which also shows that it answers. */
-  async #contact(): Promise<void> {
+  async #sweep(customer: string): Promise<void> {
+    const { vault, mandates, clock, log } = this.#options;
+    const now = seconds(clock);
+    const isDue = now - (this.#swept.get(customer) ?? -Infinity) >= SWEEP_SECONDS;
+    if (isDue) this.#swept.set(customer, now);
+    const attempt = (key: string, work: Promise<void>): Promise<void> =>
+      work.catch((error: unknown) => log.debug({ key, error }, "leftovers of a custody key stay for now"));
+    for (const [id, { customer: owner, chosen, creation }] of vault.known) {
+      if (owner !== customer) continue;
+      if (chosen !== undefined) await attempt(id, this.#leftovers.eraseRivals(id, chosen));
+      if (isDue && creation !== undefined) await attempt(id, this.#leftovers.eraseGivenUp(id, creation, now));
+    }
+    for (const [id, owner] of isDue ? mandates.followed : []) {
+      if (owner === customer) await attempt(id, this.#leftovers.follow(id));
+    }
+  }
+
+  /** Asks each other custodian of a customer for its newest record of a key that both have, which also shows that it answers. */
+  async #contact(customer: string): Promise<void> {
     const { vault, identity, clock, mandates, trust } = this.#options;
+    const { contacts } = mandates;
     const now = seconds(clock);
     const others = new Map<string, { readonly target: Target; readonly keys: HeldVersion[] }>();
     for (const held of vault.mandated.values()) {
+      if (hex(held.record.plan.customer) !== customer) continue;
       for (const target of held.record.plan.custodians) {
-        const name = hex(target.pin);
         if (equalBytes(target.pin, identity.pin)) continue;
-        if (now - (this.#contacted.get(name) ?? -Infinity) < CONTACT_SECONDS) continue;
-        const known = others.get(name) ?? { target, keys: [] };
+        const known = others.get(addressOf(target)) ?? { target, keys: [] };
         known.keys.push(held);
-        others.set(name, known);
+        others.set(addressOf(target), known);
       }
     }
-    await Promise.all(
-      [...others].map(async ([name, { target, keys }]) => {
-        this.#contacted.set(name, now);
-        // Another key each time, so that a missed version of any is found.
-        const known = keys[Math.floor(now / CONTACT_SECONDS) % keys.length] as HeldVersion;
-        const start = performance.now();
-        try {
-          const newest = await this.#client.newest(target, known.record.plan.keyId, known);
-          trust?.note(target.pin, { kind: "correct", milliseconds: performance.now() - start });
-          mandates.contacts.answered(target.pin);
-          if (newest !== undefined)
-            await this.#catchUp(known, newest).catch((error: unknown) => this.#refused(known, error));
-        } catch (error) {
-          // An error that it has sent is an answer.
-          if (isAnswer(error)) mandates.contacts.answered(target.pin);
-          else {
-            mandates.contacts.missed(target.pin, now);
-            trust?.note(target.pin, { kind: "failed" });
-          }
-        }
-      }),
-    );
+    contacts.retain(customer, others);
+    const due = [...others.values()].filter(({ target }) => now - contacts.last(customer, target) >= CONTACT_SECONDS);
+    await inParallel(due, CONTACTS_AT_ONCE, async ({ target, keys }) => {
+      // Another key each time, so that a missed version of any is found.
+      const known = keys[Math.floor(now / CONTACT_SECONDS) % keys.length] as HeldVersion;
+      const start = performance.now();
+      try {
+        const newest = await this.#client.newest(target, known.record.plan.keyId, known);
+        trust?.note(target.pin, { kind: "correct", milliseconds: performance.now() - start });
+        contacts.answered(customer, target, now);
+        if (newest !== undefined)
+          await this.#catchUp(known, newest).catch((error: unknown) => this.#refused(known, error));
+      } catch (error) {
+        // An error that it has sent is an answer.
+        if (isAnswer(error)) return contacts.answered(customer, target, now);
+        contacts.missed(customer, target, now);
+        // Clients of all customers read this in beacons.
+        if (contacts.hasFailed(customer, target)) trust?.note(target.pin, { kind: "failed" });
+      }
+    });
   }
 
   /** The customer has to confirm some changes itself, and does so when it can reach this custodian. */

@@ -22,14 +22,7 @@ import {
 import { type OperationRequest, decodeApproveRequest } from "../../custody/operation-approval.js";
 import { checkReceipts } from "../../custody/ceremony.js";
 import { type MessageSigner, STEP, type Step } from "../../custody/message.js";
-import {
-  type KeyPlan,
-  decodePlan,
-  hasCustomerNonce,
-  needsApproval,
-  positionOf,
-  supersedes,
-} from "../../custody/plan.js";
+import { type KeyPlan, decodePlan, hasCustomerNonce, needsApproval, positionOf } from "../../custody/plan.js";
 import { expectUser } from "../../custody/policy.js";
 import { decodeRecord, recordDigest } from "../../custody/record.js";
 import {
@@ -42,26 +35,23 @@ import {
 } from "../../custody/requests.js";
 import { type HeldKey, type RunState, joinRun, takeStep } from "../../custody/run.js";
 import { decodeReport } from "../../custody/signed-part.js";
-import {
-  type CompleteRecord,
-  decodeComplete,
-  decodeRecordRequest,
-  descendsByMandate,
-  isSuccessor,
-} from "../../custody/succession.js";
+import { type CompleteRecord, decodeComplete, decodeRecordRequest, isSuccessor } from "../../custody/succession.js";
 import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../net/tls-identity.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import { HeldSubkeys } from "./held-subkeys.js";
+import { complete } from "./completion.js";
+import { type KeptKey, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
 import {
-  afterCompletion,
   canFollowListed,
   expectCustomer,
+  expectCustomerNonce,
   expectHeld,
   expectRoom,
   expectStaying,
   isNextCustomer,
   isParty,
+  isSameKey,
   isUser,
   isWithoutShares,
   keyExists,
@@ -75,8 +65,9 @@ import {
 import { type Mandates, notPermitted, stranger } from "./mandates.js";
 import { approvedUse } from "./operation-approvals.js";
 import { Orders, type OrdersOptions } from "./orders.js";
+import { type KnownRun, isGivenUp } from "./run-files.js";
 import { ShareOperations } from "./share-operations.js";
-import { type KeptKey, type ShareVault, hex, newestComplete, versionOf } from "./share-vault.js";
+import { type ShareVault, hex, readKey } from "./share-vault.js";
 
 export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly vault: ShareVault;
@@ -84,6 +75,8 @@ export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly identity: TlsIdentity;
   /** Pins of the clients that may create keys here, in hexadecimal. */
   readonly customers: readonly string[];
+  /** Keys that each customer may have here. */
+  readonly maximumKeys?: number;
   readonly signatures: DeviceSignatures;
   readonly nowMilliseconds: () => number;
   /** For its trust beacons. */
@@ -94,10 +87,8 @@ export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly onDamaged?: (id: string, error: unknown) => void;
 }
 
-/** A run that takes longer was given up. */
-const RUN_SECONDS = 3_600;
-const MAXIMUM_RUNS = 64;
 const CLEANING_SECONDS = 86_400;
+/** Keys of one customer, with those for which this custodian is on standby or which it has left. */
 const MAXIMUM_KEYS = 10_000;
 
 export class Custodian {
@@ -107,8 +98,6 @@ export class Custodian {
   readonly subkeys: HeldSubkeys;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
-  /** When keys are to be deleted, by id. */
-  readonly #deletions = new Map<string, number>();
   /** When logs of keys that are gone are looked for again. */
   #nextCleaning = 0;
 
@@ -122,16 +111,10 @@ export class Custodian {
   }
 
   static async open(options: CustodianOptions): Promise<Custodian> {
-    const custodian = new Custodian(options);
-    for (const id of await options.vault.keys()) {
-      try {
-        const { deletion } = (await options.vault.key(id)) as KeptKey;
-        if (deletion !== 0) custodian.#deletions.set(id, deletion);
-      } catch (error) {
-        options.onDamaged?.(id, error);
-      }
-    }
-    return custodian;
+    const { vault, mandates, onDamaged = () => undefined } = options;
+    await vault.load(onDamaged);
+    await mandates.load((id) => vault.key(id), onDamaged);
+    return new Custodian(options);
   }
 
   /**
@@ -142,7 +125,7 @@ export class Custodian {
     const { plan: encoded, step, messages, attached } = decodeRunRequest(body);
     const plan = decodePlan(encoded);
     const [previous, imported] = plan.previous === null ? [undefined, attached] : [attached, undefined];
-    const { customers, identity, vault, signatures } = this.#options;
+    const { customers, identity, vault, mandates, signatures } = this.#options;
     const isOfCustomer = equalBytes(plan.customer, user);
     // Under a mandate the custodians coordinate as well.
     const isMandated = plan.mandate !== undefined && plan.previous !== null;
@@ -154,9 +137,9 @@ export class Custodian {
     const id = hex(plan.keyId);
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
-      expectStaying(plan, kept);
+      expectStaying(plan, kept, isOfCustomer);
       if (kept === undefined) await this.subkeys.expectAdmitted(plan, previous);
-      const run = await vault.run(plan);
+      const run = await vault.runs.read(plan);
       // A step that is done needs no older shares, which may be gone by now.
       const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;
       const isNewcomer = previous !== undefined && isWithoutShares(plan, kept);
@@ -170,8 +153,11 @@ export class Custodian {
       if (step === STEP.join && run === undefined) {
         await this.#expectPermitted(plan, kept, held, isOfCustomer);
         expectRoom(kept?.versions ?? [], plan, isOfCustomer);
-        await this.#makeRoom(kept === undefined);
+        if (kept === undefined && !mandates.followed.has(id)) this.#expectPlace(plan.customer);
       }
+      // A custodian's version would replace the customer's, and the customer's would pass for a custodian's.
+      if (isOfCustomer) expectCustomerNonce(plan);
+      else if (hasCustomerNonce(plan)) throw notPermitted();
       const { state, answer, keep } =
         run === undefined
           ? firstStep(plan, step, () => joinRun(plan, this.nowSeconds(), tools))
@@ -179,10 +165,14 @@ export class Custodian {
             ? repeatedJoin(run)
             : takeStep(run, step as Step, messages, tools);
       if (keep !== undefined) {
+        // Another run may have stored a key under this id since this one was admitted.
+        if (kept !== undefined && !kept.versions.some(({ record }) => isSameKey(record, keep.record)))
+          throw keyExists();
         await vault.keep(id, withVersion(kept, { ...keep, stored: this.nowSeconds() }, isOfCustomer));
         await this.#record("store-shares", user, plan, recordDigest(keep.record));
       }
-      if (state !== run) await vault.keepRun(state);
+      if (run === undefined) await vault.runs.begin(state, user);
+      else if (state !== run) await vault.runs.keep(state);
       return answer;
     });
   }
@@ -195,13 +185,12 @@ export class Custodian {
     isOfCustomer: boolean,
   ): Promise<void> {
     const { mandates } = this.#options;
-    // Its version would replace the customer's.
-    if (!isOfCustomer && hasCustomerNonce(plan)) throw notPermitted();
-    // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
-    const awaited = await mandates.standby(hex(plan.keyId));
-    if (awaited !== undefined && !equalBytes(awaited.record.plan.customer, plan.customer)) throw keyExists();
-    expectSpareApprover(plan, held?.record.plan);
     const isNewcomer = held === undefined || held.shares.size === 0;
+    // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
+    const awaited = kept === undefined ? (await mandates.standby(hex(plan.keyId)))?.record : undefined;
+    const isHandover = awaited !== undefined && equalBytes(plan.previous ?? new Uint8Array(), recordDigest(awaited));
+    if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
+    expectSpareApprover(plan, held?.record.plan);
     if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;
     if (isNewcomer) {
       if (await mandates.isStandbyFor(plan)) return;
@@ -214,56 +203,12 @@ export class Custodian {
     expectApproved(kept?.changes ?? [], plan, record.plan, this.nowSeconds());
   }
 
-  /**
-   * Erases older shares once every custodian of the record has signed that it stored its own. A custodian that is not in the record
-   * erases the key, and one on standby keeps the record.
-   */
+  /** Accepts a complete record, as `complete` describes. */
   finish(body: Uint8Array, user: Uint8Array): Promise<void> {
-    const { record: encoded, receipts } = decodeFinishRequest(body);
-    const record = decodeRecord(encoded);
-    const { plan } = record;
-    const { identity, vault, signatures, mandates, customers } = this.#options;
-    if (plan.mandate === undefined) expectCustomer(plan, user);
-    checkReceipts(record, receipts, signatures);
-    const id = hex(plan.keyId);
-    const isOfCustomer = equalBytes(plan.customer, user);
-    const mayErase = isOfCustomer || plan.mandate?.isListed !== true;
-    return vault.inTurn(id, async () => {
-      const kept = await vault.key(id);
-      expectStaying(plan, kept);
-      const isOwn = positionOf(plan, identity.pin) !== undefined;
-      await mandates.follow({ record, receipts }, identity.pin, isOfCustomer && customers.includes(hex(user)));
-      // Asked again after the key is gone, or on standby.
-      if (kept === undefined && !isOwn) return;
-      const own = kept && versionOf(kept, recordDigest(record));
-      const isKnown = isOwn
-        ? own !== undefined
-        : kept?.versions.some(
-            (one) =>
-              // Otherwise a threshold of dishonest custodians could have the others erase their shares, and destroy the key.
-              (isOfCustomer || descendsByMandate(plan, one.record.plan)) &&
-              isSuccessor({ record, receipts }, one.record, signatures),
-          );
-      if (kept === undefined || isKnown !== true) {
-        // It has only versions that were completed beside this one, or after it.
-        if (!isOwn && kept?.versions.every((one) => !supersedes(plan, one.record.plan)) === true) return;
-        throw versionUnknown(plan.version);
-      }
-      const complete = kept.versions.flatMap(({ receipts: all = [], record: one }) =>
-        all.length > 0 ? [{ record: one, receipts: all }] : [],
-      );
-      await mandates.keepSteps(complete, { record, receipts }, !isOwn);
-      const next = afterCompletion(kept, record, own && { ...own, receipts }, mayErase);
-      if (next.versions.length === 0) {
-        await vault.erase(id);
-        this.#deletions.delete(id);
-        return;
-      }
-      const isErased = next.versions.length < kept.versions.length;
-      if (isErased || (own !== undefined && own.receipts?.[0] === undefined)) await vault.keep(id, next);
-      await vault.eraseRuns(id, (run) => run.plan.version <= plan.version);
-      await mandates.forget(record);
-    });
+    const { record, receipts } = decodeFinishRequest(body);
+    const expectPlace = (customer: Uint8Array): void => this.#expectPlace(customer);
+    const parts = { ...this.#options, operations: this.operations, pin: this.#options.identity.pin, expectPlace };
+    return complete(parts, { record: decodeRecord(record), receipts }, user);
   }
 
   /** Keeps a proof that another custodian of a key is dishonest, and has it replaced if the key has a mandate. */
@@ -282,13 +227,14 @@ export class Custodian {
     const { vault, mandates, signatures } = this.#options;
     const { keyId, known } = decodeRecordRequest(body);
     const id = hex(keyId);
-    const kept = await vault.key(id);
+    const kept = await readKey(vault, id);
     const steps = await mandates.steps(id);
     const newestOne = (kept && newestComplete(kept)) ?? (await mandates.standby(id)) ?? steps.at(-1);
     const next = typeof known === "number" ? steps.find((one) => one.record.plan.version > known) : undefined;
     const { record, receipts = [] } = next ?? newestOne ?? {};
     if (record === undefined) return undefined;
-    if (isParty(record, user) || isNextCustomer(kept, user)) return { record, receipts };
+    const isFormer = steps.some((one) => positionOf(one.record.plan, user) !== undefined);
+    if (isParty(record, user) || isFormer || isNextCustomer(kept, user)) return { record, receipts };
     const earlier = typeof known === "object" ? decodeComplete(known) : undefined;
     if (earlier === undefined || !isParty(earlier.record, user)) return undefined;
     checkReceipts(earlier.record, earlier.receipts, signatures);
@@ -297,11 +243,23 @@ export class Custodian {
 
   /** The key's status at this custodian, for its customer, users and other custodians only. */
   async status(body: Uint8Array, user: Uint8Array): Promise<CustodyStatus> {
-    const kept = await this.#options.vault.key(hex(decodeStatusRequest(body)));
-    const isKnown = kept !== undefined && (isParty(newest(kept).record, user) || isNextCustomer(kept, user));
+    const kept = await readKey(this.#options.vault, hex(decodeStatusRequest(body)));
+    const isKnown =
+      kept !== undefined &&
+      (isParty(newest(kept).record, user) || isNextCustomer(kept, user) || (await this.#isCustodian(kept, user)));
     if (!isKnown) return { records: [], deletion: 0, changes: [] };
-    const { versions, deletion, changes = [] } = kept;
-    return { records: versions.map(({ record }) => recordDigest(record)), deletion, changes };
+    const { deletion, changes = [] } = kept;
+    return { records: withoutRivals(kept).map(({ record }) => recordDigest(record)), deletion, changes };
+  }
+
+  /** Whether a caller is on standby for any version here, or has had shares of the key: it may have those of a rival. */
+  async #isCustodian({ versions }: KeptKey, user: Uint8Array): Promise<boolean> {
+    const { plan } = (versions[0] as HeldKey).record;
+    const plans = [...versions, ...(await this.#options.mandates.steps(hex(plan.keyId)))].map(
+      ({ record }) => record.plan,
+    );
+    const targets = plans.flatMap(({ custodians, mandate }) => [...custodians, ...(mandate?.standby ?? [])]);
+    return targets.some(({ pin }) => equalBytes(pin, user));
   }
 
   /**
@@ -343,7 +301,7 @@ export class Custodian {
       await vault.keep(id, { ...kept, changes });
       await this.#record("cancel-changes", user, plan);
     }
-    await vault.eraseRuns(id, (run) => isUnfinished(run) && requestedChange(changes, run.plan) === undefined);
+    await vault.runs.erase(id, (run) => run.isOpen && requestedChange(changes, run.plan) === undefined);
     if (changes.length > 0) throw ownRemoval();
     return 0;
   }
@@ -371,8 +329,6 @@ export class Custodian {
       if (!cancel && use !== undefined) await vault.approvals.spend(id, use);
       const deletion = cancel ? 0 : this.nowSeconds() + record.plan.policy.deletionDelay;
       await vault.keep(id, { ...kept, deletion });
-      if (cancel) this.#deletions.delete(id);
-      else this.#deletions.set(id, deletion);
       await this.#record(cancel ? "cancel-deletion" : "request-deletion", user, record.plan);
       return deletion;
     });
@@ -402,25 +358,28 @@ export class Custodian {
   async audit(body: Uint8Array, user: Uint8Array): Promise<AuditAnswer> {
     const { keyId, from } = decodeAuditRequest(body);
     const { vault } = this.#options;
-    const kept = await vault.key(hex(keyId));
+    const kept = await readKey(vault, hex(keyId));
     if (kept === undefined || !isUser(kept, user)) throw versionUnknown();
     const { sequence, hash, ...page } = await vault.audit.page(hex(keyId), from);
     return { ...page, head: signHead(keyId, { sequence, hash }, this.#signer) };
   }
 
-  /** Deletes the keys that are due, and returns their ids. Also erases shares of abandoned operations from memory. */
+  /** Deletes the keys that are due, and returns their ids. Also erases the secrets of abandoned operations and runs. */
   async deleteDue(): Promise<string[]> {
-    const { vault } = this.#options;
+    const { vault, mandates } = this.#options;
     this.operations.dropExpired();
-    const due = [...this.#deletions].filter(([, deletion]) => deletion <= this.nowSeconds()).map(([id]) => id);
+    const isDue = (id: string): boolean => (vault.known.get(id)?.deletion || Infinity) <= this.nowSeconds();
+    const due = [...vault.known.keys()].filter(isDue);
     for (const id of due) {
       await vault.inTurn(id, async () => {
         // Cancelled in the meantime.
-        if ((this.#deletions.get(id) ?? Infinity) > this.nowSeconds()) return;
+        if (!isDue(id)) return;
+        await mandates.erase(id);
         await vault.erase(id);
-        this.#deletions.delete(id);
       });
     }
+    const isOver = (run: KnownRun): boolean => isGivenUp(run, this.nowSeconds());
+    for (const id of vault.runs.keysWith(isOver)) await vault.inTurn(id, () => vault.runs.erase(id, isOver));
     if (this.nowSeconds() >= this.#nextCleaning) {
       this.#nextCleaning = this.nowSeconds() + CLEANING_SECONDS;
       await vault.audit.eraseRetired(await vault.keys());
@@ -437,23 +396,19 @@ export class Custodian {
     return this.#options.vault.audit.record(hex(plan.keyId), entry);
   }
 
-  /** Erases runs that were given up. @param isNew whether the run is for one more key. @throws SwarmkeepError `custody-full` */
-  async #makeRoom(isNew: boolean): Promise<void> {
-    const { vault } = this.#options;
-    await vault.eraseRuns("", (run) => isUnfinished(run) && run.started + RUN_SECONDS < this.nowSeconds());
-    const open = (await vault.runs()).filter(isUnfinished).length;
-    if (open < MAXIMUM_RUNS && (!isNew || (await vault.keys()).length < MAXIMUM_KEYS)) return;
-    throw new SwarmkeepError(`this custodian takes no more than ${MAXIMUM_KEYS} keys, and ${MAXIMUM_RUNS} at once`, {
+  /** Expects a customer to have room for one more key. @throws SwarmkeepError `custody-full` */
+  #expectPlace(customer: Uint8Array): void {
+    const { vault, mandates, maximumKeys = MAXIMUM_KEYS } = this.#options;
+    const own = hex(customer);
+    const held = [...vault.known.values()].filter((one) => one.customer === own).length;
+    const followed = [...mandates.followed].filter(([id, one]) => one === own && !vault.has(id)).length;
+    if (held + followed < maximumKeys) return;
+    throw new SwarmkeepError(`this custodian takes no more than ${maximumKeys} keys of one customer`, {
       kind: "environment",
       code: "custody-full",
-      advice: "Choose another custodian, or wait an hour until unfinished keys are removed.",
+      advice: "Choose another custodian, or delete keys that are not needed.",
     });
   }
-}
-
-/** Whether the run has not stored its shares yet. */
-function isUnfinished({ answers }: RunState): boolean {
-  return answers.length <= STEP.store;
 }
 
 /** A custodian signs with its pinned TLS key. */

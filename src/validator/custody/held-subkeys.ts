@@ -15,13 +15,14 @@ import {
   slotOf,
 } from "../../custody/subkeys.js";
 import { SwarmkeepError } from "../../statements/errors.js";
+import { type KeptKey, newestComplete } from "./kept-key.js";
 import { beingDeleted, isNextCustomer, isUser } from "./key-versions.js";
-import { type KeptKey, type ShareVault, hex, newestComplete } from "./share-vault.js";
+import { type ShareVault, hex, readKey } from "./share-vault.js";
 
 export class HeldSubkeys {
-  readonly #vault: Pick<ShareVault, "key" | "keys">;
+  readonly #vault: Pick<ShareVault, "key" | "keys" | "inTurn">;
 
-  constructor(vault: Pick<ShareVault, "key" | "keys">) {
+  constructor(vault: Pick<ShareVault, "key" | "keys" | "inTurn">) {
     this.#vault = vault;
   }
 
@@ -64,7 +65,7 @@ export class HeldSubkeys {
     const { keyId, after } = decodeSubkeysRequest(body);
     const isKnownTo = (kept: KeptKey): boolean => isUser(kept, user) || isNextCustomer(kept, user);
     const approves = (kept: KeptKey): boolean => isAmong(planInForce(kept).policy.approvers ?? [], user);
-    const main = await this.#vault.key(hex(keyId));
+    const main = await readKey(this.#vault, hex(keyId));
     if (main === undefined || !isKnownTo(main)) return [];
     const withUnmarked = roleOf(keyId) === "unmarked" && approves(main);
     const first = after === null ? "" : hex(after);
@@ -75,7 +76,7 @@ export class HeldSubkeys {
       const isSubkey = slotOf(hexToBytes(id), keyId) !== undefined;
       if (!isSubkey && !(withUnmarked && roleOf(hexToBytes(id)) === "unmarked")) continue;
       // A damaged file concerns its own key alone.
-      const kept = await this.#vault.key(id).catch(() => undefined);
+      const kept = await readKey(this.#vault, id).catch(() => undefined);
       if (kept === undefined || !(isSubkey ? isKnownTo(kept) : approves(kept))) continue;
       for (const { record, stored = 0, receipts = [] } of kept.versions) {
         page.push({ record, stored, isComplete: receipts.length > 0 });
@@ -87,7 +88,7 @@ export class HeldSubkeys {
   async #mainOf(keyId: Uint8Array): Promise<{ readonly kept: KeptKey; readonly slot: Slot } | undefined> {
     for (const id of await this.#vault.keys()) {
       const slot = slotOf(keyId, hexToBytes(id));
-      const kept = slot && (await this.#vault.key(id));
+      const kept = slot && (await readKey(this.#vault, id));
       if (slot !== undefined && kept !== undefined) return { kept, slot };
     }
     return undefined;

@@ -1,25 +1,18 @@
 /** Rules for the stored versions of a custody key: who may change or use it, and which version a plan follows. */
 import { equalBytes } from "../../crypto/bytes.js";
-import { isAmong, isCustomerLeaving, membersOf } from "../../custody/approval.js";
-import {
-  type KeyPlan,
-  checkSuccessor,
-  decodePlan,
-  hasCustomerNonce,
-  needsApproval,
-  positionOf,
-  supersedes,
-} from "../../custody/plan.js";
+import { isAmong, isCustomerLeaving, membersOf, requestedChange } from "../../custody/approval.js";
+import { type KeyPlan, checkSuccessor, decodePlan, hasCustomerNonce, planId, positionOf } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import type { HeldKey } from "../../custody/run.js";
 import type { Report } from "../../custody/signed-part.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
-import { HANDOVER_VERSIONS, type KeptKey, MAXIMUM_VERSIONS, newestComplete, versionOf } from "./share-vault.js";
+import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutRivals } from "./kept-key.js";
+import { HANDOVER_VERSIONS, MAXIMUM_VERSIONS } from "./share-vault.js";
 
 /**
- * Versions with the same number that custodians may deal without the customer. The other places are for the customer's own: otherwise a
- * custodian that completes no version could not be replaced any more.
+ * Refreshes with the same number that custodians may deal without the customer, and as many repairs. The other places are for the
+ * customer's own: otherwise a custodian that completes no version could not be replaced any more.
  */
 const MAXIMUM_MANDATED = 3;
 
@@ -43,14 +36,39 @@ export function isParty({ plan }: KeyRecord, user: Uint8Array): boolean {
   return isAmong([...membersOf(plan), ...targets.map(({ pin }) => pin)], user);
 }
 
+/** Whether two records are of one key. The same id does not prove that, since ids are not secret. */
+export function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
+  return equalBytes(one.keys.ed25519, other.keys.ed25519) && equalBytes(one.keys.bls, other.keys.bls);
+}
+
+/** Whether custodians with a threshold of a known version's shares have signed a rival of it, both under the mandate. */
+export function isBeside({ plan }: KeyRecord, { plan: held }: KeyRecord): boolean {
+  if (plan.previous === null || held.previous === null || hasCustomerNonce(plan) || hasCustomerNonce(held))
+    return false;
+  const common = held.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+  return (
+    equalBytes(plan.previous, held.previous) &&
+    equalBytes(plan.customer, held.customer) &&
+    common.reduce((sum, { shares }) => sum + shares, 0) >= held.threshold
+  );
+}
+
 /**
  * Refuses versions of a customer that a quorum is replacing. A thief of its client could otherwise outrun the new customer with refreshes.
+ * Custodians go on repairing until the new customer's version is stored: from then on some may have erased all others.
+ * @param isOfCustomer whether the plan's customer is the caller
  * @throws SwarmkeepError `custody-handover`
  */
-export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined): void {
+export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCustomer: boolean): void {
   const before = kept?.versions[0]?.record.plan;
-  if (before === undefined || !hasCustomerNonce(plan) || !equalBytes(plan.customer, before.customer)) return;
-  if (!isCustomerLeaving(kept?.changes ?? [], before)) return;
+  if (kept === undefined || before === undefined || !equalBytes(plan.customer, before.customer)) return;
+  const { changes = [], versions } = kept;
+  if (!isCustomerLeaving(changes, before)) return;
+  const isStored = versions.some(
+    ({ record }) =>
+      !equalBytes(record.plan.customer, before.customer) && requestedChange(changes, record.plan) !== undefined,
+  );
+  if (!isOfCustomer && !hasCustomerNonce(plan) && !isStored) return;
   throw new SwarmkeepError("the approvers of the key are replacing this client as its customer", {
     kind: "refused",
     code: "custody-handover",
@@ -59,31 +77,16 @@ export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined): void {
 }
 
 /**
- * What a custodian keeps once a version is complete. A new customer's version also replaces those that the previous customer has withheld,
- * whatever their nonces. Requested changes outlast a refresh.
- * @param own the complete version with its receipts, if the custodian has shares of it
- * @param mayErase false while the ledger may still list an older version
+ * Expects the nonce of a later version to show who coordinates it: the order of versions with the same number depends on that.
+ * @throws SwarmkeepError `custody-plan`
  */
-export function afterCompletion(
-  kept: KeptKey,
-  { plan }: KeyRecord,
-  own: HeldKey | undefined,
-  mayErase: boolean,
-): KeptKey {
-  const digest = own && recordDigest(own.record);
-  const isOwn = ({ record }: HeldKey): boolean => digest !== undefined && equalBytes(recordDigest(record), digest);
-  const former = plan.previous === null ? undefined : versionOf(kept, plan.previous)?.record.plan.customer;
-  const isWithheld = (other: KeyPlan): boolean =>
-    former !== undefined &&
-    !equalBytes(former, plan.customer) &&
-    equalBytes(former, other.customer) &&
-    hasCustomerNonce(other);
-  const erased = kept.versions.filter(
-    (one) => mayErase && !isOwn(one) && (supersedes(plan, one.record.plan) || isWithheld(one.record.plan)),
-  );
-  const versions = kept.versions.filter((one) => !erased.includes(one)).map((one) => (own && isOwn(one) ? own : one));
-  const isChanged = erased.some(({ record }) => record.plan.version < plan.version && needsApproval(plan, record.plan));
-  return { ...kept, versions, ...(isChanged && { changes: [] }) };
+export function expectCustomerNonce(plan: KeyPlan): void {
+  if (plan.previous === null || hasCustomerNonce(plan)) return;
+  throw new SwarmkeepError("the plan of a key is wrong: its nonce is not one of the customer", {
+    kind: "usage",
+    code: "custody-plan",
+    advice: "Set the highest bit of the nonce, as docs/protocol.md, section 21.3, describes it.",
+  });
 }
 
 /**
@@ -91,7 +94,9 @@ export function afterCompletion(
  * a later one. Until then custodians are still replaced, but no further refresh takes up a place: it would erase no share.
  */
 export function canFollowListed(plan: KeyPlan, { plan: before }: KeyRecord, kept: KeptKey | undefined): boolean {
-  const versions = kept?.versions ?? [];
+  const versions = kept === undefined ? [] : withoutRivals(kept);
+  if (kept !== undefined && rivalsOf(kept).some(({ record }) => equalBytes(planId(record.plan), planId(before))))
+    return false;
   // It could bring back a custodian that was replaced.
   if ((newestComplete({ versions })?.record.plan.version ?? 0) > before.version) return false;
   const plans = versions.map(({ record }) => record.plan);
@@ -153,14 +158,13 @@ export function expectHeld(plan: KeyPlan, kept: KeptKey | undefined): HeldKey | 
  * Whether a custodian can join as a new one: it has no share of the key, or only those of other plans that follow the same record and
  * may never be completed. With any other version it takes no record from a client, since it would erase its shares for a forged one.
  */
-export function isWithoutShares({ previous, customer }: KeyPlan, kept: KeptKey | undefined): boolean {
+export function isWithoutShares({ previous }: KeyPlan, kept: KeptKey | undefined): boolean {
   if (kept === undefined) return true;
   const isSame = (other: Uint8Array | null): boolean =>
     other !== null && previous !== null && equalBytes(other, previous);
-  return (
-    kept.deletion === 0 &&
-    kept.versions.every(({ record: { plan } }) => isSame(plan.previous) && equalBytes(plan.customer, customer))
-  );
+  const followsChosen = kept.chosen !== undefined && isSame(recordDigest(kept.chosen));
+  const versions = followsChosen ? withoutRivals(kept) : kept.versions;
+  return kept.deletion === 0 && versions.every(({ record }) => isSame(record.plan.previous));
 }
 
 /**
@@ -187,8 +191,14 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
  * began last, which erases the others.
  * @throws SwarmkeepError `custody-versions`
  */
-export function expectRoom(others: readonly HeldKey[], { version, customer }: KeyPlan, isOfCustomer: boolean): void {
-  const beside = others.filter(({ record }) => record.plan.version >= version).length;
+export function expectRoom(others: readonly HeldKey[], plan: KeyPlan, isOfCustomer: boolean): void {
+  const { version, customer, previous } = plan;
+  const before = previous === null ? undefined : versionOf({ versions: others }, previous)?.record.plan;
+  const isRefresh = ({ custodians }: KeyPlan): boolean =>
+    before !== undefined && custodians.every(({ pin }) => positionOf(before, pin) !== undefined);
+  const beside = others.filter(
+    ({ record }) => record.plan.version >= version && (isRefresh(plan) || !isRefresh(record.plan)),
+  ).length;
   const isHandover = !equalBytes(others[0]?.record.plan.customer ?? customer, customer);
   const room = MAXIMUM_VERSIONS + (isHandover ? HANDOVER_VERSIONS : 0);
   // The last place is the customer's.
@@ -215,7 +225,7 @@ export function keyExists(): SwarmkeepError {
   return new SwarmkeepError("this custodian has a key under that id", {
     kind: "refused",
     code: "custody-key-exists",
-    advice: "Draw another id at random.",
+    advice: "For a new key, draw another id at random. For an existing one, choose another custodian.",
   });
 }
 

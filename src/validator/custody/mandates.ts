@@ -5,13 +5,15 @@
 import type { DeviceSignatures } from "../../certificate/signatures.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { pinOfKey } from "../../custody/message.js";
-import { type KeyPlan, positionOf, supersedes } from "../../custody/plan.js";
+import { type KeyPlan, positionOf, shareCount, supersedes } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { type PartProof, culpritOfPart } from "../../custody/signed-part.js";
 import { type CompleteRecord, isSuccessor, replacedByMandate } from "../../custody/succession.js";
 import { blstBls } from "../../runtime/blst.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { Contacts } from "./contacts.js";
+import type { KeptKey } from "./kept-key.js";
+import { isBeside, isSameKey } from "./key-versions.js";
 import type { RepairFiles } from "./repair-files.js";
 import { type HeldVersion, hex } from "./share-vault.js";
 
@@ -32,15 +34,66 @@ const TOLERANCE_SECONDS = 300;
 export class Mandates {
   readonly contacts = new Contacts();
   readonly #options: MandatesOptions;
+  readonly #followed = new Map<string, string>();
 
   constructor(options: MandatesOptions) {
     this.#options = options;
   }
 
+  /** Keys with a record on standby or with steps, and the pins of their customers in hexadecimal. */
+  get followed(): ReadonlyMap<string, string> {
+    return this.#followed;
+  }
+
+  /**
+   * Reads all files, before any request is served. Removes those that release 566d5392 left: proofs about keys that are gone, and records
+   * on standby that another customer has sent under the id of a key that is here.
+   * @param onDamaged called for each key whose files cannot be read
+   */
+  async load(
+    keyOf: (id: string) => Promise<KeptKey | undefined>,
+    onDamaged: (id: string, error: unknown) => void,
+  ): Promise<void> {
+    const { files } = this.#options;
+    for (const id of await files.keys()) {
+      try {
+        const [kept, standby] = [await keyOf(id), await files.standby(id)];
+        const isOwn = ({ record }: Pick<CompleteRecord, "record">): boolean =>
+          standby !== undefined &&
+          isSameKey(record, standby.record) &&
+          equalBytes(record.plan.customer, standby.record.plan.customer);
+        if (kept === undefined) await files.eraseProofs(id);
+        else if (!kept.versions.some(isOwn)) await files.eraseStandby(id);
+        await this.#note(id);
+      } catch (error) {
+        onDamaged(id, error);
+      }
+    }
+  }
+
+  /** Erases all records and proofs of a key. */
+  async erase(id: string): Promise<void> {
+    const { files } = this.#options;
+    await files.eraseProofs(id);
+    await files.eraseSteps(id);
+    await files.eraseStandby(id);
+    this.#followed.delete(id);
+  }
+
+  eraseProofs(id: string): Promise<void> {
+    return this.#options.files.eraseProofs(id);
+  }
+
+  async #note(id: string): Promise<void> {
+    const known = (await this.standby(id)) ?? (await this.steps(id)).at(-1);
+    if (known === undefined) this.#followed.delete(id);
+    else this.#followed.set(id, hex(known.record.plan.customer));
+  }
+
   /** Reasons to replace custodians of a key, by their position in its plan. */
   async reasons({ record, stored }: HeldVersion): Promise<ReadonlyMap<number, Reason>> {
     const { isExcluded = () => false, nowSeconds } = this.#options;
-    const { custodians, mandate, keyId } = record.plan;
+    const { custodians, mandate, keyId, customer } = record.plan;
     const found = new Map<number, Reason>();
     if (mandate === undefined) return found;
     const { silence } = mandate;
@@ -48,10 +101,11 @@ export class Mandates {
     // Limits the rate: a disturbance of the network ends sooner than a few replacements.
     const isSettled = now - stored >= silence;
     const liars = await this.#liars(hex(keyId));
-    for (const [position, { pin, device }] of custodians.entries()) {
+    for (const [position, target] of custodians.entries()) {
+      const { pin, device } = target;
       if (liars.some((one) => one !== undefined && equalBytes(one, pin))) found.set(position, "lie");
       else if (isExcluded(pin, device)) found.set(position, "revoked");
-      else if (isSettled && this.contacts.isSilent(pin, silence, now)) found.set(position, "silent");
+      else if (isSettled && this.contacts.isSilent(hex(customer), target, silence, now)) found.set(position, "silent");
     }
     return found;
   }
@@ -101,21 +155,36 @@ export class Mandates {
   /**
    * Keeps the newest record of a key for which this custodian is on standby, or forgets the key if it is not any more.
    * @param isOfCustomer whether a customer of this custodian has sent it; others can only replace one by its successor
+   * @param expectPlace called before the first record of a key is kept
    * @throws SwarmkeepError `custody-stranger`
    */
-  async follow(next: CompleteRecord, own: Uint8Array, isOfCustomer: boolean): Promise<void> {
+  async follow(
+    next: CompleteRecord,
+    own: Uint8Array,
+    isOfCustomer: boolean,
+    expectPlace: (customer: Uint8Array) => void,
+  ): Promise<void> {
     const { files, signatures } = this.#options;
     const { plan } = next.record;
     const id = hex(plan.keyId);
     const known = await files.standby(id);
     const isStandby = plan.mandate?.standby.some(({ pin }) => equalBytes(pin, own)) ?? false;
-    if (known === undefined ? !isStandby : !supersedes(plan, known.record.plan)) return;
-    // Ids are not secret: another customer could take a key's place here.
-    const isOwner = isOfCustomer && (known === undefined || equalBytes(known.record.plan.customer, plan.customer));
-    if (!isOwner && (known === undefined || !isSuccessor(next, known.record, signatures)))
-      throw stranger(plan.customer);
+    if (known === undefined) {
+      if (!isStandby) return;
+      if (!isOfCustomer) throw stranger(plan.customer);
+      if (!this.#followed.has(id)) expectPlace(plan.customer);
+    } else if (positionOf(plan, own) === undefined) {
+      // Ids are not secret: another customer could take a key's place here.
+      const isSame = equalBytes(known.record.plan.customer, plan.customer);
+      // A coordinator sends the rival from which it goes on.
+      const isRival = isBeside(next.record, known.record) && isSameKey(next.record, known.record);
+      if (isSame && !isRival && !supersedes(plan, known.record.plan)) return;
+      const isAccepted = isOfCustomer && (isSame || isHandover(next.record, known.record));
+      if (!isAccepted && !isRival && !isSuccessor(next, known.record, signatures)) throw stranger(plan.customer);
+    }
     if (isStandby) await files.keepStandby(id, next);
     else await files.eraseStandby(id);
+    await this.#note(id);
   }
 
   steps(id: string): Promise<CompleteRecord[]> {
@@ -144,6 +213,7 @@ export class Mandates {
     const steps = await this.steps(id);
     const others = steps.filter(({ record }) => record.plan.version < before.record.plan.version);
     await this.#options.files.keepSteps(id, [...others, before, ...(isLeft ? [next] : [])]);
+    await this.#note(id);
   }
 
   /** Forgets proofs against custodians that a key does not have any more. */
@@ -158,6 +228,16 @@ export class Mandates {
   async #liars(id: string): Promise<(Uint8Array | undefined)[]> {
     return (await this.proofs(id)).map(({ key }) => pinOfKey(key));
   }
+}
+
+/**
+ * Whether a complete record follows the known one with another customer, with the receipts of holders of a threshold of the known shares. Unlike
+ * `isSuccessor` it permits lost custodians, since a record on standby guards no share.
+ */
+function isHandover({ plan, keys }: KeyRecord, known: KeyRecord): boolean {
+  const staying = known.plan.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+  const isNext = plan.previous !== null && equalBytes(plan.previous, recordDigest(known));
+  return isNext && isSameKey({ plan, keys }, known) && shareCount({ custodians: staying }) >= known.plan.threshold;
 }
 
 /** @param customer pin of the client whose keys this custodian does not keep */

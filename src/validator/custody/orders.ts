@@ -28,14 +28,15 @@ import { PATH } from "../../protocol/api.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
 import { type Identify, grantingAccount } from "./callers.js";
+import { versionOf } from "./kept-key.js";
 import { versionUnknown } from "./key-versions.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 import type { ShareOperations } from "./share-operations.js";
-import { type ShareVault, hex, versionOf } from "./share-vault.js";
+import { type ShareVault, hex, readKey } from "./share-vault.js";
 
 export interface OrdersOptions {
   readonly operations: ShareOperations;
-  readonly vault: Pick<ShareVault, "key">;
+  readonly vault: Pick<ShareVault, "key" | "inTurn">;
   readonly identity: TlsIdentity;
   readonly signatures: DeviceSignatures;
   readonly nowMilliseconds: () => number;
@@ -43,7 +44,7 @@ export interface OrdersOptions {
   readonly trust?: TrustBook;
 }
 
-/** Orders whose uses are remembered: each for two minutes at most. */
+/** Orders of one key and coordinator whose uses are remembered: each for two minutes at most. */
 const MAXIMUM_REMEMBERED = 65_536;
 
 export class Orders {
@@ -51,7 +52,9 @@ export class Orders {
   readonly #handlers: ReadonlyMap<string, OperationHandler>;
   readonly #connections: CustodianConnections;
   /** Uses of each order, by its digest and the seat; seat 0 for its coordination. The oldest first. */
-  readonly #uses = new Map<string, { readonly count: number; readonly until: number }>();
+  readonly #uses = new Map<string, { readonly count: number; readonly until: number; readonly owner: string }>();
+  /** Entries of `#uses` by their owner, which is a key and a coordinator. */
+  readonly #remembered = new Map<string, number>();
   /** Uses before the start are forgotten, so that earlier orders are refused. */
   readonly #started: number;
 
@@ -139,7 +142,7 @@ export class Orders {
 
   /** The record that an order names, without its shares. */
   async #record({ keyId, record }: SignedOrder): Promise<KeyRecord> {
-    const kept = await this.#options.vault.key(hex(keyId));
+    const kept = await readKey(this.#options.vault, hex(keyId));
     for (const { shares } of kept?.versions ?? []) {
       for (const { g1, ed25519 } of shares.values()) for (const share of [g1, ed25519]) share.fill(0);
     }
@@ -151,15 +154,21 @@ export class Orders {
   /** Counts by what is signed, since a signature has other forms that verify too. */
   #use(order: SignedOrder, seat: number, most: number): void {
     const now = this.#now();
-    for (const [name, { until }] of this.#uses) {
+    for (const [name, { until, owner }] of this.#uses) {
       if (until >= now) break;
       this.#uses.delete(name);
+      const others = (this.#remembered.get(owner) as number) - 1;
+      if (others === 0) this.#remembered.delete(owner);
+      else this.#remembered.set(owner, others);
     }
     const name = `${hex(sha256(orderBytes(order)))} ${seat}`;
     const { count = 0, until = now + 2 * ORDER_SECONDS } = this.#uses.get(name) ?? {};
     if (count >= most) throw wrongOrder("was used already");
-    if (this.#uses.size >= MAXIMUM_REMEMBERED) throw wrongOrder("is one too many for this custodian at the moment");
-    this.#uses.set(name, { count: count + 1, until });
+    const owner = `${hex(order.keyId)} ${hex(order.coordinator)}`;
+    const remembered = (this.#remembered.get(owner) ?? 0) + (count === 0 ? 1 : 0);
+    if (remembered > MAXIMUM_REMEMBERED) throw wrongOrder("is one too many for this key at the moment");
+    this.#remembered.set(owner, remembered);
+    this.#uses.set(name, { count: count + 1, until, owner });
   }
 
   #now(): number {

@@ -7,7 +7,7 @@
  * steps/<key>.cbor    earlier records, which lead clients that were away to the newest one
  * ```
  */
-import { rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { decodeCbor, encodeCbor } from "../../certificate/cbor.js";
@@ -16,10 +16,11 @@ import { PROOF_BYTES, type PartProof, decodePartProof, encodePartProof } from ".
 import { type CompleteRecord, RECORD_REQUEST_BYTES, decodeComplete, encodeComplete } from "../../custody/succession.js";
 import { readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import type { DataFolder } from "../../runtime/data-folder.js";
+import { MAXIMUM_COMMITTEE } from "../../statements/quorum.js";
 import { CUSTODY_FOLDER } from "./share-vault.js";
 
 /** One for each custodian. */
-const MAXIMUM_PROOFS = 8;
+const MAXIMUM_PROOFS = MAXIMUM_COMMITTEE;
 /** Each takes one custodian from standby. */
 const MAXIMUM_STEPS = 32;
 const PROOFS_LIMITS = { maximumLength: MAXIMUM_PROOFS * (PROOF_BYTES + 16), maximumDepth: 1 };
@@ -81,6 +82,16 @@ export class RepairFiles {
   async keepSteps(id: string, steps: readonly CompleteRecord[]): Promise<void> {
     const rows = steps.slice(-MAXIMUM_STEPS).map(encodeComplete);
     await writeAtomically(this.#file("steps", id), encodeCbor(rows));
+  }
+
+  async eraseSteps(id: string): Promise<void> {
+    await this.#remove("steps", id);
+  }
+
+  /** Ids of the keys that have any file here. */
+  async keys(): Promise<ReadonlySet<string>> {
+    const names = await Promise.all(FOLDERS.map((folder) => readdir(join(this.#parent, folder))));
+    return new Set(names.flat().flatMap((name) => /^([0-9a-f]{32})\.cbor$/.exec(name)?.[1] ?? []));
   }
 
   #file(folder: Folder, id: string): string {

@@ -17,7 +17,7 @@ import { expectBlinded } from "../../custody/derivation.js";
 import type { MessageSigner } from "../../custody/message.js";
 import { type KeyKind, expectKind } from "../../custody/plan.js";
 import { expectAllowed, expectWithinQuota } from "../../custody/policy.js";
-import { recordDigest, signingKey, verificationKeyOf } from "../../custody/record.js";
+import { type KeyRecord, recordDigest, signingKey, verificationKeyOf } from "../../custody/record.js";
 import {
   type CommitAnswer,
   type CommitRequest,
@@ -37,9 +37,10 @@ import { SessionBook } from "../../protocol/sessions.js";
 import { blstBls } from "../../runtime/blst.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import type { AuditLogs } from "./audit-logs.js";
+import { versionOf } from "./kept-key.js";
 import { beingDeleted, versionUnknown } from "./key-versions.js";
 import { type ApprovedUse, type OperationApprovals, approvedUse } from "./operation-approvals.js";
-import { type ShareVault, hex, versionOf } from "./share-vault.js";
+import { type ShareVault, hex, readKey } from "./share-vault.js";
 
 export interface ShareOperationsOptions {
   readonly vault: Pick<ShareVault, "key" | "inTurn" | "used" | "countUse"> & {
@@ -94,11 +95,15 @@ interface Pending extends Admitted {
  * key's record. Clients are not counted one by one, because a customer can name any number of them.
  */
 const SESSIONS = { ofEach: 256, all: 1_024 } as const;
+/** Longer than a session lasts. */
+const WITHDRAWN_SECONDS = 300;
 const DAY_MILLISECONDS = 86_400_000;
 
 export class ShareOperations {
   readonly #options: ShareOperationsOptions;
   readonly #sessions: SessionBook<Pending>;
+  /** Digests of versions that a change has erased, and until when sessions may have their shares. */
+  readonly #withdrawn = new Map<string, number>();
 
   constructor(options: ShareOperationsOptions) {
     this.#options = options;
@@ -181,6 +186,12 @@ export class ShareOperations {
   /** Erases shares of abandoned operations from memory. */
   dropExpired(): void {
     this.#sessions.dropExpired();
+    for (const [digest, until] of this.#withdrawn) if (until < this.#now()) this.#withdrawn.delete(digest);
+  }
+
+  /** Ends the operations that have begun with a version: each has a copy of its shares, and was admitted by its policy. */
+  withdraw(record: KeyRecord): void {
+    this.#withdrawn.set(hex(recordDigest(record)), this.#now() + WITHDRAWN_SECONDS);
   }
 
   async #begin(kind: KeyKind, request: CommitRequest, user: Uint8Array): Promise<Uint8Array> {
@@ -199,7 +210,7 @@ export class ShareOperations {
   ): Promise<Admitted> {
     const { vault } = this.#options;
     const id = hex(keyId);
-    const kept = await vault.key(id);
+    const kept = await readKey(vault, id);
     if (kept === undefined) throw versionUnknown();
     const held = versionOf(kept, digest);
     return this.#recordRefusal({ kind, held, seat, user, message, id }, async () => {
@@ -231,14 +242,15 @@ export class ShareOperations {
     if (message === undefined || pending === undefined) throw unknownSession();
     const { held, seat } = pending;
     const operation = { kind, held, seat, user, message, id: hex(held.record.plan.keyId) };
+    const subject = { record: recordDigest(held.record), seat, input: message, request: body };
     try {
       const part = await this.#recordRefusal(operation, async () => {
         if (!equalBytes(pending.user, user) || held.record.plan.kind !== kind) throw unknownSession();
+        if (this.#withdrawn.has(hex(subject.record))) throw versionUnknown(held.record.plan.version);
         await this.#countUse(pending, message);
         return work(message, pending);
       });
       await this.#record(operation, "", others);
-      const subject = { record: recordDigest(held.record), seat, input: message, request: body };
       return signPart(subject, part, this.#options.signer);
     } finally {
       discard(pending);

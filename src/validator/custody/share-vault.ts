@@ -2,8 +2,8 @@
  * A custodian's storage for customers' keys, in the folder `custody` of its data folder:
  *
  * ```
- * keys/<key>.sealed        shares of each stored version, and requested deletions and changes
- * runs/<key>-<run>.sealed  a run that deals shares, between two of its steps
+ * keys/<key>.sealed        shares of each stored version, and requested deletions and changes (`kept-key.ts`)
+ * runs/<key>-<run>.sealed  a run that deals shares, between two of its steps (`run-files.ts`)
  * use/<key>.cbor           operations of the day, by share, where the policy limits them
  * audit/<key>/             what was done with the key (`audit-logs.ts`)
  * approvals/<key>.sealed   operations that users have asked for and approved, where the policy requires it
@@ -15,13 +15,12 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { decodeCbor, encodeCbor } from "../../certificate/cbor.js";
-import { bytes, extendedTuple, list, tuple, uint } from "../../certificate/reader.js";
+import { type Reader, bytes, extendedTuple, list, tuple, uint } from "../../certificate/reader.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import type { RequestedChange } from "../../custody/approval.js";
-import { planId, supersedes } from "../../custody/plan.js";
-import { recordDigest } from "../../custody/record.js";
+import { type KeyRecord, decodeRecord, encodeRecord } from "../../custody/record.js";
 import { changesValue, readChanges } from "../../custody/requests.js";
-import { type HeldKey, type RunState, decodeHeld, decodeRun, encodeHeld, encodeRun } from "../../custody/run.js";
+import { type HeldKey, decodeHeld, encodeHeld } from "../../custody/run.js";
 import type { CompleteRecord } from "../../custody/succession.js";
 import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../runtime/atomic-file.js";
 import type { DataFolder } from "../../runtime/data-folder.js";
@@ -29,16 +28,9 @@ import type { Sealer } from "../../runtime/sealed-file.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../statements/quorum.js";
 import { AuditLogs } from "./audit-logs.js";
+import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
-
-export interface KeptKey {
-  /** The newest last. */
-  readonly versions: readonly HeldKey[];
-  /** When the key is deleted, in seconds since 1970; 0 if no deletion was requested. */
-  readonly deletion: number;
-  /** Requested changes of custodians or policy. */
-  readonly changes?: readonly RequestedChange[];
-}
+import { type KnownRun, RunFiles } from "./run-files.js";
 
 /** A complete version of a key, without the shares. */
 export interface HeldVersion extends CompleteRecord {
@@ -51,10 +43,28 @@ export const MAXIMUM_VERSIONS = 8;
 /** Further places for versions with a new customer, which a thief of the previous one's client cannot fill. */
 export const HANDOVER_VERSIONS = 4;
 
-const readKept = extendedTuple<{ versions: Uint8Array[]; deletion: number }, { changes: readonly RequestedChange[] }>(
-  { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS + HANDOVER_VERSIONS), deletion: uint() },
-  { changes: readChanges },
-);
+/** What the index in memory has of a key. */
+export interface KnownKey {
+  /** Pin in hexadecimal. */
+  readonly customer: string;
+  /** As in `KeptKey`. */
+  readonly deletion: number;
+  readonly chosen: KeyRecord | undefined;
+  /** Its first version, as long as that is neither complete nor followed by another. */
+  readonly creation: HeldVersion | undefined;
+}
+
+type StoredKey = {
+  versions: Uint8Array[];
+  deletion: number;
+  changes?: readonly RequestedChange[];
+  chosen?: Uint8Array;
+};
+const STORED = { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS + HANDOVER_VERSIONS), deletion: uint() };
+const readUnchosen = extendedTuple(STORED, { changes: readChanges });
+const readChosen = tuple({ ...STORED, changes: readChanges, chosen: bytes(1, 32_768) });
+const readKept: Reader<StoredKey> = (value, field) =>
+  (Array.isArray(value) && value.length > 3 ? readChosen : readUnchosen)(value, field);
 const KEPT_LIMITS = { maximumLength: 1 << 21, maximumDepth: 4 };
 const readUses = tuple({
   day: uint(),
@@ -65,23 +75,24 @@ const SEALED = ".sealed";
 export const CUSTODY_FOLDER = "custody";
 const FOLDERS = ["keys", "runs", "use", "audit", "approvals"] as const;
 
-export function versionOf({ versions }: KeptKey, digest: Uint8Array): HeldKey | undefined {
-  return versions.find(({ record }) => equalBytes(recordDigest(record), digest));
-}
-
-/** The last version for which this custodian has the receipts of all. */
-export function newestComplete({ versions }: Pick<KeptKey, "versions">): HeldKey | undefined {
-  const complete = versions.filter(({ receipts }) => receipts?.[0] !== undefined);
-  return complete.findLast(({ record }) => !complete.some((other) => supersedes(other.record.plan, record.plan)));
+/** Reads a key outside its turn. A read that meets a write or an erasure sees overwritten content, and is repeated after it. */
+export async function readKey(vault: Pick<ShareVault, "key" | "inTurn">, id: string): Promise<KeptKey | undefined> {
+  try {
+    return await vault.key(id);
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || error.code !== "sealed-file-damaged") throw error;
+    return vault.inTurn(id, () => vault.key(id));
+  }
 }
 
 export class ShareVault {
   readonly #keys: string;
-  readonly #runs: string;
   readonly #use: string;
   readonly #sealer: Sealer;
-  /** The newest complete version of each key with a mandate, by id, as far as keys were read. */
+  /** The newest complete version of each key with a mandate, by id. */
   readonly #mandated = new Map<string, HeldVersion>();
+  readonly #known = new Map<string, KnownKey>();
+  readonly runs: RunFiles;
   readonly audit: AuditLogs;
   readonly approvals: OperationApprovals;
   /** The last work on each key. */
@@ -90,7 +101,8 @@ export class ShareVault {
   /** @param parent of its folders */
   private constructor(parent: string, sealer: Sealer) {
     const inside = (name: (typeof FOLDERS)[number]): string => join(parent, name);
-    [this.#keys, this.#runs, this.#use] = [inside("keys"), inside("runs"), inside("use")];
+    [this.#keys, this.#use] = [inside("keys"), inside("use")];
+    this.runs = new RunFiles(inside("runs"), sealer);
     this.audit = new AuditLogs(inside("audit"));
     this.approvals = new OperationApprovals(inside("approvals"), sealer);
     this.#sealer = sealer;
@@ -118,14 +130,43 @@ export class ShareVault {
     return sealedNames(this.#keys);
   }
 
+  /** Reads the runs and all keys into the index, before any request is served. @param onDamaged called for each unreadable key */
+  async load(onDamaged: (id: string, error: unknown) => void): Promise<void> {
+    await this.runs.load();
+    for (const id of await this.keys()) {
+      try {
+        const stored = (await this.key(id)) as KeptKey;
+        // Release 566d5392 kept versions of former customers.
+        const kept = { ...stored, versions: withoutWithheld(stored.versions) };
+        if (kept.versions.length < stored.versions.length) await this.keep(id, kept);
+        else this.#note(id, kept);
+        const isUseless = ({ plan }: KnownRun): boolean =>
+          !kept.versions.some(({ record }) => equalBytes(record.plan.customer, plan.customer)) &&
+          (plan.previous === null || versionOf(kept, plan.previous) === undefined);
+        await this.runs.erase(id, isUseless);
+      } catch (error) {
+        onDamaged(id, error);
+      }
+    }
+  }
+
+  /** Callers outside the key's turn use `readKey`. */
   async key(id: string): Promise<KeptKey | undefined> {
     const sealed = await this.#sealer.readIfPresent(join(this.#keys, id + SEALED), keyPurpose(id));
     if (sealed === undefined) return undefined;
-    const { versions, ...rest } = readKept(decodeCbor(sealed, "key", KEPT_LIMITS), "key");
-    const kept = { ...rest, versions: versions.map(decodeHeld) };
+    const { versions, chosen, ...rest } = readKept(decodeCbor(sealed, "key", KEPT_LIMITS), "key");
+    const kept = { ...rest, versions: versions.map(decodeHeld), ...(chosen && { chosen: decodeRecord(chosen) }) };
     sealed.fill(0);
-    this.#note(id, kept);
     return kept;
+  }
+
+  /** All keys that can be read, by id. */
+  get known(): ReadonlyMap<string, KnownKey> {
+    return this.#known;
+  }
+
+  has(id: string): boolean {
+    return this.#known.has(id);
   }
 
   /** Keys that this custodian has to care for, without secrets. */
@@ -133,69 +174,39 @@ export class ShareVault {
     return this.#mandated;
   }
 
-  #note(id: string, { versions, deletion }: KeptKey): void {
-    const { record, stored = 0, receipts = [] } = newestComplete({ versions }) ?? {};
-    if (record?.plan.mandate === undefined || deletion !== 0) this.#mandated.delete(id);
-    else this.#mandated.set(id, { record, stored, receipts });
+  #note(id: string, kept: KeptKey): void {
+    const { versions, deletion, chosen } = kept;
+    const complete = newestComplete(kept);
+    const { record, stored = 0, receipts = [] } = complete ?? (versions[0] as HeldKey);
+    const held = { record, stored, receipts };
+    if (complete === undefined || record.plan.mandate === undefined || deletion !== 0) this.#mandated.delete(id);
+    else this.#mandated.set(id, held);
+    const isCreation = complete === undefined && versions.length === 1 && record.plan.previous === null;
+    const creation = isCreation ? held : undefined;
+    this.#known.set(id, { customer: hex(record.plan.customer), deletion, chosen, creation });
   }
 
-  async keep(id: string, { versions, deletion, changes = [] }: KeptKey): Promise<void> {
+  async keep(id: string, kept: KeptKey): Promise<void> {
+    const { versions, deletion, changes = [] } = kept;
+    const chosen = rivalsOf(kept).length === 0 ? undefined : kept.chosen;
     const encoded = versions.map(encodeHeld);
-    const secret = encodeCbor([encoded, deletion, ...(changes.length === 0 ? [] : [changesValue(changes)])]);
+    const requests = changes.length === 0 && chosen === undefined ? [] : [changesValue(changes)];
+    const secret = encodeCbor([encoded, deletion, ...requests, ...(chosen ? [encodeRecord(chosen)] : [])]);
     await replaceErasing(join(this.#keys, id + SEALED), this.#sealer.seal(keyPurpose(id), secret));
     for (const one of [secret, ...encoded]) one.fill(0);
-    this.#note(id, { versions, deletion });
+    this.#note(id, { ...kept, chosen });
   }
 
+  /** Erases the shares last, so that an interrupted erasure is repeated and leaves no file behind. */
   async erase(id: string): Promise<void> {
-    this.#mandated.delete(id);
-    await eraseFile(join(this.#keys, id + SEALED));
     // Not overwritten first: a process that is killed in between would leave a file that cannot be read.
     await rm(join(this.#use, `${id}.cbor`), { force: true });
-    await this.eraseRuns(id, () => true);
+    await this.runs.erase(id, () => true);
     await this.approvals.erase(id);
+    await eraseFile(join(this.#keys, id + SEALED));
+    this.#mandated.delete(id);
+    this.#known.delete(id);
     await this.audit.retire(id);
-  }
-
-  /** Runs of a key, or of all keys. */
-  async runs(id = ""): Promise<RunState[]> {
-    const names = (await sealedNames(this.#runs)).filter((name) => name.startsWith(id));
-    const found = await Promise.all(names.map((name) => this.#run(name).catch(this.#eraseDamaged(name))));
-    return found.filter((run) => run !== undefined);
-  }
-
-  run(plan: RunState["plan"]): Promise<RunState | undefined> {
-    return this.#run(runName(plan));
-  }
-
-  /** A process that is killed while it erases a run leaves a file that nobody can read, or needs. */
-  #eraseDamaged(name: string): (error: unknown) => Promise<undefined> {
-    return async (error) => {
-      if (!(error instanceof SwarmkeepError) || error.code !== "sealed-file-damaged") throw error;
-      await eraseFile(join(this.#runs, name + SEALED));
-      return undefined;
-    };
-  }
-
-  async #run(name: string): Promise<RunState | undefined> {
-    const sealed = await this.#sealer.readIfPresent(join(this.#runs, name + SEALED), runPurpose(name));
-    if (sealed === undefined) return undefined;
-    const run = decodeRun(sealed);
-    sealed.fill(0);
-    return run;
-  }
-
-  async keepRun(run: RunState): Promise<void> {
-    const name = runName(run.plan);
-    const secret = encodeRun(run);
-    await replaceErasing(join(this.#runs, name + SEALED), this.#sealer.seal(runPurpose(name), secret));
-    secret.fill(0);
-  }
-
-  async eraseRuns(id: string, isOver: (run: RunState) => boolean): Promise<void> {
-    for (const run of await this.runs(id)) {
-      if (isOver(run)) await eraseFile(join(this.#runs, runName(run.plan) + SEALED));
-    }
   }
 
   /**
@@ -231,14 +242,6 @@ export class ShareVault {
 
 function keyPurpose(id: string): string {
   return `custody key ${id}`;
-}
-
-function runPurpose(name: string): string {
-  return `custody run ${name}`;
-}
-
-function runName(plan: RunState["plan"]): string {
-  return `${hex(plan.keyId)}-${hex(planId(plan).subarray(0, 16))}`;
 }
 
 export function hex(content: Uint8Array): string {

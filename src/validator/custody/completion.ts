@@ -1,0 +1,115 @@
+/** The end of a run at a custodian (docs/protocol.md, section 21.3): what a complete record erases, and who may send it. */
+import type { DeviceSignatures } from "../../certificate/signatures.js";
+import { equalBytes } from "../../crypto/bytes.js";
+import { checkReceipts } from "../../custody/ceremony.js";
+import { needsApproval, positionOf, supersedes } from "../../custody/plan.js";
+import { type KeyRecord, recordDigest } from "../../custody/record.js";
+import type { HeldKey } from "../../custody/run.js";
+import { type CompleteRecord, descendsByMandate, isSuccessor } from "../../custody/succession.js";
+import { type KeptKey, isComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
+import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
+import type { Mandates } from "./mandates.js";
+import type { ShareOperations } from "./share-operations.js";
+import { type ShareVault, hex } from "./share-vault.js";
+
+export interface CompletionOptions {
+  readonly vault: ShareVault;
+  readonly mandates: Mandates;
+  readonly operations: Pick<ShareOperations, "withdraw">;
+  /** Of this custodian. */
+  readonly pin: Uint8Array;
+  /** Pins of the clients that may create keys here, in hexadecimal. */
+  readonly customers: readonly string[];
+  readonly signatures: DeviceSignatures;
+  /** Called before a key takes a place of its customer. */
+  readonly expectPlace: (customer: Uint8Array) => void;
+}
+
+/**
+ * Erases older shares once every custodian of the record has signed that it stored its own. A custodian that is not in the record
+ * erases the key, and one on standby keeps the record.
+ * @throws SwarmkeepError `custody-customer`, `custody-handover`, `custody-key-exists`, `custody-stranger`, `custody-version`
+ */
+export function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
+  const { vault, mandates, operations, pin, customers, signatures } = options;
+  const { record, receipts } = next;
+  const { plan } = record;
+  if (plan.mandate === undefined) expectCustomer(plan, user);
+  checkReceipts(record, receipts, signatures);
+  const id = hex(plan.keyId);
+  const isOfCustomer = equalBytes(plan.customer, user);
+  const isListed = plan.mandate?.isListed === true;
+  const isOwn = positionOf(plan, pin) !== undefined;
+  const follow = (): Promise<void> =>
+    mandates.follow(next, pin, isOfCustomer && customers.includes(hex(user)), options.expectPlace);
+  return vault.inTurn(id, async () => {
+    const kept = await vault.key(id);
+    if (kept === undefined) {
+      if (isOwn) throw versionUnknown(plan.version);
+      // Asked again after the key is gone, or on standby.
+      return follow();
+    }
+    // Ids are not secret.
+    if (!isOwn && !kept.versions.some((one) => isSameKey(one.record, record))) throw keyExists();
+    expectStaying(plan, kept, isOfCustomer);
+    const own = versionOf(kept, recordDigest(record));
+    if (own !== undefined && rivalsOf(kept).includes(own)) {
+      if (isOfCustomer) throw versionUnknown(plan.version);
+      return;
+    }
+    const isKnown = isOwn
+      ? own !== undefined
+      : kept.versions.some(
+          (one) =>
+            // Otherwise a threshold of dishonest custodians could have the others erase their shares, and destroy the key.
+            (isOfCustomer || descendsByMandate(plan, one.record.plan)) && isSuccessor(next, one.record, signatures),
+        );
+    // The first choice stands. With a second one, custodians could erase different rivals, and so the key.
+    const isChoice = isOfCustomer && isListed && (kept.chosen?.plan.version ?? 0) < plan.version;
+    if (!isKnown) {
+      // It stays on standby while it has a version that was never completed.
+      if (!isOwn && kept.versions.some((one) => equalBytes(one.record.plan.customer, plan.customer))) await follow();
+      // It has only versions that were completed beside this one, or after it.
+      if (isOwn || kept.versions.some((one) => supersedes(plan, one.record.plan))) throw versionUnknown(plan.version);
+      if (isChoice && kept.versions.some((one) => isBeside(record, one.record)))
+        await vault.keep(id, { ...kept, chosen: record });
+      return;
+    }
+    await follow();
+    const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
+    await mandates.keepSteps(earlier, next, !isOwn);
+    const stays = afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);
+    const after = isChoice ? { ...stays, chosen: record } : stays;
+    const erased = kept.versions.filter((one) => versionOf(after, recordDigest(one.record)) === undefined);
+    if (after.versions.length === 0) {
+      await vault.erase(id);
+      await mandates.eraseProofs(id);
+    } else {
+      const isNew = erased.length > 0 || (own !== undefined && !isComplete(own));
+      if (isNew || rivalsOf(after).length > rivalsOf(kept).length) await vault.keep(id, after);
+      // A run from an erased version has its shares from the step `judge` on, and could still store them.
+      const isOrphan = (previous: Uint8Array | null): boolean =>
+        erased.some((one) => previous !== null && equalBytes(recordDigest(one.record), previous));
+      await vault.runs.erase(id, (run) => run.plan.version <= plan.version || isOrphan(run.plan.previous));
+      await mandates.forget(record);
+    }
+    for (const { record: one } of erased) {
+      if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);
+    }
+  });
+}
+
+/**
+ * What a custodian keeps once a version is complete. A new customer's version also replaces all that the previous customer has withheld,
+ * whatever their numbers and nonces. Requested changes outlast a refresh.
+ * @param own the complete version with its receipts, if the custodian has shares of it
+ * @param mayErase false while the ledger may still list an older version
+ */
+function afterCompletion(kept: KeptKey, { plan }: KeyRecord, own: HeldKey | undefined, mayErase: boolean): KeptKey {
+  const known = own && versionOf(kept, recordDigest(own.record));
+  const all = kept.versions.map((one) => (one === known ? (own as HeldKey) : one));
+  if (!mayErase) return { ...kept, versions: all };
+  const later = all.filter(({ record }) => !supersedes(plan, record.plan));
+  const isChanged = all.some(({ record }) => record.plan.version < plan.version && needsApproval(plan, record.plan));
+  return { ...kept, versions: withoutWithheld(later, plan), ...(isChanged && { changes: [] }) };
+}
