@@ -2,8 +2,6 @@
  * `swarmkeep shards ...`: generates devices' keys and distributes them in shards; verifies one-time signatures of
  * devices.
  */
-import { createReadStream } from "node:fs";
-
 import type { Command } from "commander";
 import { getBytes } from "ethers";
 
@@ -25,18 +23,16 @@ import {
   shortenShards,
   withdrawHolder,
 } from "../operator/shards/shard-terms.js";
-import { readIfPresent, readLimited } from "../runtime/atomic-file.js";
-import { writeOutput } from "../runtime/output.js";
 import { systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { readPin } from "../runtime/passphrase.js";
-import { decodeOneTimeSignature, messageDigest, verifyOnce } from "../shards/one-time-keys.js";
 import { SCHEME } from "../shards/splitting.js";
 import { when } from "../statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../runtime/option-values.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "./shared/command.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "./shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "./shared/sessions.js";
+import { registerVerify } from "./shards-verify.js";
 
 interface OrderOptions {
   readonly fleet: string;
@@ -105,14 +101,7 @@ export function register(group: Command): void {
     .description("remove a gateway-class device as a holder for its fleet")
     .requiredOption("--device <index>", "index of the gateway")
     .action(action(withdraw));
-  group
-    .command("verify")
-    .description("verify a signature by a device's one-time key, offline")
-    .argument("<file>", "the signed file")
-    .requiredOption("--signature <file>", "the signature, as written by `device sign`")
-    .requiredOption("--root <hex>", "root of the device's one-time keys, as printed by `device sign`")
-    .option("--used <file>", "file that records used keys, to refuse a second use")
-    .action(action(verify));
+  registerVerify(group);
 }
 
 /** Without defaults of their own: an option that is not given keeps the value of the version in force. */
@@ -414,65 +403,4 @@ async function withRegistrarOnLedger(
       withSender(ledger.endpoint, registrar, (sender) => work({ ledger, sender })),
     ),
   );
-}
-
-interface VerifyOptions {
-  readonly signature: string;
-  readonly root: string;
-  readonly used?: string;
-}
-
-async function verify(context: CommandContext, { signature, root, used }: VerifyOptions, file = ""): Promise<void> {
-  const signed = decodeOneTimeSignature(await readLimited(signature, 1_024));
-  const tree = parseHex(root, "--root", 32);
-  const seen = used === undefined ? undefined : await readUsed(used);
-  const name = Buffer.from(tree).toString("hex");
-  const indexes = new Set(seen?.[name] ?? []);
-  const digest = await messageDigest(createReadStream(file) as AsyncIterable<Uint8Array>).catch((cause: unknown) => {
-    throw unreadable(file, cause);
-  });
-  if (!verifyOnce(signed, tree, digest, indexes)) {
-    throw new SwarmkeepError(`${signature} is not a valid signature over ${file} by a one-time key under this root`, {
-      kind: "refused",
-      code: "bad-signature",
-      advice: "Compare the file and the root with those of the device; if they match, the signature was modified.",
-      details: { index: signed.index },
-    });
-  }
-  // Stored before the caller acts on the result.
-  if (used !== undefined) {
-    await writeOutput(used, `${JSON.stringify({ ...seen, [name]: [...indexes] })}\n`);
-  }
-  context.print(
-    { verified: true, index: signed.index },
-    `good: signed once, with key ${signed.index} of ${signed.count}`,
-  );
-}
-
-async function readUsed(path: string): Promise<Record<string, number[]>> {
-  const content = await readIfPresent(path, 1 << 24);
-  if (content === undefined) return {};
-  try {
-    const used = JSON.parse(Buffer.from(content).toString("utf8")) as Record<string, number[]>;
-    const isList = (value: unknown): boolean => Array.isArray(value) && value.every((one) => Number.isSafeInteger(one));
-    if (typeof used === "object" && used !== null && Object.values(used).every(isList)) return used;
-  } catch {
-    // Reported below.
-  }
-  throw new SwarmkeepError(`${path} is not a valid list of used keys`, {
-    kind: "environment",
-    code: "used-list-damaged",
-    advice: "Restore it from a backup: without it a second use of a key is not detected.",
-    details: { path },
-  });
-}
-
-function unreadable(path: string, cause: unknown): SwarmkeepError {
-  return new SwarmkeepError(`${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`, {
-    kind: "environment",
-    code: "file-unreadable",
-    advice: "Check the name and the permissions of the file.",
-    details: { path },
-    cause,
-  });
 }

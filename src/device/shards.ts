@@ -6,12 +6,14 @@
  * ```
  * shard-map.cbor    the newest map, signed by the swarm
  * shards.cbor       this device's entry and its sealed shards, as received from holders
+ * shard-exclusion   why members exclude this device, while they do
  * one-time.json     the next one-time key, by version of the map
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
  */
 import { decodeCbor, encodeCbor } from "../certificate/cbor.js";
 import { bytes, list, tuple, uint } from "../certificate/reader.js";
+import { decodeCertificate } from "../certificate/certificate.js";
 import { Refusal } from "../certificate/refusal.js";
 import {
   type Holder,
@@ -28,6 +30,7 @@ import { PATH } from "../protocol/api.js";
 import { coseStatementDigest } from "../protocol/evidence.js";
 import { RemoteError } from "../net/error-body.js";
 import { GatherError } from "../protocol/gather.js";
+import { excluded } from "../protocol/shard-exclusion.js";
 import {
   decodeShardAnswer,
   encodeShardRequest,
@@ -52,6 +55,7 @@ import type { Transport } from "./transport.js";
 import { judgeFailures, tooFewAnswers } from "./refusals.js";
 import { durableBudget, takeNumbers } from "./shard-counters.js";
 import { findRoot, noShardRoot } from "./shard-root.js";
+import { exclusionIn, shardStanding } from "./shard-standing.js";
 import type { DeviceStore } from "./store.js";
 import { type SigningChecks, signByBls } from "./swarm-signing.js";
 import { derOfPem } from "./x509-files.js";
@@ -78,12 +82,14 @@ export interface UseOptions {
 export interface Rebuilt {
   readonly terms: ShardMapTerms;
   readonly entry: FetchedShards["entry"];
+  /** The entry with its path to the map's root, encoded. */
+  readonly placed: Uint8Array;
 }
 
 export interface DeviceShards {
   /**
    * Returns the map that is currently in force. @throws ShardError `map-ended`, `map-pending`, `map-mismatch`;
-   * SwarmkeepError `no-shard-map`
+   * SwarmkeepError `no-shard-map`; `revoked`, `on-hold` or `map-limited`, also offline once members have said so
    */
   map(options?: UseOptions): Promise<ShardMapTerms>;
   /** Rebuilds the seed, passes it to `use`, and erases it. */
@@ -95,9 +101,11 @@ export interface DeviceShards {
   ): Promise<T>;
   /**
    * Signs a digest (`messageDigest`) with the next one-time key; its use is recorded on disk before the signature is
-   * created.
+   * created. The signature contains the device's entry.
    */
   signOnce(digest: Uint8Array, options?: UseOptions): Promise<{ signature: OneTimeSignature; root: Uint8Array }>;
+  /** Erases the stored shards and stops their use, as after the members' report that the device is revoked. */
+  erase(): Promise<void>;
   close(): void;
 }
 
@@ -133,6 +141,11 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     oneTime: store.folder.file("one-time.json"),
     messages: store.folder.file("messages.json"),
   };
+  // The counters stay, so that no key can be used twice.
+  const standing = shardStanding(store.folder.file("shard-exclusion"), index, [
+    file.shards,
+    store.folder.file("retained-keys.sealed"),
+  ]);
   const clients = new Map<string, Client>();
   const own = index + 1;
   let shown: ClientCredentials | undefined;
@@ -174,9 +187,17 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
       const message = shardMapToSign(mesh.trust.externalAad, payload);
       const signed = { message, digest: coseStatementDigest(message) };
       const request = { signed, body: async () => payload, signal };
-      return encodeShardMap(payload, await signByBls(mesh, PATH.shardMapSign, request, checks));
+      const certificate = await store.certificate();
+      const { scope } = certificate === undefined ? store.provisioning : decodeCertificate(certificate);
+      const path = `${PATH.shardMapSign}?${new URLSearchParams({ device: String(index), scope })}`;
+      return encodeShardMap(payload, await signByBls(mesh, path, request, checks));
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
+      const exclusion = exclusionIn(error, mesh.quorum);
+      if (exclusion !== undefined) {
+        await standing.record(exclusion);
+        throw excluded(index, exclusion);
+      }
       const verdict = judgeFailures(error, mesh.quorum, 0);
       throw verdict.next === "give-up" ? verdict.error : tooFewAnswers(error);
     }
@@ -189,6 +210,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
         const terms = verified(encoded);
         if (known?.subject === terms.subject && terms.version < known.version) throw olderThan(known, terms);
         await writeAtomically(file.map, encoded);
+        await standing.clear();
         return terms;
       } catch (error) {
         const mayPass = error instanceof SwarmkeepError && DIFFERENT.has(error.code);
@@ -215,6 +237,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
         if (kept === undefined || !isAway) throw error;
       }
     }
+    await standing.expectGood();
     if (terms === undefined) throw problem ?? noMap();
     checkMapTime(terms, seconds(clock));
     return terms;
@@ -312,8 +335,8 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
         if (given.offline === true) throw new ShardError("too-few-shards", "no shards of this version are stored");
         fetched = await fromHolders(root, context, terms, given.signal);
       }
-      const { entry } = fetched;
-      return await withSeed(root, context, fetched, (seed) => use(seed, { terms, entry }));
+      const { entry, placed } = fetched;
+      return await withSeed(root, context, fetched, (seed) => use(seed, { terms, entry, placed }));
     } finally {
       wipe(root);
     }
@@ -334,15 +357,16 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
         }
       }, given),
     signOnce: (digest, given) =>
-      rebuild(async (seed, { terms, entry }) => {
+      rebuild(async (seed, { terms, entry, placed }) => {
         const { count, type, root } = entry.oneTime;
         const used = await takeNumbers(file.oneTime, terms.version, 1);
         if (used >= count) {
           const message = `all ${count} one-time keys of version ${terms.version} are used`;
           throw new ShardError("budget-spent", message, { count });
         }
-        return { signature: signOnce(seed, used, count, type, digest), root };
+        return { signature: { ...signOnce(seed, used, count, type, digest), entry: placed }, root };
       }, given),
+    erase: () => standing.record("revoked"),
     close() {
       for (const client of clients.values()) client.close();
       clients.clear();

@@ -45,6 +45,11 @@ export interface OneTimeSignature {
   readonly signature: Uint8Array;
   /** Siblings bottom-up, concatenated. */
   readonly path: Uint8Array;
+  /**
+   * The signer's encoded `PlacedEntry`, which names its device and version, and leads to the root of a map on the
+   * ledger. `verifyOnce` ignores it; `verifyDeviceSignature` of `swarmkeep/contracts` needs it.
+   */
+  readonly entry?: Uint8Array;
 }
 
 /**
@@ -160,7 +165,8 @@ export function signOnce(
 }
 
 /**
- * Whether a one-time signature is valid for the message with this digest, by a key under `root`.
+ * Whether a one-time signature is valid for the message with this digest, by a key under `root`. This does not prove
+ * whose root it is, nor that its device may still sign: `verifyDeviceSignature` of `swarmkeep/contracts` does.
  * @param used indexes that this verifier has seen; the index is added
  * @throws ShardError `key-used` if the index is in `used`
  * @example
@@ -206,14 +212,19 @@ function verifyWith(type: KeyType, publicKey: Uint8Array, message: Uint8Array, s
   }
 }
 
-const readSignature = tuple<OneTimeSignature>({
+/** Limit of an encoded signature with its entry, in bytes. */
+export const MAXIMUM_SIGNATURE_BYTES = 9_216;
+
+const FIELDS = {
   index: uint(MAXIMUM_ONE_TIME_KEYS - 1),
   count: uint(MAXIMUM_ONE_TIME_KEYS),
   type: oneOf(KEY_TYPE.ed25519, KEY_TYPE.p256),
   publicKey: bytes(32, 33),
   signature: bytes(64),
   path: bytes(0, 14 * 32),
-});
+};
+const readBare = tuple<Omit<OneTimeSignature, "entry">>(FIELDS);
+const readWithEntry = tuple<Required<OneTimeSignature>>({ ...FIELDS, entry: bytes(1, 8_192) });
 
 /**
  * @example
@@ -223,8 +234,16 @@ const readSignature = tuple<OneTimeSignature>({
  * ```
  */
 export function encodeOneTimeSignature(signature: OneTimeSignature): Uint8Array {
-  const { index, count, type, publicKey, path } = signature;
-  return encodeCbor([index, count, type, publicKey, signature.signature, path]);
+  const { index, count, type, publicKey, path, entry } = signature;
+  return encodeCbor([
+    index,
+    count,
+    type,
+    publicKey,
+    signature.signature,
+    path,
+    ...(entry === undefined ? [] : [entry]),
+  ]);
 }
 
 /**
@@ -235,6 +254,7 @@ export function encodeOneTimeSignature(signature: OneTimeSignature): Uint8Array 
  * ```
  */
 export function decodeOneTimeSignature(encoded: Uint8Array): OneTimeSignature {
-  const limits = { maximumLength: 1_024, maximumDepth: 1 };
-  return readSignature(decodeCbor(encoded, "oneTimeSignature", limits), "oneTimeSignature");
+  const value = decodeCbor(encoded, "oneTimeSignature", { maximumLength: MAXIMUM_SIGNATURE_BYTES, maximumDepth: 1 });
+  const hasEntry = Array.isArray(value) && value.length > Object.keys(FIELDS).length;
+  return (hasEntry ? readWithEntry : readBare)(value, "oneTimeSignature");
 }

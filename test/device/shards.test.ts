@@ -2,7 +2,7 @@
  * A device and its holders over TLS: shards are delivered only to their device, while the map is in force and the
  * device is not revoked. The device uses its key once more offline, and never uses a key twice.
  */
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -13,6 +13,7 @@ import { decodeDeviceCertificate } from "../../src/certificate/x509-leaf.js";
 import type { Transport } from "../../src/device/transport.js";
 import { tlsTransport } from "../../src/device/open.js";
 import type { DeviceShards } from "../../src/device/shards.js";
+import { RevocationBitmap, type RevocationWord } from "../../src/ledger/bitmap.js";
 import type { Projection } from "../../src/ledger/projection.js";
 import { ShardBook, type ShardEvent } from "../../src/ledger/shard-book.js";
 import { PATH } from "../../src/protocol/api.js";
@@ -25,11 +26,12 @@ import {
   encodeSignedContent,
   sampleContent,
 } from "../../src/protocol/shards.js";
+import { excluded } from "../../src/protocol/shard-exclusion.js";
 import { deviceRevoked } from "../../src/statements/errors.js";
 import { hmac } from "../../src/shards/bytes.js";
 import { type KeySource, deviceRoot, nextChain } from "../../src/shards/derivation.js";
 import { memoryBudget, open, seal } from "../../src/shards/deterministic-aead.js";
-import { EntryTree, encodePlacedEntry, entryLeaf } from "../../src/shards/entry.js";
+import { EntryTree, decodeEntry, decodePlacedEntry, encodePlacedEntry, entryLeaf } from "../../src/shards/entry.js";
 import { generateDevice } from "../../src/shards/generate.js";
 import { messageDigest, verifyOnce } from "../../src/shards/one-time-keys.js";
 import { holdersOf } from "../../src/shards/placement.js";
@@ -41,7 +43,7 @@ import { openPackStore } from "../../src/store/pack-store.js";
 import type { ShardStore } from "../../src/store/shard-store.js";
 import type { CertifiedDevice } from "../../src/validator/network/caller.js";
 import { Holding } from "../../src/validator/shards/holding.js";
-import { currentMap, signMap } from "../../src/validator/shards/map-signing.js";
+import { askingDevice, mapForSubject, signMap } from "../../src/validator/shards/map-signing.js";
 import { meshContext } from "../../src/validator/mesh-context.js";
 import type { SigningStatus } from "../../src/validator/signing-status.js";
 import { externalAad, meshId } from "../certificate/fixtures.js";
@@ -65,6 +67,7 @@ describe("a device and the holders of its shards", () => {
   let device: TestDevice;
   let shards: DeviceShards;
   let book: ShardBook;
+  let bitmap: RevocationBitmap;
   let holdings: Map<number, { holding: Holding; store: ShardStore }>;
 
   /** Paths of the device's requests, with or without a response. */
@@ -82,6 +85,7 @@ describe("a device and the holders of its shards", () => {
     ({
       projection: {
         shards: book,
+        bitmap,
         office: { generation: 1n },
         fleets: new Map([[BigInt(FLEET), { registrar: registrar.address }]]),
         batchOf: (index: bigint) =>
@@ -169,13 +173,14 @@ describe("a device and the holders of its shards", () => {
   beforeEach(async () => {
     tls = await startTlsMesh(4);
     book = new ShardBook();
+    bitmap = new RevocationBitmap();
     holdings = new Map();
     for (const validator of tls.mesh.validators) {
       const store = await openPackStore({ folder: await scratchFolder(), quota: 1 << 20 });
       const holding = new Holding({ ...options(), ledger: signingStatus(), store });
       holdings.set(validator.seat, { holding, store });
       validator.holder = async ({ path, body, certificate }) => {
-        if (path === PATH.shardMapSign) {
+        if (path.startsWith(PATH.shardMapSign)) {
           const part = { seat: 0, partial: new Uint8Array(), evidence: new Uint8Array() };
           const signer = { partial: () => part };
           const inOffice = () => ({ signer, projection: signingStatus().projection });
@@ -183,11 +188,12 @@ describe("a device and the holders of its shards", () => {
           await signMap(
             { ...options(), maps, signingStatus: { ...signingStatus(), inOffice } as unknown as SigningStatus },
             body,
+            askingDevice(new Map(new URLSearchParams(path.split("?")[1]))),
           );
           return validator.partOf(shardMapToSign(externalAad, body));
         }
         if (path !== PATH.shards)
-          return currentMap(options(), ...(path.split("/").slice(-2).map(Number) as [number, number]));
+          return mapForSubject(options(), ...(path.split("/").slice(-2).map(Number) as [number, number]));
         const { index, scope } = decodeDeviceCertificate(certificate as Uint8Array);
         if (tls.mesh.revoked.has(index)) throw deviceRevoked(index);
         const caller: CertifiedDevice = { kind: "device", by: "certificate", index, scope };
@@ -299,6 +305,56 @@ describe("a device and the holders of its shards", () => {
     tls.mesh.revoked.add(INDEX);
     const told = await expectFailure(seed(), "revoked");
     expect(told).to.have.property("advice").that.contains("permanent");
+  });
+
+  /** Word 1, bit 1: the device. */
+  const ENTRIES = `0x00000001${"2".padStart(64, "0")}`;
+  const list = (to: Partial<RevocationWord>): void => bitmap.change(1, ENTRIES, (was) => ({ ...was, ...to }));
+  const DIGEST = new Uint8Array(64);
+  const hasShards = async (): Promise<boolean> => (await readdir(device.path)).includes("shards.cbor");
+
+  it("stops and erases its stored shards once it is revoked, also with a member away, and stays stopped offline", async () => {
+    await rotate(1);
+    const { entry } = (await shards.signOnce(DIGEST)).signature;
+    expect(decodeEntry(decodePlacedEntry(entry as Uint8Array).entry)).to.include({ device: INDEX, version: 1 });
+    list({ revoked: 2n });
+    await tls.servers[0]?.close(0);
+    await expectFailure(shards.signOnce(DIGEST), "revoked");
+    expect(await hasShards()).to.equal(false);
+    await expectFailure(seed(true), "revoked");
+  });
+
+  it("stops while it is held, erases nothing, and continues with its next key after the release", async () => {
+    await rotate(1);
+    const first = await seed();
+    await shards.signOnce(DIGEST);
+    list({ held: 2n });
+    // One member cannot turn the hold into a revocation.
+    tls.mesh.validator(1).holder = () => Promise.reject(excluded(INDEX, "revoked"));
+    await expectFailure(shards.signOnce(DIGEST), "revoked");
+    await expectFailure(seed(true), "revoked");
+    list({ held: 0n });
+    bitmap.changeUnattested(1, ENTRIES, true);
+    await expectFailure(seed(), "on-hold");
+    expect(await hasShards()).to.equal(true);
+    bitmap.changeUnattested(1, ENTRIES, false);
+    for (const { store } of holdings.values()) await store.drop("1-0-1");
+    expect(await seed()).to.equal(first);
+    expect((await shards.signOnce(DIGEST, { offline: true })).signature.index).to.equal(1);
+  });
+
+  it("stops with stored shards when it or its scope is limited, until the next version", async () => {
+    await rotate(1, { validFrom: now() - 100 });
+    await seed();
+    tell("ScopeLimited", { scope: "geo:v", until: BigInt(now() - 5) });
+    await seed();
+    tell("DeviceLimited", { index: BigInt(INDEX), until: BigInt(now() - 80) });
+    await expectFailure(shards.signOnce(DIGEST), "map-limited");
+    await expectFailure(seed(true), "map-limited");
+    await rotate(2, { validFrom: now() - 6 });
+    await seed();
+    tell("ScopeLimited", { scope: "geo:u33", until: BigInt(now() - 1) });
+    await expectFailure(shards.signOnce(DIGEST), "map-limited");
   });
 
   it("without a root from the factory gets it with its first shards, sealed to its identity key, despite a dishonest holder", async () => {

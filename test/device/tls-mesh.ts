@@ -35,7 +35,7 @@ function routesOf(validator: Validator): Route[] {
           ? `${PATH.drlProof}/${index}?alg=${query.get("alg")}`
           : subject !== undefined
             ? `${PATH.shardMap}/${fleet}/${subject}`
-            : query.has(AHEAD)
+            : query.has(AHEAD) || path === PATH.shardMapSign
               ? `${path}?${new URLSearchParams([...query]).toString()}`
               : path.replace(":digest", digest);
       const { channelBinding: binding, pskIdentity, certificate } = peer;

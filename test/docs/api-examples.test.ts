@@ -8,16 +8,27 @@ import * as device from "../../src/device/index.js";
 import * as contracts from "../../src/ledger/index.js";
 import * as keys from "../../src/operator/custody/index.js";
 import * as shards from "../../src/shards/index.js";
-import { connection, opened } from "../contracts/mesh.js";
+import { connection } from "../contracts/mesh.js";
+import { withFleet } from "../contracts/shard-map-fixture.js";
+import { DIGEST, postSigningDevice } from "../ledger/signing-device.js";
 import { scratchFolder } from "../runtime/scratch.js";
 import { examplesOf, runExample } from "./api-examples.js";
 import { deviceValues, keysValues, shardsValues, verifyValues } from "./api-values.js";
 
 /** Examples on a chain of the tests. */
 async function contractsValues(): Promise<Record<string, unknown>> {
-  const { anchor, meshId } = await connection.networkHelpers.loadFixture(opened);
+  const mesh = await withFleet(connection);
+  const { anchor, meshId } = mesh;
+  const signature = await postSigningDevice(mesh, { version: 1 });
   const [address, { provider }] = [await anchor.getAddress(), connection.ethers];
-  return { address, provider, meshId, addresses: await contracts.addressesOf(address, provider) };
+  return {
+    signature,
+    digest: DIGEST,
+    address,
+    provider,
+    meshId,
+    addresses: await contracts.addressesOf(address, provider),
+  };
 }
 
 async function keysOnChain(): Promise<Record<string, unknown>> {

@@ -75,9 +75,13 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
         await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
         const { index, count } = signature;
         const name = Buffer.from(root).toString("hex");
+        const verify = `swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)}`;
         context.print(
           { index, count, root, file: out },
-          `signed with key ${index} of ${count}: swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)} --root ${name}`,
+          [
+            `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
+            `without the mesh, and so without a check of the signer: ${verify} --root ${name}`,
+          ].join("\n"),
         );
       }),
     ),

@@ -55,7 +55,7 @@ import type { Inheritance } from "../committee/inheritance.js";
 import { type IssuingOptions, issue } from "../issuing/issuing.js";
 import { type FrostTopics, topicOf } from "../signing/frost-signing.js";
 import type { MapProver } from "../shards/map-prover.js";
-import { currentMap, signMap } from "../shards/map-signing.js";
+import { askingDevice, mapForSubject, signMap } from "../shards/map-signing.js";
 import type { InOfficeParts } from "../committee/office.js";
 import type { InstanceLease } from "../signing/instance-lease.js";
 import type { Probed } from "../measuring/probe-answers.js";
@@ -348,15 +348,15 @@ function apiRoutes(options: RouteOptions, calling: CallerOptions): CalledRoute[]
       method: "GET",
       path: `${PATH.shardMap}/:fleet/:subject`,
       handle: ({ parameters: { fleet, subject } }) => ({
-        body: currentMap(issuing, indexParameter(fleet), indexParameter(subject)),
+        body: mapForSubject(issuing, indexParameter(fleet), indexParameter(subject)),
         maximumAge: 1,
       }),
     },
     {
       method: "POST",
       path: PATH.shardMapSign,
-      handle: async ({ body }) => ({
-        body: encodePartialAnswer(await signMap({ ...issuing, maps: options.maps }, body)),
+      handle: async ({ body, query }) => ({
+        body: encodePartialAnswer(await signMap({ ...issuing, maps: options.maps }, body, askingDevice(query))),
       }),
     },
     ...holderRoutes(options.holding, calling),

@@ -2,11 +2,20 @@
  * Shard maps for devices, which read no ledger (docs/protocol.md, section 20.5): returns the current version on this
  * member's finalised ledger, and in office this member's part of the swarm's signature over it.
  */
-import { decodeHolders, decodeShardMapPayload, shardMapPayload, shardMapToSign } from "../../certificate/shard-map.js";
+import {
+  type ShardMapTerms,
+  decodeHolders,
+  decodeShardMapPayload,
+  shardMapPayload,
+  shardMapToSign,
+} from "../../certificate/shard-map.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { type MapVersion, SERVED } from "../../ledger/shard-book.js";
+import { indexParameter } from "../../net/parameters.js";
 import type { PartialAnswer } from "../../protocol/api.js";
+import { excluded } from "../../protocol/shard-exclusion.js";
 import { SwarmkeepError } from "../../statements/errors.js";
+import { scopesOverlap } from "../../statements/scope.js";
 import type { MapProver } from "./map-prover.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
@@ -40,6 +49,44 @@ export function currentMap(
   });
 }
 
+/**
+ * Returns the map that a device asks for by its subject, index + 1, unless it is revoked or held.
+ * @throws SwarmkeepError `revoked`, `on-hold`, `no-shard-map`
+ */
+export function mapForSubject(options: MapSigningOptions, fleetId: number, subject: number): Uint8Array {
+  if (subject > 0) expectNotListed(options, subject - 1);
+  return currentMap(options, fleetId, subject);
+}
+
+function expectNotListed({ signingStatus }: MapSigningOptions, index: number): void {
+  const { bitmap } = signingStatus.projection;
+  if (!bitmap.lists(index)) return;
+  throw excluded(index, bitmap.isRevoked(index) ? "revoked" : bitmap.isBarred(index) ? "held" : "unattested");
+}
+
+/** The device that asks, by its own word: the answer only lets it stop itself, and the ledger is public. */
+export interface AskingDevice {
+  readonly index: number;
+  readonly scope: string;
+}
+
+/** Reads the query of a request for a signature. @throws HttpError `bad-request` */
+export function askingDevice(query: ReadonlyMap<string, string>): AskingDevice | undefined {
+  if (!query.has("device")) return undefined;
+  return { index: indexParameter(query.get("device")), scope: query.get("scope") ?? "" };
+}
+
+/** @throws SwarmkeepError `revoked`, `on-hold`, `map-limited` */
+function expectIncluded(options: MapSigningOptions, terms: ShardMapTerms, { index, scope }: AskingDevice): void {
+  expectNotListed(options, index);
+  const { shards } = options.signingStatus.projection;
+  const version = shards.version(BigInt(terms.fleetId), BigInt(terms.subject), terms.version);
+  const covers = (limited: string): boolean => scopesOverlap(limited, scope);
+  if (version !== undefined && shards.isLimited(version, BigInt(index), covers, options.nowSeconds())) {
+    throw excluded(index, "limited");
+  }
+}
+
 export interface MapProofOptions extends MapSigningOptions {
   readonly maps: Pick<MapProver, "prove">;
 }
@@ -47,11 +94,17 @@ export interface MapProofOptions extends MapSigningOptions {
 /**
  * Returns this member's part of the swarm's signature, if the payload equals that of `currentMap` and is proven from
  * the state.
- * @throws SwarmkeepError `map-differs`, `no-shard-map`, and those of `SigningStatus.inOffice`; LedgerError `bad-proof`
+ * @throws SwarmkeepError `map-differs`, `no-shard-map`, `revoked`, `on-hold`, `map-limited`, and those of
+ * `SigningStatus.inOffice`; LedgerError `bad-proof`
  */
-export async function signMap(options: MapProofOptions, payload: Uint8Array): Promise<PartialAnswer> {
+export async function signMap(
+  options: MapProofOptions,
+  payload: Uint8Array,
+  device?: AskingDevice,
+): Promise<PartialAnswer> {
   const { context, signingStatus, maps } = options;
-  const { fleetId, subject } = decodeShardMapPayload(payload);
+  const terms = decodeShardMapPayload(payload);
+  const { fleetId, subject } = terms;
   const { projection } = signingStatus.inOffice();
   const read = (): readonly MapVersion[] => [...projection.shards.versions(BigInt(fleetId), BigInt(subject))];
   let proven: readonly MapVersion[] = [];
@@ -69,6 +122,7 @@ export async function signMap(options: MapProofOptions, payload: Uint8Array): Pr
       details: { fleetId, subject },
     });
   }
+  if (device !== undefined) expectIncluded(options, terms, device);
   return signer.partial(shardMapToSign(context.separators.anchor, payload));
 }
 

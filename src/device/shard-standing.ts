@@ -1,0 +1,56 @@
+/**
+ * Records that members exclude this device from its shards (docs/protocol.md, section 20.5), so that it also stops
+ * offline and after a restart. Only a revocation, which is permanent, erases anything: a hold or a limit may end.
+ */
+import { RemoteError } from "../net/error-body.js";
+import type { GatherError } from "../protocol/gather.js";
+import { EXCLUSIONS, type Exclusion, excluded } from "../protocol/shard-exclusion.js";
+import { eraseFile, readIfPresent, writeAtomically } from "../runtime/atomic-file.js";
+import type { Quorum } from "../statements/quorum.js";
+
+export interface ShardStanding {
+  /** @throws SwarmkeepError `revoked`, `on-hold` or `map-limited` while an exclusion is recorded */
+  expectGood(): Promise<void>;
+  record(exclusion: Exclusion): Promise<void>;
+  /** Ends the exclusion: the swarm has signed a map for this device again. */
+  clear(): Promise<void>;
+}
+
+/**
+ * @param path file of the exclusion
+ * @param erased files that a revocation erases
+ */
+export function shardStanding(path: string, index: number, erased: readonly string[]): ShardStanding {
+  const eraseAfter = async (exclusion: Exclusion): Promise<void> => {
+    if (exclusion === "revoked") for (const file of erased) await eraseFile(file);
+  };
+  return {
+    async expectGood() {
+      const content = await readIfPresent(path);
+      if (content === undefined) return;
+      const text = new TextDecoder().decode(content).trim();
+      // A damaged file stops the device and erases nothing.
+      const exclusion = EXCLUSIONS.find((one) => one === text) ?? "held";
+      // Completes an erasure that a crash interrupted.
+      await eraseAfter(exclusion);
+      throw excluded(index, exclusion);
+    },
+    async record(exclusion) {
+      await writeAtomically(path, `${exclusion}\n`);
+      await eraseAfter(exclusion);
+    },
+    clear: () => eraseFile(path),
+  };
+}
+
+/**
+ * Returns the exclusion if more than f members report one, so at least one honest member. It is a revocation only if
+ * more than f say so: fewer must not be able to turn a hold into an erasure.
+ */
+export function exclusionIn<Member>({ failures }: GatherError<Member>, { f }: Quorum): Exclusion | undefined {
+  const reported = failures.flatMap(({ error }) =>
+    EXCLUSIONS.filter((one) => error instanceof RemoteError && error.details["exclusion"] === one),
+  );
+  if (reported.length <= f) return undefined;
+  return EXCLUSIONS.find((one) => reported.filter((other) => other === one).length > f) ?? "held";
+}
