@@ -46,7 +46,6 @@ import { OwnRepair } from "./committee/repair.js";
 import { RotationRunner } from "./committee/rotation.js";
 import type { Custodian } from "./custody/custodian.js";
 import { custodyRoutes } from "./custody/custody-routes.js";
-import { isCustodian, openCustodian } from "./custody/open-custodian.js";
 import { validatorRoutes } from "./network/routes.js";
 import type { ValidatorKeys, ValidatorSettings } from "./settings.js";
 import type { SigningStatus } from "./signing-status.js";
@@ -66,6 +65,8 @@ export interface AssemblyOptions {
   readonly source: LedgerSource;
   readonly sender: TransactionSender;
   readonly signingStatus: SigningStatus;
+  /** Undefined unless it has shares of customers' keys, or may get some. */
+  readonly custodian: Custodian | undefined;
   readonly bls: Bls;
   readonly clock: Clock;
   readonly metrics: Metrics;
@@ -85,8 +86,6 @@ export interface Parts {
   readonly rotation: RotationRunner;
   readonly measuring: MeasuringRunner;
   readonly holding: Holding;
-  /** Undefined unless it has shares of customers' keys, or may get some. */
-  readonly custodian: Custodian | undefined;
   /** Undefined if the mesh has no log of attestation records. */
   readonly attestationLog: LogKeeper | undefined;
   /** Undefined if the mesh has no anonymous credentials. */
@@ -103,7 +102,7 @@ export interface Parts {
 /** @throws SwarmkeepError naming the damaged file */
 export async function assemble(options: AssemblyOptions): Promise<Parts> {
   const { folder, keys, settings, mesh, context, source, sender, signingStatus } = options;
-  const { bls, clock, metrics, log, atEnd } = options;
+  const { custodian, bls, clock, metrics, log, atEnd } = options;
   const { projection } = signingStatus;
   const account = keys.wallet.address;
   const identity = keys.tls;
@@ -355,18 +354,6 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     metrics,
     onCall: (caller) => reach.called(caller),
   });
-  const custodian = isCustodian(folder, settings)
-    ? await openCustodian({
-        folder,
-        sealer: keys.sealer,
-        identity,
-        settings: { ...settings, region: settings.scope.slice(0, 32) },
-        clock,
-        log,
-        projection,
-        atEnd,
-      })
-    : undefined;
   const calling = { context, ledger: signingStatus, signatures: checks.device, nowSeconds };
   const memberOf = (peer: Peer): string | undefined => validatorAt(calling, peer);
   return {
@@ -378,7 +365,6 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     rotation,
     measuring,
     holding,
-    custodian,
     attestationLog: attestations?.keeper,
     credentialKeys: credentials.keeper,
     reach,

@@ -26,6 +26,8 @@ import { type Metrics, createMetrics } from "../runtime/metrics.js";
 import { CLOCK_SKEW_SECONDS } from "../statements/cose.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { type Parts, assemble } from "./assembly.js";
+import { isCustodian, openCustodian } from "./custody/open-custodian.js";
+import { WithoutLedger } from "./custody/without-ledger.js";
 import type { HeadStore } from "./revocation/head-store.js";
 import { HistoryMark } from "./chain/history-mark.js";
 import { LedgerWatch } from "./chain/ledger-watch.js";
@@ -113,10 +115,23 @@ class Validator implements RunningValidator {
     const atEnd = (step: () => Promise<void> | void): void => void this.#cleanUp.push(step);
     atEnd(() => keys.sealer.wipe());
 
+    const { projection } = signingStatus;
+    const identity = keys.tls;
+    const custody = { folder, sealer: keys.sealer, identity, clock, log, projection, atEnd };
+    const custodian = isCustodian(folder, settings)
+      ? await openCustodian({ ...custody, settings: { ...settings, region: settings.scope.slice(0, 32) } })
+      : undefined;
+    const withoutLedger = new WithoutLedger({ custodian, identity, listen: settings.listen, log });
+    atEnd(() => withoutLedger.close());
+
     const endpoints = openEndpoints(mesh);
     atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
     const mark = new HistoryMark(folder.file("finalised.json"));
-    const { source, history } = await openFollowedMesh(mesh, endpoints, mark, { signal: this.#stop.signal, log });
+    const { source, history } = await openFollowedMesh(mesh, endpoints, mark, {
+      signal: this.#stop.signal,
+      log,
+      onWait: () => withoutLedger.serve(),
+    });
     const { places } = history;
     const [endpoint] = endpoints;
     const { maximumFeeGwei } = settings;
@@ -135,6 +150,7 @@ class Validator implements RunningValidator {
       source,
       sender,
       signingStatus,
+      custodian,
       bls,
       clock,
       metrics,
@@ -144,10 +160,11 @@ class Validator implements RunningValidator {
     });
     const { stores, est, acme, own, routes, memberOf, instanceLease, attestationLog } = parts;
     const { psk, files, heads } = stores;
+    await withoutLedger.close();
     this.#listening = new Listening(est);
     await this.#listening.open({
       settings,
-      identity: keys.tls,
+      identity,
       psk,
       routes,
       acme,
@@ -162,7 +179,6 @@ class Validator implements RunningValidator {
     });
     atEnd(await announceValidator(settings, { meshId: mesh.meshId, server: this.#listening.server, log }));
 
-    const { projection } = signingStatus;
     const registered = {
       context,
       projection,
@@ -234,7 +250,7 @@ class Validator implements RunningValidator {
     metrics: Metrics,
   ): (finalised: FinalisedBlock) => Promise<void> {
     const { log } = this.#options;
-    const { stores, own, committeeTerm, ceremony, rotation, measuring, holding, custodian, reach } = parts;
+    const { stores, own, committeeTerm, ceremony, rotation, measuring, holding, reach } = parts;
     const { attestationLog } = parts;
     const { issued } = stores;
     const signed = metrics.gauge("swarmkeep_certificates_signed_count", "Certificates this validator helped to sign");
@@ -273,8 +289,6 @@ class Validator implements RunningValidator {
       void parts.credentialKeys?.advance(finalised);
       const deleted = await holding.deleteExpired();
       if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");
-      const keys = (await custodian?.deleteDue()) ?? [];
-      if (keys.length > 0) log.info({ keys }, "custody keys deleted");
       // A ceremony and the start use most memory.
       memory.advance(this.#signingStatus.office);
       youngGeneration.advance();

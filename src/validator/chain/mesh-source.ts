@@ -58,14 +58,18 @@ export function openFollowedMesh(
   mesh: MeshFile,
   endpoints: readonly Endpoint[],
   mark: HistoryMark,
-  { signal, log }: { readonly signal: AbortSignal; readonly log: Logger },
+  { signal, log, onWait }: { readonly signal: AbortSignal; readonly log: Logger; readonly onWait?: () => void },
 ): Promise<MeshSource> {
   const open = async (): Promise<MeshSource> => {
     const opened = await openMeshSource(mesh, endpoints);
     await mark.check(opened.source);
     return opened;
   };
-  return whenReachable(open, { signal, onWait: (error) => log.warn({ error }, "waiting for the ledger") });
+  const waiting = (error: unknown): void => {
+    log.warn({ error }, "waiting for the ledger");
+    onWait?.();
+  };
+  return whenReachable(open, { signal, onWait: waiting });
 }
 
 /** Returns the first contracts of the mesh and its finality rule, on which all endpoints have to agree. */

@@ -5,7 +5,7 @@ import { getBytes, hexlify, verifyMessage } from "ethers";
 
 import { subjectPublicKeyInfo } from "../../certificate/public-key-info.js";
 import { decodeX509Certificate } from "../../certificate/x509.js";
-import { concatBytes } from "../../crypto/bytes.js";
+import { concatBytes, equalBytes } from "../../crypto/bytes.js";
 import {
   accountUser,
   decodeGrant,
@@ -30,6 +30,21 @@ export function identifier(calling?: CallerOptions): Identify {
     const caller = calling && callerOf(calling, { certificate, pskIdentity: undefined });
     return caller?.kind === "device" ? deviceUser(caller.index) : pinOf(certificate);
   };
+}
+
+/** Identifies clients by their keys. @throws SwarmkeepError `ledger-away` for a certificate of the swarm, which may be revoked */
+export function identifyWithoutLedger(certificate: Uint8Array | undefined): Uint8Array {
+  const shown = certificate && decodeX509Certificate(certificate, "client");
+  if (shown !== undefined && !equalBytes(shown.issuer, shown.subject)) throw ledgerAway();
+  return pinOf(certificate);
+}
+
+export function ledgerAway(): SwarmkeepError {
+  return new SwarmkeepError("this custodian has not reached the ledger since its start, and the request needs it", {
+    kind: "network",
+    code: "ledger-away",
+    advice: "Try again when the ledger can be reached.",
+  });
 }
 
 /** @throws SwarmkeepError `client-key-needed`; Refusal for a certificate that cannot be read */

@@ -11,7 +11,7 @@ import { encodeSubkeys } from "../../custody/subkeys.js";
 import type { Route } from "../../net/server.js";
 import { PATH } from "../../protocol/api.js";
 import type { CallerOptions } from "../network/caller.js";
-import { grantingAccount, identifier } from "./callers.js";
+import { type Identify, grantingAccount, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 
@@ -31,8 +31,11 @@ const BODY_BYTES: Readonly<Record<string, number>> = {
 };
 
 /** @param calling verifies the certificates of devices */
-export function custodyRoutes(custodian: Custodian, calling?: CallerOptions): Route[] {
-  const identify = identifier(calling);
+export function custodyRoutes(
+  custodian: Custodian,
+  calling?: CallerOptions,
+  identify: Identify = identifier(calling),
+): Route[] {
   const ofUsers = requestsOfUsers(custodian);
   const answers = new Map<string, Answer>([
     ...ofUsers,

@@ -29,6 +29,8 @@ export interface CustodySettings {
 }
 
 const MAXIMUM_CUSTOMERS = 256;
+/** Between two searches for deletions that are due. */
+const DELETION_MILLISECONDS = 2_000;
 
 /** @throws SwarmkeepError `bad-customer`, `bad-region` */
 export function checkCustody({ customers = [], region = "" }: CustodySettings): void {
@@ -100,7 +102,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
   });
   const caretaker = new Caretaker({ custodian, vault, mandates, identity, clock, log, trust });
   const end = new AbortController();
-  const ended = caretaker.run(end.signal);
+  const ended = Promise.all([caretaker.run(end.signal), deleteWhenDue(custodian, clock, log, end.signal)]);
   atEnd(async () => {
     end.abort(new Error("the custodian stops"));
     custodian.orders.close();
@@ -108,4 +110,17 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     await trust.save();
   });
   return custodian;
+}
+
+/** Runs by the clock and not by blocks, so that keys are also deleted while the ledger cannot be reached. */
+async function deleteWhenDue(custodian: Custodian, clock: Clock, log: Logger, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      const keys = await custodian.deleteDue();
+      if (keys.length > 0) log.info({ keys }, "custody keys deleted");
+    } catch (error) {
+      log.warn({ error }, "custody keys could not be deleted yet");
+    }
+    await clock.sleep(DELETION_MILLISECONDS, signal).catch(() => undefined);
+  }
 }

@@ -24,6 +24,7 @@ import { knownAuthority } from "../issuing/authority.js";
 import { type CalledRoute, type ObservedLedger, routesWithCaller } from "../network/caller.js";
 import { custodyRoutes } from "../custody/custody-routes.js";
 import { openCustodian } from "../custody/open-custodian.js";
+import { WithoutLedger } from "../custody/without-ledger.js";
 import { HistoryMark } from "../chain/history-mark.js";
 import type { OpenedHolder } from "./holder-folder.js";
 import { Holding } from "./holding.js";
@@ -63,10 +64,27 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
   // Repeated calls wait for the same shutdown.
   const stop = (): Promise<void> => (stopped ??= end());
   try {
+    const projection = new Projection();
+    const custody = {
+      folder,
+      identity,
+      settings,
+      clock,
+      log,
+      projection,
+      atEnd: (step: () => Promise<void>) => void cleanUp.push(step),
+    };
+    const custodian = custodySealer && (await openCustodian({ ...custody, sealer: custodySealer }));
+    const withoutLedger = new WithoutLedger({ custodian, identity, listen: settings.listen, log });
+    cleanUp.push(() => withoutLedger.close());
     const endpoints = openEndpoints(mesh);
     cleanUp.push(() => endpoints.forEach((endpoint) => endpoint.close()));
     const mark = new HistoryMark(folder.file("finalised.json"));
-    const { source, history } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log });
+    const { source, history } = await openFollowedMesh(mesh, endpoints, mark, {
+      signal: abort.signal,
+      log,
+      onWait: () => withoutLedger.serve(),
+    });
     const { places } = history;
     const store = await openShardStore({
       folder,
@@ -78,7 +96,6 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     cleanUp.push(() => store.close());
 
     const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places);
-    const projection = new Projection();
     const ledger: ObservedLedger & { finalised: FinalisedBlock | undefined } = {
       projection,
       finalised: undefined,
@@ -92,16 +109,6 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       return projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
     };
     const holding = new Holding({ context, ledger, store, nowSeconds, isOffered });
-    const custody = {
-      folder,
-      identity,
-      settings,
-      clock,
-      log,
-      projection,
-      atEnd: (step: () => Promise<void>) => void cleanUp.push(step),
-    };
-    const custodian = custodySealer && (await openCustodian({ ...custody, sealer: custodySealer }));
     const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
     const status: CalledRoute = {
       method: "GET",
@@ -119,6 +126,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
         }),
       }),
     };
+    await withoutLedger.close();
     const server = await startServer({
       ...parseListen(settings.listen),
       identity,
@@ -165,8 +173,6 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
           await mark.move(batch.through);
           const deleted = await holding.deleteExpired();
           if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");
-          const keys = (await custodian?.deleteDue()) ?? [];
-          if (keys.length > 0) log.info({ keys }, "custody keys deleted");
         } catch (error) {
           log.warn({ error }, "a step failed; trying again with the next block");
         }
