@@ -7,7 +7,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { type CborValue, decodeCbor, encodeCbor } from "../certificate/cbor.js";
-import { bytes, list, nullable, oneOf, tuple, uint } from "../certificate/reader.js";
+import { type Reader, bytes, list, nullable, oneOf, tuple, uint } from "../certificate/reader.js";
 import type { DeviceSignatures } from "../certificate/signatures.js";
 import { chunks, concatBytes, equalBytes } from "../crypto/bytes.js";
 import { statementDigest } from "../statements/eip712.js";
@@ -17,20 +17,24 @@ import { TAG } from "../statements/tags.js";
 import { checkReceipts } from "./ceremony.js";
 import { KEY_ID_BITS, type KeyEntry, type KeyProof, KeyTree, rootsOf } from "./key-tree.js";
 import { pinOfKey } from "./message.js";
-import { KIND_NUMBER, type KeyKind, checkSuccessor, hasCustomerNonce, kindOfNumber } from "./plan.js";
+import { KIND_NUMBER, type KeyKind, checkSuccessor, kindOfNumber, positionOf } from "./plan.js";
 import { type KeyPolicy, policyValue } from "./policy.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
-import { type CompleteRecord, descendsByMandate, isSuccessor } from "./succession.js";
 
 /** Keys that one update changes. */
 export const MAXIMUM_CHANGES = 8;
 export const DIRECTORY_BODY_BYTES = 1 << 20;
 
+/** An earlier update of the same directory with the swarm's signature, 96 bytes, as its transaction has it. */
+export interface SignedListing extends Omit<DirectoryChange, "customer"> {
+  readonly signature: Uint8Array;
+}
+
 /** The next record of one key, with the signatures that it needs. */
 export interface RecordChange {
   readonly record: KeyRecord;
-  /** The record that the directory has for the key; undefined if it has none. */
-  readonly previous: KeyRecord | undefined;
+  /** The record that the directory has for the key, or the update that listed it if the record is lost; undefined if it has none. */
+  readonly previous: KeyRecord | SignedListing | undefined;
   /** Shows the key's place in the tree, with all earlier changes of the same update applied. */
   readonly proof: KeyProof;
   /** Messages of step `store` of all custodians of `record`. */
@@ -51,9 +55,18 @@ export interface DirectoryUpdate {
 
 const readEntry = tuple<KeyEntry>({ keyId: bytes(16), digest: bytes(32) });
 const encodedRecord = bytes(1, 32_768);
+const readListing = tuple<SignedListing>({
+  version: uint(0xffff_ffff),
+  previousRoot: bytes(32),
+  root: bytes(32),
+  records: bytes(1, 16_384),
+  signature: bytes(96),
+});
+const readPrevious: Reader<Uint8Array | SignedListing> = (value, field) =>
+  (Array.isArray(value) ? readListing : encodedRecord)(value, field);
 const readChange = tuple({
   record: encodedRecord,
-  previous: nullable(encodedRecord),
+  previous: nullable(readPrevious),
   siblings: bytes(0, 32 * KEY_ID_BITS),
   entry: nullable(readEntry),
   receipts: list(bytes(1, 1_024), 1, MAXIMUM_COMMITTEE),
@@ -70,12 +83,18 @@ export function encodeDirectoryUpdate(update: DirectoryUpdate): Uint8Array {
   const { directory, version, changes, customerKey, signature } = update;
   const rows = changes.map(({ record, previous, proof: { siblings, entry }, receipts }) => [
     encodeRecord(record),
-    previous === undefined ? null : encodeRecord(previous),
+    previousValue(previous),
     concatBytes(...siblings),
     entry === null ? null : [entry.keyId, entry.digest],
     [...receipts],
   ]);
   return encodeCbor([directory, version, rows, customerKey, signature]);
+}
+
+function previousValue(previous: RecordChange["previous"]): CborValue {
+  if (previous === undefined) return null;
+  if ("plan" in previous) return encodeRecord(previous);
+  return [previous.version, previous.previousRoot, previous.root, previous.records, previous.signature];
 }
 
 /** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
@@ -86,7 +105,7 @@ export function decodeDirectoryUpdate(encoded: Uint8Array): DirectoryUpdate {
     ...rest,
     changes: changes.map(({ record, previous, receipts, siblings, entry }) => ({
       record: decodeRecord(record),
-      previous: previous === null ? undefined : decodeRecord(previous),
+      previous: previous instanceof Uint8Array ? decodeRecord(previous) : (previous ?? undefined),
       receipts,
       proof: { siblings: chunks(siblings, 32), entry },
     })),
@@ -98,7 +117,7 @@ export function recordChange(
   tree: KeyTree,
   record: KeyRecord,
   receipts: readonly Uint8Array[],
-  previous?: KeyRecord,
+  previous?: RecordChange["previous"],
 ): RecordChange {
   return { record, previous, proof: tree.prove(record.plan.keyId), receipts };
 }
@@ -121,10 +140,13 @@ export function directoryDigest(separator: Uint8Array, change: DirectoryChange):
   return statementDigest(separator, "KeyDirectoryRoot", { customer, version, previousRoot, root, recordsHash });
 }
 
+export type SwarmCheck = (digest: Uint8Array, signature: Uint8Array) => boolean;
+
 /**
  * The change that an update makes, if every record in it has the signatures that it needs: of the customer, of custodians with a
  * threshold of the key's previous shares, and of all new custodians.
  * @param separatorOf EIP-712 domain separator of a contract of the mesh
+ * @param isOfSwarm verifies a signature of the swarm; without it, no earlier update can take the place of a record
  * @throws SwarmkeepError `directory-customer`, `directory-record`, `directory-signature`, and those of `checkSuccessor` and
  * `checkReceipts`; Refusal `malformed` for a wrong proof
  */
@@ -132,16 +154,22 @@ export function checkDirectoryUpdate(
   update: DirectoryUpdate,
   separatorOf: (contract: Uint8Array) => Uint8Array,
   signatures: DeviceSignatures,
+  isOfSwarm: SwarmCheck = () => false,
 ): { readonly change: DirectoryChange; readonly digest: Uint8Array } {
   const customer = pinOfKey(update.customerKey);
   if (customer === undefined) throw wrongSignature();
   const change = changeOf(customer, update.version, update.changes);
-  const digest = directoryDigest(separatorOf(update.directory), change);
+  const separator = separatorOf(update.directory);
+  const digest = directoryDigest(separator, change);
   // First, since it costs least.
   if (!signatures.verifyP256(update.customerKey, digest, update.signature)) throw wrongSignature();
   for (const { record, previous, receipts } of update.changes) {
-    if (previous !== undefined && !isLaterByMandate({ record, receipts }, previous, signatures))
-      expectSuccessor(record, previous);
+    if (previous !== undefined && "plan" in previous) expectSuccessor(record, previous);
+    else if (previous !== undefined) {
+      if (!followsListed(record, listedBy(previous, record))) throw notTheRecord();
+      if (!isOfSwarm(directoryDigest(separator, { ...previous, customer }), previous.signature))
+        throw notTheRecord("follows an update that the swarm has not signed with its current key");
+    }
     checkReceipts(record, receipts, signatures);
   }
   return { change, digest };
@@ -160,7 +188,7 @@ export function changeOf(
     const { keyId } = record.plan;
     if (!equalBytes(record.plan.customer, customer)) throw anotherCustomer();
     const known = KeyTree.shown(keyId, proof).digestOf(keyId);
-    const expected = previous && recordDigest(previous);
+    const expected = previous && ("plan" in previous ? recordDigest(previous) : listedBy(previous, record).digest);
     const isKnown = known === undefined || expected === undefined ? known === expected : equalBytes(known, expected);
     if (!isKnown) throw notTheRecord();
     return { keyId, digest: recordDigest(record), proof };
@@ -170,18 +198,47 @@ export function changeOf(
   return { customer, version, ...roots, records: encodeShortRecords(changes.map(({ record }) => record)) };
 }
 
-/** Custodians may have dealt several versions since the listed one, of which they keep the receipts of only some. */
-function isLaterByMandate(next: CompleteRecord, previous: KeyRecord, signatures: DeviceSignatures): boolean {
-  const { plan } = next.record;
-  return !hasCustomerNonce(plan) && descendsByMandate(plan, previous.plan) && isSuccessor(next, previous, signatures);
+/** @throws SwarmkeepError `directory-record`; Refusal `malformed` */
+function listedBy({ records }: SignedListing, { plan }: KeyRecord): ShortRecord {
+  const listed = shortRecordIn(records, plan.keyId);
+  if (listed === undefined) throw notTheRecord();
+  return listed;
 }
 
 /**
- * The custodians that stay have signed the record, and `checkSuccessor` requires that they had a threshold of the previous shares.
+ * Whether a record can be listed after another one, with any versions between them: it has a higher number, the same key, no lower
+ * threshold, and among its custodians, who all sign it, holders of a threshold of the listed shares.
+ */
+export function followsListed(record: KeyRecord, listed: ShortRecord): boolean {
+  const staying = listed.custodians.filter(({ pin }) => positionOf(record.plan, pin) !== undefined);
+  const shares = staying.reduce((sum, one) => sum + one.shares, 0);
+  const next = shortRecord(record);
+  return isLaterVersion(next, listed) && next.threshold >= listed.threshold && shares >= listed.threshold;
+}
+
+/** Whether a record is a later version with the terms that the ledger shows. These leave out the mandate, which may replace custodians. */
+export function keepsListedTerms(record: KeyRecord, listed: ShortRecord): boolean {
+  const next = shortRecord(record);
+  const places = ({ custodians }: ShortRecord): string =>
+    custodians
+      .map(({ pin, shares }) => (record.plan.mandate === undefined ? `${pin.join()}:${shares}` : shares))
+      .join();
+  const isSame = next.threshold === listed.threshold && equalBytes(next.policyDigest, listed.policyDigest);
+  return isLaterVersion(next, listed) && isSame && places(next) === places(listed);
+}
+
+function isLaterVersion(next: ShortRecord, listed: ShortRecord): boolean {
+  return next.version > listed.version && next.kind === listed.kind && equalBytes(next.publicKey, listed.publicKey);
+}
+
+/**
+ * The custodians that stay have signed the record, and both rules require that they had a threshold of the previous shares.
  * @throws SwarmkeepError `custody-change`, `directory-record`
  */
 function expectSuccessor(record: KeyRecord, previous: KeyRecord): void {
-  checkSuccessor(record.plan, previous.plan, recordDigest(previous));
+  const listed = shortRecord(previous);
+  const isNext = record.plan.previous !== null && equalBytes(record.plan.previous, listed.digest);
+  if (isNext || !followsListed(record, listed)) checkSuccessor(record.plan, previous.plan, listed.digest);
   const isSameKey =
     equalBytes(record.keys.bls, previous.keys.bls) && equalBytes(record.keys.ed25519, previous.keys.ed25519);
   if (!isSameKey) throw notTheRecord("would replace the public key");
@@ -243,16 +300,26 @@ export function policyDigest(policy: KeyPolicy): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyPolicy), encodeCbor(policyValue(policy))));
 }
 
+export function shortRecord(record: KeyRecord): ShortRecord {
+  const { keyId, version, kind, threshold, custodians, policy } = record.plan;
+  const publicKey = kind === "bls" ? record.keys.bls : record.keys.ed25519;
+  const digests = { policyDigest: policyDigest(policy), digest: recordDigest(record) };
+  return { keyId, version, kind, publicKey, threshold, custodians, ...digests };
+}
+
 function encodeShortRecords(records: readonly KeyRecord[]): Uint8Array {
   return encodeCbor(
-    records.map((record): CborValue => {
-      const { keyId, version, kind, threshold, custodians, policy } = record.plan;
-      const shares = custodians.map(({ pin, shares }) => [pin, shares]);
-      const publicKey = kind === "bls" ? record.keys.bls : record.keys.ed25519;
-      const digests = [policyDigest(policy), recordDigest(record)];
-      return [keyId, version, KIND_NUMBER[kind], publicKey, threshold, shares, ...digests];
+    records.map(shortRecord).map((one): CborValue => {
+      const shares = one.custodians.map(({ pin, shares }) => [pin, shares]);
+      const { keyId, version, kind, publicKey, threshold } = one;
+      return [keyId, version, KIND_NUMBER[kind], publicKey, threshold, shares, one.policyDigest, one.digest];
     }),
   );
+}
+
+/** The last record of a key among those of an update. @throws Refusal `malformed` */
+export function shortRecordIn(records: Uint8Array, keyId: Uint8Array): ShortRecord | undefined {
+  return decodeShortRecords(records).findLast((one) => equalBytes(one.keyId, keyId));
 }
 
 /** @throws Refusal `malformed` */

@@ -9,7 +9,7 @@ import { equalBytes } from "../crypto/bytes.js";
 import { MAXIMUM_COMMITTEE } from "../statements/quorum.js";
 import { checkReceipts } from "./ceremony.js";
 import type { Mandate, Target } from "./mandate.js";
-import { type KeyPlan, encodePlan, positionOf, supersedes } from "./plan.js";
+import { type KeyPlan, encodePlan, needsApproval, positionOf, supersedes } from "./plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
 
 /** A record and the receipts of all its custodians, which show that it is complete (docs/protocol.md, section 21.3). */
@@ -127,6 +127,46 @@ export function descendsByMandate(next: KeyPlan, before: KeyPlan): boolean {
 }
 
 /**
+ * Whether a version has the terms of another one, and only custodians that this one names, also on standby. Unlike `descendsByMandate`
+ * it holds for rival repairs, which have given the places to different ones on standby.
+ */
+export function isWithinMandate(next: KeyPlan, before: KeyPlan): boolean {
+  const { mandate, custodians } = before;
+  if (mandate === undefined || next.mandate === undefined) return !needsApproval(next, before);
+  const named = [...custodians, ...mandate.standby];
+  const isNamed = [...next.custodians, ...next.mandate.standby].every(({ pin, endpoint }) =>
+    named.some((one) => equalBytes(one.pin, pin) && one.endpoint === endpoint),
+  );
+  const shares = (plan: KeyPlan): string => plan.custodians.map((one) => one.shares).join();
+  const withSamePlaces = { ...next, custodians, mandate: { ...next.mandate, standby: mandate.standby } };
+  return isNamed && shares(next) === shares(before) && !needsApproval(withSamePlaces, before);
+}
+
+/** Whether a record is a version of the same key and customer as a known one, and has valid receipts. It may be an earlier one. */
+export function isCompleteVersion(
+  { record, receipts }: CompleteRecord,
+  known: KeyRecord,
+  signatures: DeviceSignatures,
+): boolean {
+  if (!isSameKey(record, known) || !equalBytes(record.plan.customer, known.plan.customer)) return false;
+  try {
+    checkReceipts(record, receipts, signatures);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
+  return (
+    one.plan.kind === other.plan.kind &&
+    equalBytes(one.plan.keyId, other.plan.keyId) &&
+    equalBytes(one.keys.ed25519, other.keys.ed25519) &&
+    equalBytes(one.keys.bls, other.keys.bls)
+  );
+}
+
+/**
  * Whether a complete record is a later version of one that the reader knows. Versions between them may be missing: custodians with a
  * threshold of the known shares have signed the later one.
  * @throws SwarmkeepError as `checkReceipts`
@@ -137,17 +177,14 @@ export function isSuccessor(
   signatures: DeviceSignatures,
 ): boolean {
   const [next, before] = [record.plan, known.plan];
-  const isSameKey =
-    next.kind === before.kind &&
-    equalBytes(next.keyId, before.keyId) &&
-    // Otherwise a threshold of liars could name a customer of their own, whose directory they control.
-    (equalBytes(next.customer, before.customer) ||
-      before.custodians.every(({ pin }) => positionOf(next, pin) !== undefined)) &&
-    equalBytes(record.keys.ed25519, known.keys.ed25519) &&
-    equalBytes(record.keys.bls, known.keys.bls);
+  // Otherwise a threshold of liars could name a customer of their own, whose directory they control.
+  const isOfCustomer =
+    equalBytes(next.customer, before.customer) ||
+    before.custodians.every(({ pin }) => positionOf(next, pin) !== undefined);
   const staying = before.custodians.filter(({ pin }) => positionOf(next, pin) !== undefined);
   const shares = staying.reduce((sum, one) => sum + one.shares, 0);
-  if (!isSameKey || !supersedes(next, before) || shares < before.threshold) return false;
+  if (!isSameKey(record, known) || !isOfCustomer || !supersedes(next, before) || shares < before.threshold)
+    return false;
   checkReceipts(record, receipts, signatures);
   return true;
 }

@@ -5,13 +5,19 @@ import fc from "fast-check";
 import { type CborValue, decodeCbor, encodeCbor } from "../../src/certificate/cbor.js";
 import {
   type DirectoryUpdate,
+  type RecordChange,
+  type SwarmCheck,
   changeOf,
   checkDirectoryUpdate,
   decodeDirectoryUpdate,
   decodeShortEntries,
   decodeShortRecords,
+  directoryDigest,
   encodeDirectoryUpdate,
+  followsListed,
   policyDigest,
+  recordChange,
+  shortRecord,
 } from "../../src/custody/directory.js";
 import { type KeyEntry, KeyTree } from "../../src/custody/key-tree.js";
 import { STEP, signMessage } from "../../src/custody/message.js";
@@ -25,8 +31,8 @@ const DIRECTORY = new Uint8Array(20).fill(1);
 const SEPARATOR = new Uint8Array(32).fill(2);
 const separatorOf = (address: Uint8Array): Uint8Array => new Uint8Array(32).fill(2 * (address[0] as number));
 
-const check = (update: DirectoryUpdate) =>
-  checkDirectoryUpdate(decodeDirectoryUpdate(encodeDirectoryUpdate(update)), separatorOf, nativeSignatures);
+const check = (update: DirectoryUpdate, isOfSwarm?: SwarmCheck) =>
+  checkDirectoryUpdate(decodeDirectoryUpdate(encodeDirectoryUpdate(update)), separatorOf, nativeSignatures, isOfSwarm);
 
 function refusal(work: () => unknown): string {
   try {
@@ -179,27 +185,46 @@ describe("an update of a customer's directory", function () {
     expect(refusal(() => update(tree, other, undefined, 2))).to.equal("directory-record");
   });
 
-  it("skips versions that custodians have dealt under the mandate, and no others", async () => {
-    const mandate = { standby: [], silence: 3_600, refresh: 0, isListed: true };
-    const listed = { ...first, record: { ...first.record, plan: { ...first.record.plan, mandate } } };
-    const before = tree.with({ keyId: listed.record.plan.keyId, digest: recordDigest(listed.record) });
-    const outcome = (change: Partial<KeyPlan>, signers = all): string => {
-      const later = { version: 5, previous: new Uint8Array(32), nonce: new Uint8Array(16), ...change };
-      const record = { ...listed.record, plan: { ...listed.record.plan, ...later } };
-      const content = {
-        plan: planId(record.plan),
-        step: STEP.store,
-        transcript: new Uint8Array(32),
-        body: recordDigest(record),
-      };
-      const receipts = signers.map(({ signer }) => signMessage(content, signer));
-      return refusal(() => check(update(before, { record, receipts }, listed, 2)));
+  describe("after versions that were not listed", () => {
+    /** A signature of the swarm is the digest three times. */
+    const isOfSwarm: SwarmCheck = (digest, signature) => hex(signature) === hex(digest).repeat(3);
+    const listingOf = ({ record }: Dealt, separator = SEPARATOR) => {
+      const change = changeOf(customer.pin, 1, [recordChange(KeyTree.of([]), record, [])]);
+      const digest = directoryDigest(separator, change);
+      return { ...change, signature: Uint8Array.of(...digest, ...digest, ...digest) };
     };
-    expect(outcome({})).to.equal("accepted");
-    expect(outcome({}, all.slice(1)), "without a receipt").to.equal("custody-message");
-    expect(outcome({ policy: { ...first.record.plan.policy, dailyLimit: 7 } })).to.equal("custody-change");
-    expect(outcome({ nonce: new Uint8Array(16).fill(0x80) }), "of the customer").to.equal("custody-change");
-    expect(outcome({ version: 1, previous: null }), "the same number").to.equal("custody-change");
+    const outcome = (previous: RecordChange["previous"], change: Partial<KeyPlan> = {}, signers = all): string => {
+      const plan = { ...first.record.plan, version: 5, previous: new Uint8Array(32), ...change };
+      const record = { ...first.record, plan };
+      const content = { plan: planId(plan), step: STEP.store, transcript: new Uint8Array(32) };
+      const receipts = signers.map(({ signer }) => signMessage({ ...content, body: recordDigest(record) }, signer));
+      const changes = [recordChange(tree, record, receipts, previous)];
+      return refusal(() => check(customer.sign(DIRECTORY, SEPARATOR, 2, changes), isOfSwarm));
+    };
+
+    it("needs a higher number, no lower threshold, and holders of a threshold of the listed shares", () => {
+      const strangers = custodians(shares, "stranger");
+      const elsewhere = { custodians: planOf(strangers, shares, 2).custodians };
+      for (const [previous, refused] of [
+        [first.record, "custody-change"],
+        [listingOf(first), "directory-record"],
+      ] as const) {
+        expect(outcome(previous)).to.equal("accepted");
+        expect(outcome(previous, {}, all.slice(1)), "without a receipt").to.equal("custody-message");
+        expect(outcome(previous, elsewhere, strangers), "of other custodians").to.equal(refused);
+        expect(outcome(previous, { kind: "x25519" }), "of another kind").to.equal(refused);
+        expect(outcome(previous, { version: 1, previous: null }), "the same number").to.equal(refused);
+      }
+      const higher = { ...shortRecord(first.record), threshold: first.record.plan.threshold + 1 };
+      expect(followsListed(second.record, shortRecord(first.record))).to.equal(true);
+      expect(followsListed(second.record, higher)).to.equal(false);
+    });
+
+    it("takes in place of the listed record only the swarm's statement about it in this directory", () => {
+      expect(outcome({ ...listingOf(first), signature: new Uint8Array(96) })).to.equal("directory-record");
+      expect(outcome(listingOf(first, new Uint8Array(32))), "of another directory").to.equal("directory-record");
+      expect(outcome(listingOf(second)), "about another version").to.equal("directory-record");
+    });
   });
 
   it("needs the record that was signed, with its policy and public key", () => {

@@ -1,4 +1,5 @@
 /** The folder of a custody client with its connections to custodians and, if it has a mesh, to the ledger. */
+import { currentVersion } from "./catching-up.js";
 import { CustodianClient } from "./custodian-client.js";
 import type { KeyAccess } from "./custody-keys.js";
 import { DirectoryClient } from "./directory-client.js";
@@ -21,23 +22,27 @@ export async function openAccess(path: string, passphrase: string): Promise<Open
     custodians.close();
     return trust.save();
   };
-  // In the background. Fails while another process changes the folder: the next operation tries again.
-  custodians.onSuccessor = (known, next) => void storeSuccessors(folder, known, next).catch(() => undefined);
-  folder.successorOf = async (known) => {
-    const next = await custodians.successor(known);
-    if (next !== undefined) custodians.onSuccessor?.(known, next);
-    return next?.record;
-  };
-  if (ledger === undefined) return { folder, custodians, close };
+  if (ledger === undefined) return { ...connected({ folder, custodians }), close };
   const directory = new DirectoryClient({ ...ledger, identity, folder: directories });
-  folder.expectListed = (record) => directory.reader.expectListed(record);
   return {
-    folder,
-    custodians,
-    directory,
+    ...connected({ folder, custodians, directory }),
     close() {
       directory.close();
       return close();
     },
   };
+}
+
+/** Has the folder compare records with the ledger, and take later ones from custodians. */
+export function connected<T extends KeyAccess>(access: T): T {
+  const { folder, custodians, directory } = access;
+  // In the background. Fails while another process changes the folder: the next operation tries again.
+  custodians.onSuccessor = (known, next) => void storeSuccessors(folder, known, next).catch(() => undefined);
+  folder.successorOf = async (known) => {
+    const next = await currentVersion(access, known);
+    if (next !== undefined) custodians.onSuccessor?.(known, next);
+    return next?.record;
+  };
+  folder.expectListed = directory && ((record) => directory.reader.expectListed(record));
+  return access;
 }

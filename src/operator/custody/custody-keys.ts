@@ -22,19 +22,23 @@ import {
   customerNonce,
   decodePlan,
   encodePlan,
+  hasCustomerNonce,
   needsApproval,
   positionOf,
   shareCount,
+  supersedes,
 } from "../../custody/plan.js";
 import type { KeyPolicy } from "../../custody/policy.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { mainKeyId } from "../../custody/subkeys.js";
+import type { CompleteRecord } from "../../custody/succession.js";
 import { describeUser } from "../../custody/users.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
+import { isToList, noteUnlisted, versionToFollow, versionsAt } from "./catching-up.js";
 import { pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
-import type { DirectoryClient } from "./directory-client.js";
+import type { DirectoryClient, EarlierVersions } from "./directory-client.js";
 import { storeSuccessor, toldOf } from "./following.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
 import { type RecoveryFile, withRecovery, writeRecoveryFile } from "./recovery-files.js";
@@ -141,13 +145,14 @@ export interface Rotation {
 }
 
 /**
- * Has all shares of a key replaced. The public key stays, and older shares are worthless afterwards.
+ * Has all shares of a key replaced. The public key stays, and older shares are worthless afterwards. It starts from the version that
+ * custodians have and lists the new one, whatever the folder and the ledger have missed.
  * @throws SwarmkeepError `custodian-unknown`, `custody-approval` until a change is approved and its delay has passed, and those of `checkPlan`,
  * `checkSuccessor`, `dealKey` and `storeKey`
  */
 export async function rotateKey(access: KeyAccess, name: string, rotation: Rotation): Promise<KeyRecord> {
   const settled = (await settledOrGivenUp(access, name)).record ?? (await settledRecord(access, name));
-  const before = await followed(access, name, settled);
+  const before = await followed(access, name, settled, { ifLost: true });
   const plan = nextPlan(access, before, await withWeights(access, name, before, rotation));
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
@@ -157,7 +162,22 @@ export async function rotateKey(access: KeyAccess, name: string, rotation: Rotat
       throw awaitingApproval(from, pending?.missing ?? approvalsFor("change", before.plan) + 1);
     }
   }
-  return carryOut(access, name, plan, before);
+  return beyondListed(access, name, await carryOut(access, name, plan, before));
+}
+
+/** Versions of a key that a custodian keeps, and so the most by which the ledger can be ahead of the newest complete one. */
+const MAXIMUM_AHEAD = 12;
+
+/**
+ * Refreshes a key until its version is higher than the listed one. Another copy of the folder may have listed versions that it never
+ * finished, and the directory accepts only a higher number.
+ */
+async function beyondListed(access: KeyAccess, name: string, record: KeyRecord): Promise<KeyRecord> {
+  const reader = access.directory?.reader;
+  if (reader === undefined || (await reader.accepts(record))) return record;
+  const ahead = ((await reader.entryOf(record))?.version ?? Infinity) - record.plan.version;
+  if (ahead < 0 || ahead > MAXIMUM_AHEAD) await reader.expectListed(record);
+  return beyondListed(access, name, await carryOut(access, name, nextPlan(access, record, { without: [] }), record));
 }
 
 /** Derives the numbers of shares anew if the rotation asks for that, or changes custodians whose numbers were derived. */
@@ -188,8 +208,13 @@ export async function settledOrGivenUp(access: KeyAccess, name: string): Promise
 }
 
 /** The version that custodians have completed after a known one, if there is one. */
-async function followed(access: KeyAccess, name: string, known: KeyRecord): Promise<KeyRecord> {
-  const next = await access.custodians.successor(known);
+async function followed(
+  access: KeyAccess,
+  name: string,
+  known: KeyRecord,
+  options: { readonly ifLost: boolean },
+): Promise<KeyRecord> {
+  const next = await versionToFollow(access, known, options);
   if (next === undefined) return known;
   await storeSuccessor(access.folder, name, known, next);
   return settledRecord(access, name);
@@ -298,13 +323,13 @@ export async function carryOut(
  */
 export async function settle(access: KeyAccess, name: string): Promise<StoredKey> {
   const { folder, custodians, directory } = access;
-  let stored = await folder.read(name);
+  let stored = await withoutSuperseded(access, name);
   if (stored.pending !== undefined) {
     const { record } = stored.pending;
     const receipts = stored.pending.receipts ?? (await storeKey(stored.pending, custodians.coordination(record.plan)));
     if (directory !== undefined) {
       await folder.write(name, { ...stored, pending: { ...stored.pending, receipts } });
-      await directory.list(record, receipts, stored.record);
+      await list(access, { record, receipts }, { previous: stored.record });
     }
     const previous = directory === undefined || stored.record === undefined ? {} : { previous: stored.record };
     stored = {
@@ -319,8 +344,16 @@ export async function settle(access: KeyAccess, name: string): Promise<StoredKey
   const { receipts, steps = [] } = unfinished;
   if (directory !== undefined) {
     // A reorganisation could have brought the previous version back.
-    await directory.list(record, receipts, unfinished.previous, steps);
-    if (!(await directory.isFinal(record))) {
+    const isOwn = record.plan.previous === null || hasCustomerNonce(record.plan);
+    const isListed =
+      (isOwn || (await directory.reader.accepts(record))) && (await list(access, { record, receipts }, unfinished));
+    // A rival of this repair may be listed, which custodians would erase. The customer's own version supersedes all rivals.
+    if (!isListed && !isOwn) {
+      stored = { ...stored, unfinished: undefined };
+      await folder.write(name, stored);
+      return stored;
+    }
+    if (isListed && !(await directory.isFinal(record))) {
       // The mandate of a new key begins with its receipts, and there are no older shares that they would erase.
       const early = record.plan.previous === null && record.plan.mandate !== undefined ? unfinished.custodians : [];
       await Promise.allSettled(early.map((target) => custodians.finish(target, record, receipts)));
@@ -341,17 +374,42 @@ export async function settle(access: KeyAccess, name: string): Promise<StoredKey
   return settled;
 }
 
+/** Reads a key, and gives up a stored version that custodians have overtaken while it could not be listed: they have erased it. */
+async function withoutSuperseded({ folder, custodians }: KeyAccess, name: string): Promise<StoredKey> {
+  const stored = await folder.read(name);
+  const { record, pending } = stored;
+  if (record === undefined || pending?.receipts === undefined) return stored;
+  const next = await custodians.successor(record);
+  if (next === undefined || !supersedes(next.record.plan, pending.record.plan)) return stored;
+  const remaining = { ...stored, pending: undefined };
+  await folder.write(name, remaining);
+  return remaining;
+}
+
+/** Returns whether the ledger has the record afterwards. */
+async function list(access: KeyAccess, complete: CompleteRecord, earlier: EarlierVersions): Promise<boolean> {
+  const after = (version: number): Promise<CompleteRecord[]> => versionsAt(access, complete.record, version);
+  return (await access.directory?.list(complete, { ...earlier, after })) ?? false;
+}
+
 /** Lists versions that custodians have completed by themselves, and has older shares erased. @throws SwarmkeepError `folder-locked`, and as `settle` */
 export async function keepUp(access: KeyAccess): Promise<void> {
-  const { folder, custodians } = access;
-  for (const { name, record, unfinished } of await folder.all()) {
-    const isToFollow = record?.plan.mandate?.isListed === true && isCustomerOf(access, record);
+  const { folder, custodians, directory } = access;
+  for (const { name, record, pending, unfinished } of await folder.all()) {
     // Nobody else can write to the folder meanwhile, so only if there is something to do.
     if (unfinished !== undefined) await folder.alone(() => settle(access, name));
+    if (record?.plan.mandate === undefined || !isCustomerOf(access, record)) continue;
+    // A key that got its mandate before the client had a mesh is listed too.
+    if (!record.plan.mandate.isListed && directory === undefined) continue;
     // Also while a custodian has yet to erase its shares: one that was replaced may never answer again.
-    if (isToFollow && (await custodians.successor(record)) !== undefined) {
-      await folder.alone(async () => followed(access, name, await storedRecord(folder, name)));
-    }
+    const isBehind = (await custodians.successor(record)) !== undefined;
+    if (!isBehind && (pending !== undefined || unfinished !== undefined || !(await isToList(access, record)))) continue;
+    await folder.alone(async () => {
+      const newest = await followed(access, name, await storedRecord(folder, name), { ifLost: false });
+      if (!(await isToList(access, newest))) return;
+      await noteUnlisted(access, name);
+      await settle(access, name);
+    });
   }
 }
 

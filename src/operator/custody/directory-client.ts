@@ -13,14 +13,18 @@ import {
 import {
   type DirectoryChange,
   type DirectoryUpdate,
+  type RecordChange,
   changeOf,
   directoryDigest,
   encodeDirectoryUpdate,
+  followsListed,
+  keepsListedTerms,
   recordChange,
+  shortRecord,
 } from "../../custody/directory.js";
 import { KeyTree } from "../../custody/key-tree.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
-import type { CompleteRecord } from "../../custody/succession.js";
+import { type CompleteRecord, isWithinMandate } from "../../custody/succession.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { signatureStruct } from "../../ledger/points.js";
 import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../net/tls-identity.js";
@@ -32,6 +36,7 @@ import { firstEndpoint, withLedger, withSender } from "../ledger.js";
 import { askPatiently, gatherSwarmSignature, openValidators } from "../swarm-signature.js";
 import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
 import type { DirectoryMesh } from "./key-folder.js";
+import { withDigest } from "./listed-records.js";
 
 export interface DirectoryOptions {
   readonly mesh: DirectoryMesh;
@@ -47,6 +52,18 @@ export interface DirectoryOptions {
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
 
+/** What a client has of the versions before the one that it lists. */
+export interface EarlierVersions {
+  /** The version that the directory is expected to have. */
+  readonly previous?: KeyRecord | undefined;
+  /** Versions after that one, the oldest first. */
+  readonly steps?: readonly CompleteRecord[] | undefined;
+  /** Asks custodians for complete versions that follow one with this number. */
+  readonly after?: (version: number) => Promise<readonly CompleteRecord[]>;
+}
+
+/** Refusals of a gap by members that run an earlier version, or whose group key was replaced after the listed update. */
+const GAP_REFUSED = new Set(["malformed", "custody-change", "directory-record"]);
 /** Another program may update the directory of the same customer meanwhile. */
 const ATTEMPTS = 3;
 const PATIENCE = 15_000;
@@ -66,41 +83,64 @@ export class DirectoryClient {
   }
 
   /**
-   * Lists a record that all its custodians have stored; does nothing if it is listed.
-   * @param previous the version whose shares were replaced
-   * @param steps versions between the two, which are listed first unless the directory has a later one
-   * @throws SwarmkeepError `directory-record` if the directory has another version than `previous`, and the refusals of members;
-   * LedgerError
+   * Lists a record that all its custodians have stored; does nothing if it is listed. Versions between the listed one and this one are
+   * listed first if too few custodians of the listed one are left.
+   * @returns false if it cannot follow what the directory has
+   * @throws SwarmkeepError with the refusals of members; LedgerError
    */
-  async list(
-    record: KeyRecord,
-    receipts: readonly Uint8Array[],
-    previous: KeyRecord | undefined,
-    steps: readonly CompleteRecord[] = [],
-  ): Promise<void> {
-    const path = [...steps, { record, receipts }];
-    for (const [i, step] of path.entries()) await this.#listStep(step, path[i - 1]?.record ?? previous, path.slice(i));
+  async list(complete: CompleteRecord, earlier: EarlierVersions = {}): Promise<boolean> {
+    // Before it is sent: the next version is compared with it, whether this process survives or not.
+    await this.reader.records.keep(complete.record);
+    for (;;) {
+      const listed = await this.#change((state) => this.#listNext(state, complete, earlier));
+      if (listed === undefined) return false;
+      if (listed === complete) return true;
+    }
   }
 
-  /** @param done does nothing if one of these is listed */
-  async #listStep(
-    { record, receipts }: CompleteRecord,
-    previous: KeyRecord | undefined,
-    done: readonly CompleteRecord[],
-  ): Promise<void> {
-    await this.#change(async (state) => {
-      const listed = state.entries.get(hexlify(record.plan.keyId))?.digest;
-      if (listed !== undefined && done.some((one) => equalBytes(listed, recordDigest(one.record)))) return;
-      const isFirst = listed === undefined;
-      if (!isFirst && (previous === undefined || !equalBytes(listed, recordDigest(previous))))
-        throw otherVersion(record);
-      const tree = KeyTree.of(state.entries.values());
-      const changes = [recordChange(tree, record, receipts, isFirst ? undefined : previous)];
-      const version = state.version + 1;
-      await this.#post(changeOf(this.#options.identity.pin, version, changes), PATH.custodyDirectory, (signed) =>
-        encodeDirectoryUpdate({ ...signed, version, changes }),
-      );
-    });
+  /** Lists the latest version up to `last` that can follow the listed one, and returns it. */
+  async #listNext(
+    state: DirectoryState,
+    last: CompleteRecord,
+    { previous, steps = [], after }: EarlierVersions,
+  ): Promise<CompleteRecord | undefined> {
+    const { plan } = last.record;
+    const entry = state.entries.get(hexlify(plan.keyId));
+    if (entry === undefined) return this.#postRecord(state, last, undefined);
+    if (equalBytes(entry.digest, recordDigest(last.record))) return last;
+    const kept = [...(await this.reader.records.of(plan.keyId)), ...steps.map(({ record }) => record)];
+    const record = withDigest(previous === undefined ? kept : [previous, ...kept], entry.digest);
+    const listed = record === undefined ? await this.reader.shortRecordOf(plan.customer, entry) : shortRecord(record);
+    if (listed === undefined || listed.version >= plan.version) return undefined;
+    const follows = (one: CompleteRecord): boolean => followsListed(one.record, listed);
+    // The customer's signature must not be available for other terms than those that it has set.
+    const isStep = ({ record: one }: CompleteRecord): boolean =>
+      one.plan.version < plan.version &&
+      (record === undefined ? keepsListedTerms(one, listed) : isWithinMandate(one.plan, record.plan));
+    const next = [...steps, last].findLast(follows) ?? (await after?.(listed.version))?.filter(isStep).find(follows);
+    const shown = next && (record ?? (await this.reader.signedListing(plan.customer, entry)));
+    if (next === undefined || shown === undefined) return undefined;
+    await this.reader.records.keep(next.record);
+    try {
+      return await this.#postRecord(state, next, shown);
+    } catch (error) {
+      const isGap = record === undefined || !equalBytes(next.record.plan.previous ?? new Uint8Array(), entry.digest);
+      if (isGap && error instanceof SwarmkeepError && GAP_REFUSED.has(error.code)) return undefined;
+      throw error;
+    }
+  }
+
+  async #postRecord(
+    state: DirectoryState,
+    complete: CompleteRecord,
+    previous: RecordChange["previous"],
+  ): Promise<CompleteRecord> {
+    const changes = [recordChange(KeyTree.of(state.entries.values()), complete.record, complete.receipts, previous)];
+    const version = state.version + 1;
+    await this.#post(changeOf(this.#options.identity.pin, version, changes), PATH.custodyDirectory, (signed) =>
+      encodeDirectoryUpdate({ ...signed, version, changes }),
+    );
+    return complete;
   }
 
   /** Puts positions of the logs of up to `MAXIMUM_CHANGES` keys on the ledger. @throws SwarmkeepError, LedgerError as `list` */
@@ -127,12 +167,11 @@ export class DirectoryClient {
   }
 
   /** Repeats a change with the newest state if another program was faster. */
-  async #change(work: (state: DirectoryState) => Promise<void>): Promise<void> {
+  async #change<T>(work: (state: DirectoryState) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       const state = await this.reader.newest(this.#options.identity.pin);
       try {
-        await work(state);
-        return;
+        return await work(state);
       } catch (error) {
         const isOvertaken = error instanceof LedgerError && error.details["error"] === "WrongUpdate";
         if (!isOvertaken || attempt === ATTEMPTS) throw error;
@@ -223,13 +262,4 @@ export async function throughHandover<T>(work: () => Promise<T>, clock: Clock = 
       await clock.sleep(LOOK);
     }
   }
-}
-
-function otherVersion({ plan: { version } }: KeyRecord): SwarmkeepError {
-  return new SwarmkeepError(`the directory does not have the version before ${version} of the key`, {
-    kind: "refused",
-    code: "directory-record",
-    advice: "Restore the newest copy of the client's folder: the key was changed since this one.",
-    details: { version },
-  });
 }

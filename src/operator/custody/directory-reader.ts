@@ -4,30 +4,49 @@
  */
 import { join } from "node:path";
 
-import { hexlify } from "ethers";
+import { getBytes, hexlify } from "ethers";
 
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
 import { decodeCbor, encodeCbor } from "../../certificate/cbor.js";
 import { bytes, extendedTuple, list, tuple, uint } from "../../certificate/reader.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { type AnchoredPositions, anchorId, decodeAnchors } from "../../custody/audit-anchor.js";
-import { type ListedEntry, decodeShortEntries } from "../../custody/directory.js";
+import {
+  type ListedEntry,
+  type ShortRecord,
+  type SignedListing,
+  decodeShortEntries,
+  keepsListedTerms,
+  shortRecordIn,
+} from "../../custody/directory.js";
 import { type KeyEntry, KeyTree } from "../../custody/key-tree.js";
-import { hasCustomerNonce } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
+import { isWithinMandate } from "../../custody/succession.js";
+import { INTERFACES } from "../../ledger/contracts.js";
 import { Endpoint } from "../../ledger/endpoint.js";
 import { LedgerError, isPassing } from "../../ledger/errors.js";
+import { signatureBytes } from "../../ledger/points.js";
 import { hexNumber } from "../../ledger/source.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import type { DirectoryMesh } from "./key-folder.js";
+import { ListedRecords, basesOf, withDigest } from "./listed-records.js";
 
 /** The records of one customer at one update. */
 export interface DirectoryState {
   /** 0 before the first update. */
   readonly version: number;
   /** By the key's id in hexadecimal. Files of earlier programs have no versions of keys. */
-  readonly entries: ReadonlyMap<string, KeyEntry & Partial<ListedEntry>>;
+  readonly entries: ReadonlyMap<string, DirectoryEntry>;
+}
+
+export type DirectoryEntry = KeyEntry & Partial<ListedEntry>;
+
+/** One update of a directory. */
+interface Update {
+  readonly records: Uint8Array;
+  readonly block: number;
+  readonly transaction: string;
 }
 
 /** `current`: the directory has this record. `other`: it has another version of the key. `unlisted`: it has none. */
@@ -59,6 +78,9 @@ function hasRoot(entries: DirectoryState["entries"], prefix: string): boolean {
 }
 
 export class DirectoryReader {
+  readonly records: ListedRecords;
+  /** Digest of the listed record that this process has kept last, by the key's id. */
+  readonly #kept = new Map<string, string>();
   readonly #mesh: DirectoryMesh;
   readonly #folder: string;
   readonly #endpoints: readonly Endpoint[];
@@ -66,6 +88,7 @@ export class DirectoryReader {
 
   /** @param folder for what was read */
   constructor(mesh: DirectoryMesh, folder: string) {
+    this.records = new ListedRecords(join(folder, "records"));
     this.#mesh = mesh;
     this.#folder = folder;
     this.#endpoints = mesh.rpc.map((url) => new Endpoint({ url, chainId: mesh.chainId }));
@@ -73,10 +96,27 @@ export class DirectoryReader {
 
   /** Whether the directory has a record. @throws LedgerError if it cannot be read and was never read before */
   async listingOf(record: KeyRecord): Promise<Listing> {
-    const { customer } = record.plan;
-    const listing = listingIn(await this.#recent(customer, FRESH_MILLISECONDS), record);
+    const entry = await this.entryOf(record);
+    if (entry === undefined) return "unlisted";
+    if (!equalBytes(entry.digest, recordDigest(record))) return "other";
+    const [id, digest] = [hexlify(entry.keyId), hexlify(entry.digest)];
+    if (this.#kept.get(id) !== digest) await this.records.keepListed(record);
+    this.#kept.set(id, digest);
+    return "current";
+  }
+
+  /** What the directory has for the key of a record. @throws LedgerError as `listingOf` */
+  async entryOf(record: KeyRecord): Promise<DirectoryEntry | undefined> {
+    const { customer, keyId } = record.plan;
+    const state = await this.#recent(customer, FRESH_MILLISECONDS);
     // The record may be newer than what was read.
-    return listing === "current" ? listing : listingIn(await this.#recent(customer, 0), record);
+    const newest = listingIn(state, record) === "current" ? state : await this.#recent(customer, 0);
+    return newest.entries.get(hexlify(keyId));
+  }
+
+  /** Whether a record that the client has, or that custodians have made from it, may be used. @throws LedgerError as `listingOf` */
+  async accepts(record: KeyRecord): Promise<boolean> {
+    return (await this.listingOf(record)) !== "other" || this.#keepsTerms(record);
   }
 
   /**
@@ -86,7 +126,7 @@ export class DirectoryReader {
   async expectListed(record: KeyRecord, isNew = false): Promise<void> {
     const listing = await this.listingOf(record);
     if (listing === "current" || (listing === "unlisted" && !isNew)) return;
-    if (!isNew && (await this.#followsByMandate(record))) return;
+    if (!isNew && (await this.#keepsTerms(record))) return;
     const isOther = listing === "other";
     throw new SwarmkeepError(
       `the directory on the ledger has ${isOther ? "another version" : "no record"} of this key, whose record here has version ${record.plan.version}`,
@@ -94,19 +134,71 @@ export class DirectoryReader {
         kind: "refused",
         code: isOther ? "record-outdated" : "record-unlisted",
         advice: isOther
-          ? "Get the newest record from the client that owns the key (`swarmkeep keys show --out`), and add it with `swarmkeep keys add`."
+          ? "On the client that owns the key, run `swarmkeep keys rotate`. Other clients get the newest record from it (`swarmkeep keys show --out`), and add it with `swarmkeep keys add`."
           : "Ask the client that owns the key to run `swarmkeep keys rotate`, which lists it, and for the new record.",
         details: { version: record.plan.version },
       },
     );
   }
 
-  /** Whether custodians have dealt a record after the listed one. It is usable before the customer has listed it. */
-  async #followsByMandate({ plan }: KeyRecord): Promise<boolean> {
-    const listed = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(hexlify(plan.keyId));
-    const isMandated = plan.mandate?.isListed === true && !hasCustomerNonce(plan);
-    if (!isMandated || listed === undefined || plan.previous === null) return false;
-    return equalBytes(listed.digest, plan.previous) || plan.version > (listed.version ?? Infinity) + 1;
+  /** Whether a record is later than the listed one, and has terms that the customer has set. It is usable before it is listed. */
+  async #keepsTerms(record: KeyRecord): Promise<boolean> {
+    const { plan } = record;
+    const entry = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(hexlify(plan.keyId));
+    if (entry === undefined) return false;
+    const kept = await this.records.of(plan.keyId);
+    const listed = withDigest(kept, entry.digest);
+    const version = listed?.plan.version ?? entry.version ?? Infinity;
+    if (plan.version <= version) return false;
+    const bases = listed === undefined ? kept.filter((one) => one.plan.version > version) : basesOf(listed, kept);
+    if (bases.some((one) => isWithinMandate(plan, one.plan))) return true;
+    const short = listed === undefined ? await this.shortRecordOf(plan.customer, entry) : undefined;
+    return short !== undefined && keepsListedTerms(record, short);
+  }
+
+  /** What the ledger shows about a listed record; undefined if the endpoint does not have the event any more. @throws LedgerError */
+  async shortRecordOf(customer: Uint8Array, entry: KeyEntry): Promise<ShortRecord | undefined> {
+    const { keyId, digest } = entry;
+    const stored = await this.records.shortOf(keyId, digest);
+    const records = stored ?? (await this.#updateWith(customer, entry))?.records;
+    if (records === undefined) return undefined;
+    if (stored === undefined) await this.records.keepShort(keyId, digest, records);
+    return shortRecordIn(records, keyId);
+  }
+
+  /**
+   * The update that listed a record, with the swarm's signature; undefined if the endpoint does not have it, or another contract sent it.
+   * @throws LedgerError
+   */
+  async signedListing(customer: Uint8Array, entry: KeyEntry): Promise<SignedListing | undefined> {
+    const update = await this.#updateWith(customer, entry);
+    if (update === undefined) return undefined;
+    // Nodes keep blocks longer than their index of transactions.
+    const block = await update.endpoint.provider.getBlock(update.block, true);
+    const data = block?.prefetchedTransactions.find(({ hash }) => hash === update.transaction)?.data;
+    const call = data === undefined ? null : INTERFACES.directory.parseTransaction({ data });
+    if (call?.name !== "changeRecords") return undefined;
+    const { version, previousRoot, root, signature } = call.args;
+    return {
+      version: Number(version),
+      previousRoot: getBytes(previousRoot),
+      root: getBytes(root),
+      records: update.records,
+      signature: signatureBytes(signature),
+    };
+  }
+
+  async #updateWith(
+    customer: Uint8Array,
+    { digest }: KeyEntry,
+  ): Promise<(Update & { endpoint: Endpoint }) | undefined> {
+    const name = hexlify(customer);
+    const { endpoint, directory } = await this.#read(name);
+    for await (const update of this.#updates(endpoint, name, directory, 0)) {
+      if (decodeShortEntries(update.records).some((one) => equalBytes(one.digest, digest)))
+        return { ...update, endpoint };
+    }
+    return undefined;
   }
 
   /** Reads the newest state from the ledger. @throws LedgerError */
@@ -190,7 +282,7 @@ export class DirectoryReader {
     const { endpoint, directory } = await this.#read(customer);
     const version = Number(directory.version);
     const updates: Uint8Array[] = [];
-    for await (const records of this.#updates(endpoint, customer, directory, before.version)) updates.push(records);
+    for await (const { records } of this.#updates(endpoint, customer, directory, before.version)) updates.push(records);
     if (updates.length < version - before.version) return undefined;
     // Several updates in one block can reach back before the known state: applying them again changes nothing.
     const entries = new Map(before.entries);
@@ -201,18 +293,19 @@ export class DirectoryReader {
     return version === before.version ? before : { version, entries };
   }
 
-  /** Records of the updates after the number `after`, the newest first. Ends early if the endpoint does not have an event. */
+  /** The updates after the number `after`, the newest first. Ends early if the endpoint does not have an event. */
   async *#updates(
     endpoint: Endpoint,
     customer: string,
     { version, blockNumber }: { readonly version: bigint; readonly blockNumber: bigint },
     after: number,
-  ): AsyncGenerator<Uint8Array> {
+  ): AsyncGenerator<Update> {
     const contract = this.#contract(endpoint);
     for (let [block, missing] = [Number(blockNumber), Number(version)]; missing > after;) {
       const events = await contract.queryFilter(contract.filters.RecordsChanged(customer), block, block);
       const wanted = events.filter(({ args }) => Number(args.version) <= missing).toReversed();
-      for (const { args } of wanted) yield Uint8Array.from(Buffer.from(args.records.slice(2), "hex"));
+      for (const { args, transactionHash } of wanted)
+        yield { records: getBytes(args.records), block, transaction: transactionHash };
       if (wanted.length === 0) return;
       missing -= wanted.length;
       block = Number(wanted.at(-1)?.args.previousBlock);
@@ -226,7 +319,7 @@ export class DirectoryReader {
     if (listed === undefined) return undefined;
     const customer = hexlify(plan.customer);
     const { endpoint, directory } = await this.#read(customer);
-    for await (const records of this.#updates(endpoint, customer, directory, 0)) {
+    for await (const { records } of this.#updates(endpoint, customer, directory, 0)) {
       const found = decodeAnchors(records).find(({ digest }) => equalBytes(digest, listed.digest));
       if (found !== undefined) return found;
     }

@@ -1,10 +1,11 @@
 /** Versions of keys that custodians have completed without this client: under a mandate, or for the customer. */
 import { equalBytes } from "../../crypto/bytes.js";
 import type { Target } from "../../custody/mandate.js";
-import { supersedes } from "../../custody/plan.js";
+import { hasCustomerNonce, supersedes } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
-import { type CompleteRecord, descendsByMandate, isSuccessor } from "../../custody/succession.js";
+import { type CompleteRecord, descendsByMandate, isSuccessor, isWithinMandate } from "../../custody/succession.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
+import { SwarmkeepError } from "../../runtime/errors.js";
 import { type KeyFolder, MAXIMUM_UNLISTED } from "./key-folder.js";
 
 /** Changes of custodians that a client follows at once. */
@@ -23,15 +24,27 @@ export async function findSuccessor(
   known: KeyRecord,
   newest: (target: Target, keyId: Uint8Array, version?: number) => Promise<CompleteRecord | undefined>,
 ): Promise<Successor | undefined> {
-  /** Later records that custodians of a known one have, unverified, the newest first. */
-  const laterThan = async ({ plan }: KeyRecord, version?: number): Promise<CompleteRecord[]> => {
+  /** Records that custodians of a known one have, unverified. */
+  const answersFor = async ({ plan }: KeyRecord, version?: number): Promise<CompleteRecord[]> => {
     const answers = await Promise.allSettled(plan.custodians.map((target) => newest(target, plan.keyId, version)));
-    return answers
-      .flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []))
-      .filter(({ record }) => supersedes(record.plan, plan))
+    return answers.flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []));
+  };
+  /** The later ones of these, the newest first. */
+  const laterThan = async (before: KeyRecord, version?: number): Promise<CompleteRecord[]> =>
+    (await answersFor(before, version))
+      .filter(({ record }) => supersedes(record.plan, before.plan))
       .toSorted(
         ({ record: a }, { record: b }) => Number(supersedes(b.plan, a.plan)) - Number(supersedes(a.plan, b.plan)),
       );
+  /** Custodians went on from a rival of a repair, with too few of its custodians: the version before both verifies theirs. */
+  const afterRival = async (repair: KeyRecord, later: CompleteRecord[]): Promise<CompleteRecord | undefined> => {
+    const { version, previous } = repair.plan;
+    if (previous === null || hasCustomerNonce(repair.plan)) return undefined;
+    const steps = await answersFor(repair, version - 2);
+    const common = steps.find(({ record }) => equalBytes(recordDigest(record), previous))?.record;
+    return (
+      common && later.find((one) => isWithinMandate(one.record.plan, common.plan) && isValidSuccessor(one, common))
+    );
   };
   const path: CompleteRecord[] = [];
   for (let i = 0; i < MAXIMUM_STEPS; i++) {
@@ -40,7 +53,9 @@ export async function findSuccessor(
     // Too few of the custodians that this client knows are left: they lead it there step by step.
     const isLost = later.length > 0 && !later.some((one) => isValidSuccessor(one, before));
     const found = isLost ? await laterThan(before, before.plan.version) : later;
-    const next = found.find((one) => isValidSuccessor(one, before));
+    const next =
+      found.find((one) => isValidSuccessor(one, before)) ??
+      (isLost ? await afterRival(before, [...found, ...later]) : undefined);
     if (next === undefined) break;
     path.push(next);
   }
@@ -70,7 +85,12 @@ export async function storeSuccessor(
   const { plan } = next.record;
   // The customer's signature must not be available for other terms than those that it has set.
   const isMandated = [...next.steps, next].every(({ record }) => descendsByMandate(record.plan, known.plan));
-  if (!isMandated || plan.mandate?.isListed !== true || !equalBytes(plan.customer, folder.identity.pin))
+  if (
+    !isMandated ||
+    plan.version === known.plan.version ||
+    plan.mandate?.isListed !== true ||
+    !equalBytes(plan.customer, folder.identity.pin)
+  )
     return folder.write(name, { record: next.record, pending: undefined, unfinished: undefined });
   // The known version may not be listed either.
   const { previous, steps: earlier = [], receipts: own = [] } = (await folder.read(name)).unfinished ?? {};
@@ -87,14 +107,25 @@ export async function storeSuccessor(
   });
 }
 
-/** Stores the successor under each name that the key has in the folder, unless it changed in the meantime. */
+/** Stores the successor under each name that the key has in the folder, unless it changed in the meantime or the ledger contradicts it. */
 export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next: Successor): Promise<void> {
   await folder.alone(async () => {
+    if (await isOutdated(folder, next.record)) return;
     for (const { name, record, pending } of await folder.all()) {
       if (record === undefined || pending !== undefined) continue;
       if (equalBytes(recordDigest(record), recordDigest(known))) await storeSuccessor(folder, name, known, next);
     }
   });
+}
+
+async function isOutdated(folder: KeyFolder, record: KeyRecord): Promise<boolean> {
+  try {
+    await folder.expectListed?.(record);
+    return false;
+  } catch (error) {
+    if (error instanceof SwarmkeepError && error.code === "record-outdated") return true;
+    throw error;
+  }
 }
 
 /** Those that have to know when a version is complete: its custodians, those that it has no more, and those on standby. */

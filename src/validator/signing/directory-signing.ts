@@ -1,8 +1,9 @@
 /** Signs changes of customers' directories of custody keys (docs/protocol.md, section 21.6). */
 import { checkAnchorUpdate, decodeAnchorUpdate } from "../../custody/audit-anchor.js";
-import { checkDirectoryUpdate, decodeDirectoryUpdate } from "../../custody/directory.js";
+import { type SwarmCheck, checkDirectoryUpdate, decodeDirectoryUpdate } from "../../custody/directory.js";
 import type { DeviceSignatures } from "../../certificate/signatures.js";
 import type { PartialAnswer } from "../../protocol/api.js";
+import { blstBls } from "../../runtime/blst.js";
 import { domainSeparator } from "../../statements/eip712.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
@@ -19,10 +20,11 @@ export function coSignDirectory(
   body: Uint8Array,
   digestOf: DirectoryCheck,
 ): PartialAnswer {
-  const { signer } = signingStatus.inOffice();
+  const { signer, committee } = signingStatus.inOffice();
   const separatorOf = (verifyingContract: Uint8Array): Uint8Array =>
     domainSeparator({ chainId, meshId, verifyingContract });
-  return signer.partial(digestOf(body, separatorOf, signatures));
+  const isOfSwarm: SwarmCheck = (digest, signature) => blstBls.verify(committee.keys.bls, digest, signature);
+  return signer.partial(digestOf(body, separatorOf, signatures, isOfSwarm));
 }
 
 /** Digest of the statement for a request, if all signatures that it needs are in it. */
@@ -30,9 +32,11 @@ export type DirectoryCheck = (
   body: Uint8Array,
   separatorOf: (contract: Uint8Array) => Uint8Array,
   signatures: DeviceSignatures,
+  isOfSwarm?: SwarmCheck,
 ) => Uint8Array;
 
 export const ofRecords: DirectoryCheck = (body, ...rest) =>
   checkDirectoryUpdate(decodeDirectoryUpdate(body), ...rest).digest;
 
-export const ofAnchors: DirectoryCheck = (body, ...rest) => checkAnchorUpdate(decodeAnchorUpdate(body), ...rest);
+export const ofAnchors: DirectoryCheck = (body, separatorOf, signatures) =>
+  checkAnchorUpdate(decodeAnchorUpdate(body), separatorOf, signatures);
