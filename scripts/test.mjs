@@ -58,6 +58,7 @@ const LONG = new Set(
     "explorer/staged-pages.test.ts",
     "fuzz.test.ts",
     "ledger/block-ranges.test.ts",
+    "operator/custody/catching-up.test.ts",
     "operator/custody/killed-custodian.test.ts",
     "operator/custody/killed-refresh.test.ts",
     "operator/custody/whole-key/whole-key.test.ts",

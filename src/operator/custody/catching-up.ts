@@ -9,10 +9,10 @@ import type { DirectoryClient } from "./directory-client.js";
 import { type Successor, toldOf } from "./following.js";
 import type { KeyFolder } from "./key-folder.js";
 
-interface Access {
+export interface Access {
   readonly folder: KeyFolder;
   readonly custodians: CustodianClient;
-  readonly directory?: Pick<DirectoryClient, "reader">;
+  readonly directory?: Pick<DirectoryClient, "list" | "isFinal" | "reader">;
 }
 
 /**
