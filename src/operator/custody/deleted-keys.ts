@@ -14,13 +14,14 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { isAmong, membersOf } from "../../custody/approval.js";
 import { shareCount } from "../../custody/plan.js";
 import type { KeyRecord } from "../../custody/record.js";
+import { slotOf } from "../../custody/subkeys.js";
 import { makeFolder, syncFolder, writeAtomically } from "../../runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../../runtime/errors.js";
 import { inParallel } from "../../runtime/in-parallel.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { KeyAccess } from "./custody-keys.js";
 import type { KeyFolder } from "./key-folder.js";
-import { subkeysIn } from "./whole-key/names.js";
+import { namedSlots, subkeysIn } from "./whole-key/names.js";
 
 /** `unknown`: too few custodians answer, or they do not answer to this client. */
 export type DeletionState = "kept" | "deleting" | "deleted" | "unknown";
@@ -151,6 +152,12 @@ export async function releaseName(access: KeyAccess, name: string): Promise<void
   const all = [{ name, record }, ...(await subkeysIn(folder, name))];
   for (const one of all) if ((await deletionState(access, one.record)) !== "deleted") return;
   const target = join(folder.path, DELETED, `${name}.${idOf(record)}`);
+  // Versions whose creation was interrupted were never used.
+  for (const slot of namedSlots(await folder.names(), name)) {
+    const { record: finished, pending } = await folder.read(slot.name);
+    if (finished !== undefined || pending === undefined) continue;
+    if (slotOf(pending.record.plan.keyId, record.plan.keyId)) all.push({ name: slot.name, record: pending.record });
+  }
   // The main key last, and each record after its other files, so that an interrupted move is completed.
   for (const one of all.toReversed()) {
     const recovery = (await entriesOf(folder.recovery)).filter(

@@ -142,6 +142,20 @@ describe("a transit key as one key", function () {
     expect(String(await rotateKey(owner, "moved", move).catch(String))).to.contain("too few custodians of the key");
   });
 
+  it("gives new versions its mandate, and codes to a key whose operations take approvals", async () => {
+    const { identity, endpoint } = servers[3] as CustodianServer;
+    const mandate = { standby: [{ pin: identity.pin, endpoint }], silence: 86_400, refresh: 0 };
+    const users = [owner, next].map(({ folder }) => folder.identity.pin);
+    const policy = { ...terms().policy, users, approvals: 1 };
+    const { plan } = await createKey(owner, "repaired", { ...terms(), policy, mandate });
+    expect(await app.post("keys/repaired/rotate")).to.include({ latest_version: 2 });
+    expect((await storedRecord(owner.folder, "repaired@2")).plan.mandate).to.deep.equal(plan.mandate);
+    expect(await app.post("hmac/repaired", { input: PLAINTEXT })).to.have.property("hmac");
+    const key = whole(owner, "repaired");
+    await key.rotate({ without: [] });
+    expect([key.covered, key.warnings]).to.deep.equal([["repaired@2@mac", "repaired@2"], []]);
+  });
+
   it("changes policy and custodians of all versions with one approval, and gives them to later versions", async () => {
     await app.post("keys/ruled", { type: "hmac" });
     await app.post("keys/ruled/rotate");
@@ -189,6 +203,9 @@ describe("a transit key as one key", function () {
     expect(await refusal(app.encrypt("gone")), "without custodians").to.contain("(key-deleted)");
     for (const one of servers) await one.start();
 
+    const { record: second } = await owner.folder.read("gone@2");
+    const pending = second && { record: second, verdicts: [Uint8Array.of(1)] };
+    await owner.folder.write("gone@3", { record: undefined, pending, unfinished: undefined });
     await deleteDue();
     expect(await refusal(app.encrypt("gone"))).to.contain("is deleted");
     expect(await app.names()).not.to.include("gone");
