@@ -1,7 +1,7 @@
 /**
  * Mutual TLS for Node programs: secure contexts with the device's certificate and the mesh's revocation list, updated
- * when either changes, without dropping connections. Peers are other devices of the mesh, or any software with
- * certificates of the mesh.
+ * when either changes. Open connections stay, unless their peer is revoked. Peers are other devices of the mesh, or any
+ * software with certificates of the mesh.
  */
 import { type KeyObject, constants } from "node:crypto";
 import {
@@ -9,13 +9,19 @@ import {
   type SecureContext,
   type SecureContextOptions,
   type Server,
-  type TLSSocket,
+  TLSSocket,
   type TlsOptions,
   createSecureContext,
 } from "node:tls";
 
-import { type DeviceCertificate, decodeDeviceCertificate } from "../certificate/x509-leaf.js";
-import { pem } from "../certificate/pem.js";
+import { decodeX509Certificate } from "../certificate/x509.js";
+import {
+  type DeviceCertificate,
+  decodeDeviceCertificate,
+  decodeMemberCertificate,
+  isMemberCertificate,
+} from "../certificate/x509-leaf.js";
+import { parsePem, pem } from "../certificate/pem.js";
 import { peerCertificate } from "../net/peer-certificate.js";
 import { type Clock, systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
@@ -23,7 +29,10 @@ import { Recent } from "../runtime/recent.js";
 import { scopeContains } from "../statements/scope.js";
 import type { Agent } from "./agent.js";
 import type { SealedKeystore } from "./keystore.js";
+import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
 import { derOfPem } from "./x509-files.js";
+
+export type { DeviceTlsEvent, PeerLapse };
 
 /** Certificates, key and revocation list for any TLS software, in PEM. */
 export interface TlsMaterial {
@@ -72,6 +81,13 @@ export interface DeviceTlsOptions {
   readonly clock?: Clock;
   /** Called with errors of updates; the current data remains in use while it is valid. */
   readonly onError?: (error: unknown) => void;
+  /**
+   * Reasons for which watched connections are closed; `["revoked"]` if not given. With `expired`, no connection outlasts the
+   * certificate of its handshake, so that good peers have to connect again too.
+   */
+  readonly closeWhen?: readonly PeerLapse[];
+  /** Called when the peer of a watched connection is revoked or its certificate expires, whether or not that closes it. */
+  readonly onEvent?: (event: DeviceTlsEvent) => void;
 }
 
 /**
@@ -83,18 +99,22 @@ export interface DeviceTlsOptions {
  */
 export class DeviceTls {
   readonly #options: DeviceTlsOptions;
+  readonly #connections: TlsConnections;
   #material: TlsMaterial;
   #context: SecureContext;
   /** Number of contexts so far. */
   #contexts = 1;
 
   private constructor(options: DeviceTlsOptions, material: TlsMaterial) {
+    const { agent, clock = systemClock, closeWhen = ["revoked"], onEvent = ignore, onError = ignore } = options;
+    expectLapses(closeWhen);
     this.#options = options;
+    this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, listOf(material));
     this.#material = material;
     this.#context = createSecureContext(contextOptions(material));
   }
 
-  /** @throws as `tlsMaterial` */
+  /** @throws as `tlsMaterial`; SwarmkeepError `close-reason-unknown` */
   static async open(options: DeviceTlsOptions): Promise<DeviceTls> {
     return new DeviceTls(options, await tlsMaterial(options.agent, options.keystore));
   }
@@ -114,7 +134,7 @@ export class DeviceTls {
 
   /**
    * Options for `tls.connect` and `https.request`: shows the device's certificate, and accepts a server of the mesh
-   * that is not revoked.
+   * that is not revoked. Give the connection to `watch`, so that it ends when the server is revoked.
    * @param scope required scope of the server's certificate. Its host name is not checked, since devices move
    */
   clientOptions(scope?: string): ConnectionOptions {
@@ -137,29 +157,98 @@ export class DeviceTls {
     };
   }
 
-  /** Checks for a newer list and certificate. @returns whether there was one */
-  async refresh(signal?: AbortSignal): Promise<boolean> {
-    const material = await tlsMaterial(this.#options.agent, this.#options.keystore, signal);
-    const known = this.#material;
-    if (material.crl === known.crl && material.chain === known.chain && material.ca === known.ca) return false;
-    this.#material = material;
-    this.#context = createSecureContext(contextOptions(material));
-    this.#contexts++;
-    return true;
+  /**
+   * Checks the peer of a connection, or those of a server's further connections, with each `refresh` from the handshake on: see
+   * `closeWhen` and `onEvent`. `keepFresh` watches its servers itself.
+   * @returns its argument
+   */
+  watch<T extends TLSSocket | Server>(watched: T): T {
+    if (!(watched instanceof TLSSocket)) watched.off("secureConnection", this.#add).on("secureConnection", this.#add);
+    else if (watched.authorized) this.#add(watched);
+    else watched.once("secureConnect", () => this.#add(watched));
+    return watched;
   }
 
-  /** Keeps the contexts of servers and clients up to date until `signal` is aborted. */
+  /** Checks for a newer list and certificate, and checks the peers of watched connections. @returns whether there was one */
+  async refresh(signal?: AbortSignal): Promise<boolean> {
+    const known = this.#material;
+    await this.#refresh(signal, ignore);
+    return this.#material !== known;
+  }
+
+  /** Keeps the contexts of servers and clients up to date, and checks the peers of connections, until `signal` is aborted. */
   async keepFresh(signal: AbortSignal, ...servers: readonly Server[]): Promise<void> {
-    const { clock = systemClock, onError = () => undefined } = this.#options;
+    const { clock = systemClock, onError = ignore } = this.#options;
+    for (const server of servers) this.watch(server);
+    let served = this.#material;
+    const serve = (): void => {
+      if (served === this.#material) return;
+      for (const server of servers) server.setSecureContext(contextOptions(this.#material));
+      served = this.#material;
+    };
     while (!signal.aborted) {
       try {
         await clock.sleep(1000 * REFRESH_SECONDS, signal);
-        if (!(await this.refresh(signal))) continue;
-        for (const server of servers) server.setSecureContext(contextOptions(this.#material));
+        await this.#refresh(signal, serve);
       } catch (error) {
         if (!signal.aborted) onError(error);
       }
     }
+  }
+
+  /** @param onFetched called before connections are closed, so that their peers cannot connect again under the previous list */
+  async #refresh(signal: AbortSignal | undefined, onFetched: () => void): Promise<void> {
+    // Certificates also expire while no validator responds.
+    this.#connections.check();
+    const material = await tlsMaterial(this.#options.agent, this.#options.keystore, signal);
+    const known = this.#material;
+    if (material.crl !== known.crl || material.chain !== known.chain || material.ca !== known.ca) {
+      this.#context = createSecureContext(contextOptions(material));
+      this.#material = material;
+      this.#contexts++;
+    }
+    if (material.crl !== known.crl) this.#connections.setList(listOf(material));
+    onFetched();
+    this.#connections.check();
+    await this.#connections.checkExpired(signal);
+  }
+
+  readonly #add = (socket: TLSSocket): void => {
+    // A program that accepts peers without a valid certificate judges them itself.
+    const shown = socket.authorized ? peerCertificate(socket) : undefined;
+    if (shown === undefined) return;
+    try {
+      this.#connections.add(socket, fieldsOf(shown));
+    } catch (error) {
+      this.#options.onError?.(error);
+    }
+  };
+}
+
+function ignore(): void {}
+
+/** Refuses a misspelt reason, which would leave connections open without notice. */
+function expectLapses(lapses: readonly string[]): void {
+  const unknown = [...lapses].find((lapse) => lapse !== "revoked" && lapse !== "expired");
+  if (unknown === undefined) return;
+  throw new SwarmkeepError(`${JSON.stringify(unknown)} in closeWhen is not a reason to close a connection`, {
+    kind: "usage",
+    code: "close-reason-unknown",
+    advice: "Give a list with `revoked`, `expired`, both or neither.",
+  });
+}
+
+function listOf({ crl }: TlsMaterial): Uint8Array {
+  return parsePem(crl)[0]?.der ?? new Uint8Array();
+}
+
+/** Devices' certificates are decoded once; validators are rare peers. @throws Refusal */
+function fieldsOf(certificate: Uint8Array): ShownCertificate {
+  try {
+    return decodedOnce(certificate);
+  } catch (error) {
+    if (!isMemberCertificate(decodeX509Certificate(certificate, "peer"))) throw error;
+    return decodeMemberCertificate(certificate);
   }
 }
 

@@ -8,7 +8,7 @@ import { type ConnectionOptions, type Server, type TLSSocket, connect, createSer
 import { expect } from "chai";
 
 import { generateDeviceKey } from "../../src/device/identity.js";
-import { DeviceTls, type DeviceTlsOptions, peerDevice } from "../../src/device/tls.js";
+import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../src/device/tls.js";
 import { KEY_TYPE } from "../../src/statements/cose.js";
 import { removeScratchFolders } from "../runtime/scratch.js";
 import { type TestDevice, type TestDeviceOptions, expectFailure, makeDevice } from "./device-fixture.js";
@@ -44,9 +44,9 @@ describe("mutual TLS of devices", () => {
     DeviceTls.open({ agent, keystore, ...kept });
 
   /** Updates the settings from `tls` until the end of the test. */
-  function keepFresh(tls: DeviceTls, server: Server): void {
+  function keepFresh(tls: DeviceTls, ...servers: Server[]): void {
     const stop = new AbortController();
-    const kept = tls.keepFresh(stop.signal, server);
+    const kept = tls.keepFresh(stop.signal, ...servers);
     cleanUp.push(() => {
       stop.abort(new Error("stopped"));
       return kept;
@@ -227,6 +227,109 @@ describe("mutual TLS of devices", () => {
     expect(errors).to.have.length(1);
     expect(errors[0]).to.have.property("code", "too-few-validators");
     expect(await say(await dial(server, client.clientOptions()), "hello")).to.equal("513: hello");
+  });
+
+  describe("on open connections", () => {
+    const revoke = (index: number): void => {
+      mesh.revoked.add(index);
+      mesh.headNumber += 1;
+    };
+
+    /** Connects device 513 to device 257. The one in `role` watches the connection, with a clock that the test can advance. */
+    async function connected(role: "server" | "client", options: Partial<DeviceTlsOptions> = {}) {
+      const events: Omit<DeviceTlsEvent, "socket">[] = [];
+      const clock = new SteppedClock();
+      const onEvent = ({ event, index, closed }: DeviceTlsEvent): void => void events.push({ event, index, closed });
+      const watching = { clock, onEvent, ...options };
+      const serving = await open(await certified(), role === "server" ? watching : {});
+      const server = await serve(serving);
+      const client = await open(await certified({ base: 512 }), role === "client" ? watching : {});
+      if (role === "server") keepFresh(serving, server);
+      else keepFresh(client);
+      const { port } = server.address() as AddressInfo;
+      const socket = connect({ ...client.clientOptions(), host: "127.0.0.1", port });
+      if (role === "client") client.watch(socket);
+      cleanUp.push(() => socket.destroy());
+      const closed = new Promise((resolve) => socket.on("error", () => undefined).once("close", resolve));
+      expect(await say(socket, "hello")).to.equal("513: hello");
+      const expire = (): void => {
+        const { expires } = peerDevice(socket);
+        clock.now = () => 1000 * (expires + 600);
+      };
+      return { events, clock, socket, closed, expire, index: role === "server" ? 513 : 257 };
+    }
+
+    for (const role of ["server", "client"] as const) {
+      it(`closes that of a revoked peer as a ${role}, and reports it`, async () => {
+        const { events, clock, socket, closed, index } = await connected(role);
+        revoke(769);
+        await clock.step();
+        expect(await say(socket, "still here")).to.equal("513: still here");
+        revoke(index);
+        await clock.step();
+        expect(events).to.deep.equal([{ event: "peer-revoked", index, closed: true }]);
+        await closed;
+      });
+
+      it(`closes that of an expired peer as a ${role} if asked to, also while no validator responds`, async () => {
+        const { events, clock, closed, expire, index } = await connected(role, { closeWhen: ["revoked", "expired"] });
+        for (const validator of mesh.validators) validator.misbehaviour = "dead";
+        expire();
+        await clock.step();
+        expect(events).to.deep.equal([{ event: "peer-expired", index, closed: true }]);
+        await closed;
+      });
+    }
+
+    it("keeps that of an expired peer by default, until the device is revoked, which no list shows", async () => {
+      const { events, clock, socket, closed, expire, index } = await connected("server");
+      expire();
+      await clock.step();
+      await clock.step();
+      expect(await say(socket, "still here")).to.equal("513: still here");
+      mesh.headNumber += 1;
+      // The list of this head, without the certificate.
+      mesh.crl();
+      mesh.revoked.add(index);
+      await clock.step();
+      expect(events).to.deep.equal([
+        { event: "peer-expired", index, closed: false },
+        { event: "peer-revoked", index, closed: true },
+      ]);
+      await closed;
+    });
+
+    it("only reports a revoked peer, once, if no reason closes connections", async () => {
+      const { events, clock, socket, index } = await connected("server", { closeWhen: [] });
+      revoke(index);
+      await clock.step();
+      await clock.step();
+      expect(events).to.deep.equal([{ event: "peer-revoked", index, closed: false }]);
+      expect(await say(socket, "still here")).to.equal("513: still here");
+    });
+
+    it("ends the response of a revoked HTTPS server, and a connection that is watched only afterwards", async () => {
+      const options = (await open(await certified())).serverOptions();
+      const server = createHttpsServer(options, (_, response) => response.write("first part"));
+      server.listen(0, "127.0.0.1");
+      await once(server, "listening");
+      cleanUp.push(() => server.close());
+      const client = await open(await certified({ base: 512 }));
+      const late = await dial(server, client.clientOptions());
+      const { port } = server.address() as AddressInfo;
+      const sent = request({ ...client.clientOptions(), agent: false, host: "127.0.0.1", port }).end();
+      sent.on("socket", (socket) => client.watch(socket as TLSSocket));
+      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      const ended = refusedWith(once(response.resume(), "end"));
+      revoke(257);
+      await client.refresh();
+      expect(await ended).to.equal("ECONNRESET");
+      expect([late.destroyed, client.watch(late).destroyed]).to.deep.equal([false, true]);
+    });
+
+    it("refuses an unknown reason", async () => {
+      await expectFailure(open(await certified(), { closeWhen: ["held" as never] }), "close-reason-unknown");
+    });
   });
 
   it("does not identify a peer without a certificate", async () => {

@@ -1,0 +1,131 @@
+/** Checks the peers of open TLS connections again: TLS verifies a certificate in the handshake only. */
+import type { TLSSocket } from "node:tls";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { Refusal } from "../certificate/refusal.js";
+import { decodeCrl } from "../certificate/x509-crl.js";
+import { type Clock, seconds } from "../runtime/clock.js";
+import type { Agent } from "./agent.js";
+
+/** `revoked` includes holds. `expired` refers to the certificate of the handshake, also if the peer has a newer one. */
+export type PeerLapse = "revoked" | "expired";
+
+/** Reported once for each connection and reason. */
+export interface DeviceTlsEvent {
+  readonly event: `peer-${PeerLapse}`;
+  /** The peer's device; undefined for a validator. */
+  readonly index: number | undefined;
+  readonly socket: TLSSocket;
+  /** Whether the connection was closed for this reason. */
+  readonly closed: boolean;
+}
+
+/** Fields of the certificate that a peer has shown. */
+export interface ShownCertificate {
+  readonly serial: Uint8Array;
+  readonly expires: number;
+  readonly index?: number;
+}
+
+interface Connection {
+  readonly peer: ShownCertificate;
+  readonly reported: Set<PeerLapse>;
+  /** Number of the last list during which a proof showed that the peer is not revoked. */
+  provenAt: number;
+}
+
+export interface ConnectionsOptions {
+  readonly agent: Pick<Agent, "drlProof">;
+  readonly clock: Clock;
+  readonly closeWhen: readonly PeerLapse[];
+  readonly onEvent: (event: DeviceTlsEvent) => void;
+  readonly onError: (error: unknown) => void;
+}
+
+/** Proofs that one check requests, so that many connections neither delay the next list nor exceed a validator's limit. */
+const PROOFS_AT_ONCE = 64;
+
+export class TlsConnections {
+  readonly #options: ConnectionsOptions;
+  readonly #open = new Map<TLSSocket, Connection>();
+  /** The newest list. Its serials, in hexadecimal, are decoded when a connection needs them. */
+  #list: { readonly number: number; readonly crl: Uint8Array; serials?: ReadonlySet<string> };
+
+  /** @param crl a verified revocation list, DER */
+  constructor(options: ConnectionsOptions, crl: Uint8Array) {
+    this.#options = options;
+    this.#list = { number: 1, crl };
+  }
+
+  /** @param crl a newer verified list, DER */
+  setList(crl: Uint8Array): void {
+    this.#list = { number: this.#list.number + 1, crl };
+  }
+
+  /** Checks a connection now, since its handshake may have used an older list, and keeps it until it closes. */
+  add(socket: TLSSocket, peer: ShownCertificate): void {
+    if (socket.destroyed || this.#open.has(socket)) return;
+    const connection = { peer, reported: new Set<PeerLapse>(), provenAt: 0 };
+    this.#open.set(socket, connection);
+    socket.once("close", () => this.#open.delete(socket));
+    this.#check(socket, connection);
+  }
+
+  /** Checks all connections against the clock and the list. */
+  check(): void {
+    for (const [socket, connection] of this.#open) this.#check(socket, connection);
+  }
+
+  /** Requests proofs for peers whose certificate has expired, once for each list: lists omit expired certificates. */
+  async checkExpired(signal?: AbortSignal): Promise<void> {
+    const { number } = this.#list;
+    const due = [...this.#open]
+      .filter(([, { reported, provenAt }]) => reported.has("expired") && !reported.has("revoked") && provenAt < number)
+      .sort(([, a], [, b]) => a.provenAt - b.provenAt);
+    const indexes = [...new Set(due.flatMap(([, { peer }]) => peer.index ?? []))].slice(0, PROOFS_AT_ONCE);
+    try {
+      for (const index of indexes) {
+        const isRevoked = await this.#isRevoked(index, signal);
+        for (const [socket, connection] of due.filter(([, { peer }]) => peer.index === index)) {
+          if (isRevoked) this.#lapse(socket, connection, "revoked");
+          else connection.provenAt = number;
+        }
+      }
+    } catch (error) {
+      if (signal?.aborted !== true) this.#options.onError(error);
+    }
+  }
+
+  async #isRevoked(index: number, signal: AbortSignal | undefined): Promise<boolean> {
+    try {
+      await this.#options.agent.drlProof({ index, ...(signal && { signal }) });
+      return false;
+    } catch (error) {
+      if (error instanceof Refusal && error.code === "revoked") return true;
+      throw error;
+    }
+  }
+
+  #check(socket: TLSSocket, connection: Connection): void {
+    const { serial, expires } = connection.peer;
+    this.#list.serials ??= new Set(decodeCrl(this.#list.crl).entries.map((entry) => bytesToHex(entry.serial)));
+    if (this.#list.serials.has(bytesToHex(serial))) this.#lapse(socket, connection, "revoked");
+    if (seconds(this.#options.clock) >= expires) this.#lapse(socket, connection, "expired");
+  }
+
+  #lapse(socket: TLSSocket, { peer, reported }: Connection, lapse: PeerLapse): void {
+    if (socket.destroyed || reported.has(lapse)) return;
+    reported.add(lapse);
+    const { closeWhen, onEvent, onError } = this.#options;
+    const closed = closeWhen.includes(lapse);
+    // Not `end`, after which the peer could still send. Without an error, which would end a program that has no listener for it.
+    if (closed) socket.destroy();
+    try {
+      onEvent({ event: `peer-${lapse}`, index: peer.index, socket, closed });
+    } catch (error) {
+      // The other connections still have to be checked.
+      onError(error);
+    }
+  }
+}
