@@ -3,7 +3,9 @@
  */
 import { writeFileSync } from "node:fs";
 
+import { CHAINS } from "../src/operator/mesh/chains.js";
 import { PUBLIC_PARAMETERS } from "../src/operator/mesh/parameters.js";
+import { PAGE_RECORDS } from "../src/protocol/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../src/protocol/attestation-chain.js";
 import { attestationBytes } from "./attestation-costs.js";
 import type { GasRow } from "./figure.js";
@@ -126,8 +128,13 @@ const ATTESTING = { devices: [1_000, 100_000, 1_000_000], changesPerThousand: 1 
 
 function attestationSection(gas: (operation: string) => number, headsPerDay: number): string {
   const bytes = attestationBytes();
+  const mostBatches = (chain: keyof typeof CHAINS): number => Math.floor(DAY / CHAINS[chain].pace.finalitySeconds);
+  const capacities = (["ethereum", "gnosis", "optimism"] as const).map((chain) => [
+    chain,
+    ...[CHAINS[chain].pace.finalitySeconds, mostBatches(chain), mostBatches(chain) * MAXIMUM_BATCH].map(grouped),
+  ]);
+  const batches = Math.min(headsPerDay, mostBatches("ethereum"));
   const rows = ATTESTING.devices.map((devices) => {
-    const batches = Math.max(headsPerDay, Math.ceil(devices / MAXIMUM_BATCH));
     const changes = (devices * ATTESTING.changesPerThousand) / 1_000;
     const total = batches * gas("attestSingle") + changes * gas("attestEnforceOf1M");
     const data = batches * bytes.batch + changes * bytes.hold;
@@ -143,9 +150,14 @@ function attestationSection(gas: (operation: string) => number, headsPerDay: num
     gas per day     = batches x attestSingle + holds and releases x attestEnforceOf1M
     cost on layer 2 = (gas x its gas price + bytes x price of a byte on layer 1) x 10^-9 x price of ether
 
-A batch costs ${grouped(gas("attestSingle"))} gas and has ${bytes.batch} bytes, for 1 to ${grouped(MAXIMUM_BATCH)} records. There is one in each interval of heads that has
-records, and more if they are full. A hold or release costs at most ${grouped(gas("attestEnforceOf1M"))} gas and ${grouped(bytes.hold)} bytes among a million devices, for up to 256
-neighbouring ones together. The table assumes one record a day for each device, and ${ATTESTING.changesPerThousand} hold or release for each thousand.
+A batch costs ${grouped(gas("attestSingle"))} gas and has ${bytes.batch} bytes, for 1 to ${grouped(MAXIMUM_BATCH)} records. Each batch follows a final one: in the next
+interval of heads that has records, or at once after a batch of ${grouped(PAGE_RECORDS)} or more. The chain's longest time to finality therefore limits the records of the
+whole mesh. A member that misses its turn delays the batch until the next block is final, 384 s on Ethereum.
+
+${table(["`--chain`", "finality, s", "batches a day", "records a day"], capacities)}
+A hold or release costs at most ${grouped(gas("attestEnforceOf1M"))} gas and ${grouped(bytes.hold)} bytes among a million devices, for up to 256
+neighbouring ones together. The table assumes Ethereum's number of batches, one record a day for each device, and ${ATTESTING.changesPerThousand} hold or release for each
+thousand. \`attest --watch\` makes at least two records a day, which halves the number of devices.
 
 A rollup charges for execution, and for the bytes that it publishes on layer 1: one unit of blob gas each (EIP-4844), before compression. The table
 assumes ${LAYER_2.gas} gwei for its gas and ${LAYER_2.byte} gwei for blob gas. These costs are computed, not measured on a rollup, which has to offer the precompiles

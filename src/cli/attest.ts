@@ -22,6 +22,7 @@ import { sourceOf } from "../device/evidence/settings.js";
 import { generateDeviceKey, softwareIdentity } from "../device/identity.js";
 import { batchWith, withAttestationLog } from "../operator/attestation-log.js";
 import { PATH } from "../protocol/api.js";
+import { LEAVES_BYTES } from "../protocol/attestation-chain.js";
 import { PUBLIC_FILE } from "../runtime/atomic-file.js";
 import { readReplaced, writeOutput } from "../runtime/output.js";
 import { systemClock } from "../runtime/clock.js";
@@ -193,7 +194,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file?: st
       ? undefined
       : await withAttestationLog(await readMeshFile(options.log), (log) =>
           batchWith(log, record, payload, (number, read) =>
-            fetchFromAny(endpoints, `${PATH.attestationLeaves}/${number}`, read),
+            fetchFromAny(endpoints, `${PATH.attestationLeaves}/${number}`, read, LEAVES_BYTES),
           ),
         );
   expectSatisfied(record);

@@ -86,6 +86,8 @@ export interface Route {
   readonly consumes?: string;
   /** Overrides `ServerLimits.bodyBytes`. */
   readonly bodyBytes?: number;
+  /** Throws for a client whose body is not to be read, so that strangers cannot use a large limit to fill the memory. */
+  readonly admit?: (peer: Peer) => void;
   /**
    * Errors it throws are sent to the client: an `HttpError` with its status, a `SwarmkeepError` with that of its kind.
    */
@@ -333,7 +335,10 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
     // RFC 9110, section 9.1, requires HEAD wherever there is GET.
     exposeHeadRoute: route.method === "GET",
     ...(route.bodyBytes === undefined ? {} : { bodyLimit: route.bodyBytes }),
-    preParsing: async (request) => expectMediaType(route, request.headers["content-type"]),
+    preParsing: async (request) => {
+      expectMediaType(route, request.headers["content-type"]);
+      route.admit?.(peerOf(request.raw.socket as TLSSocket));
+    },
     handler: async (request: FastifyRequest, reply: FastifyReply) => {
       const gone = new AbortController();
       reply.raw.once("close", () => {

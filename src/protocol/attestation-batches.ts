@@ -10,21 +10,26 @@ import { equalBytes } from "../crypto/bytes.js";
 import { malformed } from "../certificate/refusal.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "./api.js";
 
-/** Maximum length in bytes of a message with a complete batch. */
-export const BATCH_BYTES = MAXIMUM_BATCH * (MAXIMUM_RECORD_LENGTH + 3) + 256;
+/** Records in a page of pending ones. Members of release 566d5392 read no longer page, and sign no longer batch. */
+export const PAGE_RECORDS = 2_048;
+
+const bytesOf = (records: number): number => records * (MAXIMUM_RECORD_LENGTH + 3) + 256;
+/** Maximum length in bytes of a message with a complete batch, and of one with a page. */
+export const BATCH_BYTES = bytesOf(MAXIMUM_BATCH);
+export const PENDING_PAGE_BYTES = bytesOf(PAGE_RECORDS);
 
 const LIMITS: CborLimits = { maximumLength: BATCH_BYTES, maximumDepth: 2 };
-const payloads: Reader<Uint8Array[]> = list(bytes(1, MAXIMUM_RECORD_LENGTH), 0, MAXIMUM_BATCH);
+const payload = bytes(1, MAXIMUM_RECORD_LENGTH);
+const payloads: Reader<Uint8Array[]> = list(payload, 0, MAXIMUM_BATCH);
 
 /** Records that a member has signed and that are in no batch yet. */
 export interface PendingPage {
-  /** The oldest first. */
   readonly payloads: readonly Uint8Array[];
   /** Position from which the next page begins; null after the last one. */
   readonly next: number | null;
 }
 
-const readPage = tuple<PendingPage>({ payloads, next: nullable(uint()) });
+const readPage = tuple<PendingPage>({ payloads: list(payload, 0, PAGE_RECORDS), next: nullable(uint()) });
 
 export function encodePendingPage({ payloads: all, next }: PendingPage): Uint8Array {
   return encodeCbor([all, next]);

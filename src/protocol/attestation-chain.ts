@@ -7,8 +7,13 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { merkleLeaf, merkleRoot } from "../crypto/merkle.js";
 import { statementDigest } from "../statements/eip712.js";
 
-/** Maximum number of records in a batch that members sign. */
-export const MAXIMUM_BATCH = 2_048;
+/**
+ * Maximum number of records in a batch that members sign. A batch follows a final one, which Ethereum allows 75 times a day: 1.2
+ * million records.
+ */
+export const MAXIMUM_BATCH = 16_384;
+/** Maximum length in bytes of the leaves of a batch. */
+export const LEAVES_BYTES = 32 * MAXIMUM_BATCH;
 
 /** A batch as recorded on the ledger. */
 export interface LogEntry {

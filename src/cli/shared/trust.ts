@@ -125,6 +125,7 @@ export async function fetchFromAny<T>(
   endpoints: readonly string[],
   path: string,
   read: (body: Uint8Array) => T,
+  maximumAnswerBytes = MAXIMUM_BYTES,
 ): Promise<T> {
   let problem: unknown = new SwarmkeepError("no validator's address is known", {
     kind: "usage",
@@ -134,7 +135,7 @@ export async function fetchFromAny<T>(
   for (const endpoint of endpoints) {
     const client = tlsTransport(endpoint, { kind: "unverified" });
     try {
-      return read((await client.request({ method: "GET", path, maximumAnswerBytes: MAXIMUM_BYTES })).body);
+      return read((await client.request({ method: "GET", path, maximumAnswerBytes })).body);
     } catch (error) {
       problem = error;
     } finally {

@@ -40,7 +40,7 @@ export const ATTESTATION_QUOTA = { perSecond: 1 / 60, burst: 20 } as const;
 /**
  * @param binding the `tls-exporter` of the connection
  * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record; Refusal and EvidenceError for
- * evidence that no record can be made of; LedgerError if the device's state cannot be proven
+ * evidence that no record can be made of; LedgerError if the device's state cannot be proven; `records-waiting` as `PendingRecords.add`
  */
 export async function coSignAttestation(
   options: AttestingOptions,

@@ -7,10 +7,9 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { attestationLeaf, batchRoot } from "../../protocol/attestation-chain.js";
-import { decodeAttestationPayload } from "../../certificate/attestation-record.js";
 import { BATCH_BYTES, encodeBatchContent } from "../../protocol/attestation-batches.js";
 import { readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
+import { rootOf, summaryOf } from "./record-summary.js";
 
 /** `<number>-<root>-<end of the last record>.cbor` */
 const NAME = /^(\d{1,15})-([0-9a-f]{64})-(\d{1,15})\.cbor$/;
@@ -41,8 +40,8 @@ export class BatchFiles {
 
   /** @param payloads by ascending leaf */
   async write(number: number, payloads: readonly Uint8Array[]): Promise<void> {
-    const root = bytesToHex(batchRoot(payloads.map(attestationLeaf)));
-    const end = payloads.reduce((last, one) => Math.max(last, decodeAttestationPayload(one).expires), 0);
+    const root = bytesToHex(rootOf(payloads));
+    const end = payloads.reduce((last, one) => Math.max(last, summaryOf(one).expires), 0);
     const name = `${number}-${root}-${end}.cbor`;
     if (this.#batches.has(name)) return;
     await writeAtomically(join(this.#folder, name), encodeBatchContent(payloads));

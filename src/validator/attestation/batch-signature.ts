@@ -9,17 +9,27 @@ import { PATH } from "../../protocol/api.js";
 import {
   type BatchAnswer,
   type BatchProposal,
+  PAGE_RECORDS,
   decodeBatchAnswer,
   encodeBatchProposal,
 } from "../../protocol/attestation-batches.js";
+import { MAXIMUM_BATCH } from "../../protocol/attestation-chain.js";
 import type { Clock } from "../../runtime/clock.js";
 import type { Committee } from "../committee/committee.js";
 import type { Peers } from "../network/peers.js";
 import { pollMembers } from "../network/polling.js";
 import type { Signer } from "../signing/signer.js";
+import { leafOf } from "./record-summary.js";
 
-/** Milliseconds that remaining members have to answer once enough have, and until fewer are enough. */
-const TIMES = { graceMilliseconds: 1_000, patienceMilliseconds: 10_000 } as const;
+/** Milliseconds that remaining members have to answer once enough have, for each page of records, and until fewer are enough. */
+const TIMES = { graceMilliseconds: 1_000, patienceMilliseconds: 30_000 } as const;
+/** A member receives some megabytes, and may have to read the pending records of all others before it answers. */
+const LIMITS = {
+  timeoutMilliseconds: TIMES.patienceMilliseconds,
+  maximumAnswerBytes: 3 * MAXIMUM_BATCH + 1_024,
+} as const;
+/** Rounds in which other records take the places of those that were left out. Members limit the requests of a proposer. */
+const REFILLS = 3;
 
 export interface BatchSigning {
   readonly committee: Committee;
@@ -43,12 +53,19 @@ type SeatAnswer = BatchAnswer & { readonly seat: number };
 
 /** Returns positions to leave out, so that as many members as needed can sign the others. */
 function excluded(answers: readonly SeatAnswer[], needed: number): ReadonlySet<number> {
+  const objections = new Map<number, number>();
+  for (const { unknown = [] } of answers) {
+    for (const position of new Set(unknown)) objections.set(position, (objections.get(position) ?? 0) + 1);
+  }
+  // First those that no choice of members can sign. Prevents: a dishonest member whose short list has good records left out.
+  const hopeless = [...objections].flatMap(([position, count]) => (answers.length - count < needed ? [position] : []));
+  if (hopeless.length > 0) return new Set(hopeless);
   const best = answers.toSorted((a, b) => (a.unknown?.length ?? 0) - (b.unknown?.length ?? 0)).slice(0, needed);
   return new Set(best.flatMap(({ unknown = [] }) => unknown));
 }
 
 /**
- * @param all payloads by ascending leaf
+ * @param all payloads in the order in which they get a place
  * @returns undefined if too few members can confirm any of the records, or answer
  */
 export async function signBatch(
@@ -58,20 +75,29 @@ export async function signBatch(
 ): Promise<SignedBatch | undefined> {
   const needed = committee.quorum.t - 1;
   const trusted = new Set(peers.seats);
-  for (let payloads = all; payloads.length > 0 && trusted.size >= needed;) {
+  let [waiting, size] = [all, MAXIMUM_BATCH];
+  for (let round = 0; waiting.length > 0 && trusted.size >= needed; round++) {
+    if (round === REFILLS) waiting = waiting.slice(0, size);
+    const payloads = waiting.slice(0, size).sort((a, b) => (leafOf(a) < leafOf(b) ? -1 : 1));
     const body = encodeBatchProposal({ ...batch, payloads });
     const answers = await pollMembers<SeatAnswer>({
       seats: [...trusted],
       ask: async (seat, stop) => ({
-        ...decodeBatchAnswer(await peers.post(seat, PATH.attestationBatch, body, stop)),
+        ...decodeBatchAnswer(await peers.post(seat, PATH.attestationBatch, body, stop, LIMITS)),
         seat,
       }),
       needed,
       ...TIMES,
+      graceMilliseconds: TIMES.graceMilliseconds * Math.ceil(payloads.length / PAGE_RECORDS),
       clock,
       signal,
     });
-    if (answers.length < needed) return undefined;
+    if (answers.length < needed) {
+      if (payloads.length <= PAGE_RECORDS) return undefined;
+      // Members may be of an earlier release, or have slow connections.
+      size = PAGE_RECORDS;
+      continue;
+    }
     const parts = answers.flatMap(({ part, seat }): PartialSignature[] =>
       part === undefined ? [] : [{ seat, signature: part.partial }],
     );
@@ -89,11 +115,11 @@ export async function signBatch(
     }
     const left = excluded(answers, needed);
     // An answer without a part names at least one record, but may name positions that do not exist.
-    const rest = payloads.filter((_, position) => !left.has(position));
-    if (rest.length === payloads.length) {
+    const dropped = new Set(payloads.filter((_, position) => left.has(position)));
+    if (dropped.size === 0) {
       for (const { seat, part } of answers) if (part === undefined) trusted.delete(seat);
     }
-    payloads = rest;
+    waiting = waiting.filter((payload) => !dropped.has(payload));
   }
   return undefined;
 }

@@ -2,6 +2,7 @@
  * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol.md, section 22.7). Confirms
  * attested candidates for the draw. Any account may send the transactions; members take turns after each batch and in each interval, so that nobody else has to.
  */
+import { WORD_BITS } from "../../certificate/drl.js";
 import { ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../../ledger/attestation-holds.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import type { DeadlineTable } from "../../protocol/attestation-deadlines.js";
@@ -10,6 +11,7 @@ import type { Logger } from "../../runtime/log.js";
 import { Turns } from "../chain/turns.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 import { dueConfirmation } from "./confirmations.js";
+import { inFairOrder } from "./fair-order.js";
 
 export interface EnforcerOptions {
   /** The AttestationLog. */
@@ -48,7 +50,8 @@ export class Enforcer {
       held: (word: number): bigint => bitmap.unattested(word),
       termOf: (fleetId: number): number => Number(attestation.policyOf(BigInt(fleetId))?.term ?? 0n),
     };
-    const due = dueWords(table, state, finalised.timestamp).slice(0, ENFORCED_AT_ONCE);
+    const all = dueWords(table, state, finalised.timestamp);
+    const due = inFairOrder(projection, all, ({ word }) => word.word * WORD_BITS).slice(0, ENFORCED_AT_ONCE);
     if (due.length > 0) await this.#send("enforce deadlines of attestations", enforceCall(table, due), signal);
     const confirmation = dueConfirmation(projection, table, finalised.timestamp);
     if (confirmation !== undefined) await this.#send("confirm attested candidates", confirmation, signal);

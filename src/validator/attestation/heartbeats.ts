@@ -1,9 +1,8 @@
 /** Which attestation records move the deadline of their device, and how far (docs/protocol.md, section 22.7). */
-import { hexlify } from "ethers";
-
-import { ATTESTATION_REASON, decodeAttestationPayload } from "../../certificate/attestation-record.js";
+import { ATTESTATION_REASON } from "../../certificate/attestation-record.js";
 import type { Projection } from "../../ledger/projection.js";
 import type { Heartbeat } from "../../protocol/attestation-deadlines.js";
+import { summaryOf } from "./record-summary.js";
 
 /** Intervals of batches from the end of a record to the deadline, in which the next record gets to the ledger. */
 const GRACE_INTERVALS = 2;
@@ -13,10 +12,10 @@ const GRACE_INTERVALS = 2;
  * @param block whose fleets and policies apply
  */
 export function heartbeatOf(projection: Projection, payload: Uint8Array, block: number): Heartbeat | undefined {
-  const { index, policy, reason, issued, expires } = decodeAttestationPayload(payload);
+  const { index, policy, reason, issued, expires } = summaryOf(payload);
   const batch = projection.batchOf(BigInt(index));
   if (batch === undefined || batch.blockNumber > block) return undefined;
-  const term = Number(projection.attestation.termFor(batch.fleetId, hexlify(policy), issued, block));
+  const term = Number(projection.attestation.termFor(batch.fleetId, policy, issued, block));
   if (term === 0) return undefined;
   const grace = GRACE_INTERVALS * Number(projection.genesis?.parameters.headSeconds ?? 0n);
   const deadline = reason === ATTESTATION_REASON.accepted ? expires + grace : issued;

@@ -3,17 +3,10 @@
  * the records that the committee has signed, has a batch of them signed, and sends it to the ledger. The ledger decides between
  * batches for the same number, so members sign every correct one and need no agreement.
  */
-import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 import { ZeroHash, getBytes } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
-import {
-  type LogEntry,
-  MAXIMUM_BATCH,
-  attestationLeaf,
-  batchRoot,
-  headAfter,
-} from "../../protocol/attestation-chain.js";
+import { type LogEntry, headAfter } from "../../protocol/attestation-chain.js";
 import { expectAscending } from "../../certificate/reader.js";
 import { malformed } from "../../certificate/refusal.js";
 import { equalBytes } from "../../crypto/bytes.js";
@@ -28,6 +21,7 @@ import { PATH } from "../../protocol/api.js";
 import {
   BATCH_BYTES,
   type BatchProposal,
+  PAGE_RECORDS,
   contentWith,
   decodeBatchContent,
   decodeBatchProposal,
@@ -49,9 +43,12 @@ import type { BatchFiles } from "./batch-files.js";
 import { signBatch } from "./batch-signature.js";
 import type { DeadlineBook } from "./deadline-book.js";
 import { Enforcer } from "./enforcer.js";
+import { tenantOf } from "./fair-order.js";
 import { heartbeatOf, heartbeatsOf } from "./heartbeats.js";
 import type { PendingRecords } from "./pending-records.js";
-import { type Witnesses, reportedRecords } from "./witnesses.js";
+import { leafOf, rootOf } from "./record-summary.js";
+import { discardHopeless, recordsToPropose } from "./waiting-records.js";
+import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
 
 export interface LogKeeperOptions {
   readonly context: MeshContext;
@@ -82,10 +79,12 @@ export class LogKeeper {
   readonly #stop = new AbortController();
   #committees: { readonly office: Office; readonly witnesses: readonly Witnesses[] } | undefined;
   /** Runs while records are collected from others. */
-  #collecting: Promise<ReadonlyMap<string, Uint8Array>> | undefined;
+  #collecting: Promise<Reports> | undefined;
   #isBusy = false;
   /** The last interval in which nothing is left to do. */
   #done: number | undefined;
+  /** The last interval in which pending records were checked for those that no batch will have. */
+  #swept: number | undefined;
 
   constructor(options: LogKeeperOptions) {
     this.#options = options;
@@ -115,8 +114,8 @@ export class LogKeeper {
   }
 
   /** Returns a page of the records that this member has signed. */
-  async pendingPage(from: number): Promise<Uint8Array> {
-    return encodePendingPage(await this.#options.pending.page(from));
+  pendingPage(from: number): Uint8Array {
+    return encodePendingPage(this.#options.pending.page(from));
   }
 
   /** Returns the content of a batch on the ledger. @throws SwarmkeepError `batch-unknown`, `batch-unread` */
@@ -145,7 +144,12 @@ export class LogKeeper {
 
   /** Returns the leaves of a batch, 32 bytes each and ascending: anybody can check whether a record is in it. @throws as `content` */
   async leaves(number: number): Promise<Uint8Array> {
-    return concatBytes(...decodeBatchContent(await this.content(number)).map(attestationLeaf));
+    return Buffer.from(
+      decodeBatchContent(await this.content(number))
+        .map(leafOf)
+        .join(""),
+      "hex",
+    );
   }
 
   /**
@@ -172,7 +176,7 @@ export class LogKeeper {
       );
     }
     if (payloads.length === 0) throw malformed("batch.payloads", "is empty");
-    const leaves = payloads.map((payload) => bytesToHex(attestationLeaf(payload)));
+    const leaves = payloads.map(leafOf);
     expectAscending(leaves, "batch.payloads");
     const unknown = await this.#unknown(leaves);
     if (unknown.length > 0) return encodeBatchAnswer({ unknown });
@@ -186,19 +190,33 @@ export class LogKeeper {
   }
 
   async #advance(finalised: FinalisedBlock): Promise<void> {
-    const { projection, office } = this.#options.signingStatus;
+    const { signingStatus, pending } = this.#options;
+    const { projection, office } = signingStatus;
     if (office === undefined || projection.genesis === undefined) return;
     if (this.#committees === undefined) await this.#recall(finalised);
     if (this.#committees?.office !== office) {
       for (const { peers } of this.#committees?.witnesses ?? []) peers.close();
       this.#committees = { office, witnesses: this.#options.witnesses(office) };
     }
-    const isFull = await this.#settle(finalised);
     const interval = Math.floor(finalised.timestamp / Number(projection.genesis.parameters.headSeconds));
+    const isNew = interval !== this.#swept;
+    this.#swept = interval;
+    if (isNew) pending.assign((index) => tenantOf(projection, index));
+    try {
+      await this.#continueLog(finalised, interval);
+    } finally {
+      // Also while no batch can be made. Last, since it may have to wait for other members.
+      const times = { now: finalised.timestamp, oldestHead: this.#oldestHead(finalised.timestamp) };
+      if (isNew) await discardHopeless(pending, times, () => this.#reported());
+    }
+  }
+
+  async #continueLog(finalised: FinalisedBlock, interval: number): Promise<void> {
+    const isLarge = await this.#settle(finalised);
     // After a restart, records wait for the next interval: another member may have its turn now.
     this.#done ??= interval;
     // More records may be waiting.
-    if (isFull) this.#done = interval - 1;
+    if (isLarge) this.#done = interval - 1;
     const table = await this.#newestDeadlines(finalised);
     if (table === undefined) return;
     // First, since the next batch replaces the root of its proofs.
@@ -228,11 +246,11 @@ export class LogKeeper {
 
   /**
    * Removes the records of new batches from the pending ones, and stores the batches.
-   * @returns whether the newest one has as many records as possible
+   * @returns whether the newest one has a page of records or more
    */
   async #settle({ timestamp }: FinalisedBlock): Promise<boolean> {
     const { signingStatus, pending, files, log } = this.#options;
-    let isFull = false;
+    let isLarge = false;
     for (const batch of signingStatus.projection.attestation.batchesAfter(BigInt(pending.logged))) {
       const number = Number(batch.number);
       const payloads = await this.#contentOf(batch);
@@ -240,13 +258,13 @@ export class LogKeeper {
         log.debug({ number }, "a batch of attestation records is not available yet");
         return false;
       }
-      isFull = payloads.length === MAXIMUM_BATCH;
+      isLarge = payloads.length >= PAGE_RECORDS;
       if (payloads.length > 0) await files.write(number, payloads);
       await files.settle(number, batch.root.slice(2), timestamp);
-      await pending.remove(number, payloads, timestamp);
+      await pending.remove(number, payloads);
       pending.recent.forget(number, this.#oldestHead(timestamp));
     }
-    return isFull;
+    return isLarge;
   }
 
   /** Reads the leaves of recent batches from their files, after a start. */
@@ -307,25 +325,19 @@ export class LogKeeper {
     const newest = await AttestationLog__factory.connect(address, endpoint?.provider).head();
     // Another member's batch is in a block that is not final yet.
     if (Number(newest.number) > head.number) return true;
-    const known = new Map([...pending.payloads(), ...(await this.#reported())]);
-    const records = [...known].filter(([leaf]) => !pending.recent.has(leaf));
-    const chosen = records.slice(0, MAXIMUM_BATCH).toSorted(([a], [b]) => (a < b ? -1 : 1));
+    const chosen = recordsToPropose(signingStatus.projection, pending, await this.#reported());
     if (chosen.length === 0) return true;
     const batch = { number: head.number + 1, previousHead: head.digest, policyBlock: finalised.number };
-    const signed = await signBatch(
-      batch,
-      chosen.map(([, payload]) => payload),
-      {
-        committee,
-        signer,
-        peers: parts.peers,
-        bls,
-        clock,
-        signal: this.#stop.signal,
-        messageOf: (payloads) => headAfter(this.#separator, this.#entryOf(batch, payloads, table)),
-        store: (payloads) => files.write(batch.number, payloads),
-      },
-    );
+    const signed = await signBatch(batch, chosen, {
+      committee,
+      signer,
+      peers: parts.peers,
+      bls,
+      clock,
+      signal: this.#stop.signal,
+      messageOf: (payloads) => headAfter(this.#separator, this.#entryOf(batch, payloads, table)),
+      store: (payloads) => files.write(batch.number, payloads),
+    });
     if (signed === undefined) {
       log.info(
         { number: batch.number, records: chosen.length },
@@ -362,7 +374,7 @@ export class LogKeeper {
     const { signingStatus, deadlines } = this.#options;
     const next = table.after(heartbeatsOf(signingStatus.projection, payloads, batch.policyBlock));
     deadlines.signed(next);
-    return { ...batch, root: batchRoot(payloads.map(attestationLeaf)), records: payloads.length, deadlines: next.root };
+    return { ...batch, root: rootOf(payloads), records: payloads.length, deadlines: next.root };
   }
 
   /**
@@ -384,12 +396,12 @@ export class LogKeeper {
         return isSigned && !pending.recent.has(leaf) ? [] : [position];
       });
     const unsigned = missing();
-    return unsigned.length === 0 ? unsigned : missing(await this.#reported());
+    return unsigned.length === 0 ? unsigned : missing((await this.#reported()).confirmed);
   }
 
-  #reported(): Promise<ReadonlyMap<string, Uint8Array>> {
+  #reported(): Promise<Reports> {
     const witnesses = this.#committees?.witnesses ?? [];
-    this.#collecting ??= reportedRecords(witnesses, this.#options.clock, this.#stop.signal).finally(() => {
+    this.#collecting ??= collectReports(witnesses, this.#options.clock, this.#stop.signal).finally(() => {
       this.#collecting = undefined;
     });
     return this.#collecting;

@@ -3,16 +3,16 @@ import { addressKey } from "../../net/addresses.js";
 import { expectToken } from "../../net/server-errors.js";
 import { TokenBuckets } from "../../net/token-buckets.js";
 import { PATH } from "../../protocol/api.js";
-import { BATCH_BYTES } from "../../protocol/attestation-batches.js";
+import { BATCH_BYTES, PENDING_PAGE_BYTES } from "../../protocol/attestation-batches.js";
 import { seatOf } from "../committee/committee.js";
-import { type CalledRoute, expectMember, expectValidator } from "../network/caller.js";
+import { type CalledRoute, type Caller, expectMember, expectValidator } from "../network/caller.js";
 import { indexParameter } from "../../net/parameters.js";
 import type { SigningStatus } from "../signing-status.js";
 import type { DeadlineBook } from "./deadline-book.js";
 import type { LogKeeper } from "./log-keeper.js";
 
-/** Requests of each member to sign a batch: each is stored before it is signed. */
-const BATCHES = { perSecond: 0.2, burst: 20 } as const;
+/** Requests of each member to sign a batch, in pages of records: each batch is stored before it is signed. */
+const BATCHES = { perSecond: 0.2, burst: 32 } as const;
 /** Pages of deadlines for one address: those of two million devices at once. */
 const PAGES = { perSecond: 16, burst: 256 } as const;
 
@@ -22,6 +22,11 @@ export function attestationLogRoutes(
 ): CalledRoute[] {
   const batches = new TokenBuckets(BATCHES);
   const pages = new TokenBuckets(PAGES);
+  const expectProposer = (caller: Caller): string => {
+    const { account } = expectValidator(caller);
+    expectMember(caller, signingStatus, seatOf(signingStatus.inOffice().committee.accounts, account) ?? 0);
+    return account;
+  };
   return [
     {
       method: "GET",
@@ -35,19 +40,19 @@ export function attestationLogRoutes(
     {
       method: "GET",
       path: PATH.attestationPending,
-      handle: async ({ query }, caller) => {
+      handle: ({ query }, caller) => {
         expectValidator(caller);
-        return { body: await keeper.pendingPage(indexParameter(query.get("from") ?? "0")) };
+        return { body: keeper.pendingPage(indexParameter(query.get("from") ?? "0")) };
       },
     },
     {
       method: "POST",
       path: PATH.attestationBatch,
       bodyBytes: BATCH_BYTES,
+      admit: (_, caller) => void expectProposer(caller),
       handle: async ({ body }, caller) => {
-        const { account } = expectValidator(caller);
-        expectMember(caller, signingStatus, seatOf(signingStatus.inOffice().committee.accounts, account) ?? 0);
-        expectToken(batches.take(account), "for batches of attestation records");
+        const cost = Math.max(1, body.length / PENDING_PAGE_BYTES);
+        expectToken(batches.take(expectProposer(caller), cost), "for batches of attestation records");
         return { body: await keeper.sign(body) };
       },
     },

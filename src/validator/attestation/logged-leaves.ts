@@ -2,23 +2,21 @@
  * Leaves of the newest batches on the ledger. A record can reach a member again after its batch: the machine repeats its request,
  * or members that have not read the batch still report it.
  */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
-import { decodeAttestationPayload } from "../../certificate/attestation-record.js";
-import { attestationLeaf } from "../../protocol/attestation-chain.js";
+import { leafOf, summaryOf } from "./record-summary.js";
 
 export class LoggedLeaves {
   /** By number: the leaves in hexadecimal, and the time of the newest record. */
   readonly #batches = new Map<number, { readonly leaves: ReadonlySet<string>; readonly issued: number }>();
 
   has(leaf: string): boolean {
-    return [...this.#batches.values()].some(({ leaves }) => leaves.has(leaf));
+    for (const { leaves } of this.#batches.values()) if (leaves.has(leaf)) return true;
+    return false;
   }
 
   /** @returns the time of the batch's newest record, seconds since 1970 */
   add(number: number, payloads: readonly Uint8Array[]): number {
-    const leaves = new Set(payloads.map((payload) => bytesToHex(attestationLeaf(payload))));
-    const issued = Math.max(0, ...payloads.map((payload) => decodeAttestationPayload(payload).issued));
+    const leaves = new Set(payloads.map(leafOf));
+    const issued = payloads.reduce((newest, payload) => Math.max(newest, summaryOf(payload).issued), 0);
     this.#batches.set(number, { leaves, issued });
     return issued;
   }

@@ -237,7 +237,9 @@ export class Inheritance {
     for (let offset: number | null = 0; offset !== null;) {
       const from: number = offset;
       const body = encodeSerialsRequest({ ceremony, offset: from });
-      const answer = decodeSerialsAnswer(await peers.post(seat, PATH.counters, body, signal, MAXIMUM_SERIALS_BYTES));
+      const answer = decodeSerialsAnswer(
+        await peers.post(seat, PATH.counters, body, signal, { maximumAnswerBytes: MAXIMUM_SERIALS_BYTES }),
+      );
       for (const record of answer.records) records.push(record);
       ({ next: offset, known } = answer);
       const goesOn = offset === null || (answer.records.length === MAXIMUM_SERIALS && offset === records.length);

@@ -14,9 +14,9 @@ const SIGNING: readonly string[] = [PATH.frostCommit, PATH.frostSign];
 export function countedPeers(peers: Peers, participation: Participation): Peers {
   return {
     ...peers,
-    async post(seat, path, body, signal, maximumAnswerBytes) {
+    async post(seat, path, body, signal, limits) {
       try {
-        const answer = await peers.post(seat, path, body, signal, maximumAnswerBytes);
+        const answer = await peers.post(seat, path, body, signal, limits);
         if (SIGNING.includes(path)) participation.count("signature", seat, true);
         return answer;
       } catch (error) {

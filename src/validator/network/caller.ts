@@ -60,7 +60,8 @@ export interface CallerOptions {
 }
 
 /** A route whose handler gets the caller. */
-export interface CalledRoute extends Omit<Route, "handle"> {
+export interface CalledRoute extends Omit<Route, "handle" | "admit"> {
+  readonly admit?: (peer: Peer, caller: Caller) => void;
   handle(exchange: Exchange, caller: Caller): ReturnType<Route["handle"]>;
 }
 
@@ -73,8 +74,9 @@ export function routesWithCaller(
   options: CallerOptions,
   onCall: (caller: Caller) => void = () => undefined,
 ): Route[] {
-  return routes.map((route) => ({
+  return routes.map(({ admit, ...route }) => ({
     ...route,
+    ...(admit && { admit: (peer: Peer) => admit(peer, callerOf(options, peer)) }),
     handle(exchange) {
       const caller = callerOf(options, exchange.peer);
       onCall(caller);

@@ -20,7 +20,7 @@ export interface Peers {
     path: string,
     body: Uint8Array,
     signal?: AbortSignal,
-    maximumAnswerBytes?: number,
+    limits?: { readonly maximumAnswerBytes?: number; readonly timeoutMilliseconds?: number },
   ): Promise<Uint8Array>;
   /** Gets `path` from a member. @throws SwarmkeepError of kind `network` or `refused` */
   get(
@@ -83,13 +83,13 @@ export function registeredPeers(
 
   return {
     seats: [...accounts.keys()].filter((seat) => seat !== own),
-    async post(seat, path, body, signal, maximumAnswerBytes) {
+    async post(seat, path, body, signal, limits) {
       const answer = await clientOf(seat).request({
         method: "POST",
         path,
         body,
         ...(signal === undefined ? {} : { signal }),
-        ...(maximumAnswerBytes === undefined ? {} : { maximumAnswerBytes }),
+        ...limits,
       });
       return answer.body;
     },

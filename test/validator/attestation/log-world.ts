@@ -4,12 +4,7 @@ import { join } from "node:path";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import {
-  type AttestationRecord,
-  attestationPayload,
-  decodeAttestationPayload,
-} from "../../../src/certificate/attestation-record.js";
-import { toBytes } from "../../../src/crypto/bytes.js";
+import { type AttestationRecord, decodeAttestationPayload } from "../../../src/certificate/attestation-record.js";
 import { commit, encodeScalar, g1 } from "../../../src/crypto/group.js";
 import { evaluate } from "../../../src/crypto/lagrange.js";
 import { Endpoint } from "../../../src/ledger/endpoint.js";
@@ -23,7 +18,6 @@ import { blstBls } from "../../../src/runtime/blst.js";
 import { type Clock, systemClock } from "../../../src/runtime/clock.js";
 import type { Journal } from "../../../src/runtime/journal.js";
 import { silentLogger } from "../../../src/runtime/log.js";
-import { KEY_TYPE } from "../../../src/statements/cose.js";
 import { SwarmkeepError } from "../../../src/statements/errors.js";
 import { quorumOf } from "../../../src/statements/quorum.js";
 import { BatchFiles } from "../../../src/validator/attestation/batch-files.js";
@@ -36,9 +30,11 @@ import type { MeshContext } from "../../../src/validator/mesh-context.js";
 import type { Peers } from "../../../src/validator/network/peers.js";
 import { SigningStatus } from "../../../src/validator/signing-status.js";
 import { withLog } from "../../contracts/attestation-log-fixture.js";
-import { GROUP_SECRET, PARAMETERS } from "../../contracts/mesh.js";
+import { GROUP_SECRET, PARAMETERS, SCOPES } from "../../contracts/mesh.js";
+import { BATCH, POLICY } from "../../contracts/shard-map-fixture.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
 import { scratchFolder, scratchJournal } from "../../runtime/scratch.js";
+import { payloadAt } from "./payloads.js";
 
 const SEATS = [1, 2, 3, 4] as const;
 const QUORUM = quorumOf(SEATS.length);
@@ -51,6 +47,9 @@ const hastyClock: Clock = {
   now: () => systemClock.now(),
   sleep: (milliseconds, signal) => systemClock.sleep(milliseconds / 20, signal),
 };
+
+/** 32 slots of 12 s. */
+export const EPOCH_SECONDS = 384;
 
 export type Answer = (path: string, body?: Uint8Array) => Promise<Uint8Array>;
 
@@ -79,6 +78,10 @@ export class LogMember {
 
   get deadlinesPath(): string {
     return join(this.#folder, "deadlines.cbor");
+  }
+
+  get journal(): Journal {
+    return this.#journal;
   }
 
   /** Opens the files, as after a start of the process. */
@@ -117,7 +120,7 @@ export class LogMember {
       office: () => ({ peers }),
       turnSeconds: 3,
       bls: blstBls,
-      clock: hastyClock,
+      clock: world.clock,
       log: silentLogger,
     });
   }
@@ -162,7 +165,9 @@ export class LogWorld {
   readonly address: string;
   readonly source: LedgerSource;
   readonly #served: Served;
-  #nonce = 0;
+  clock = hastyClock;
+  /** First blocks of Ethereum's epochs, once a test has begun these. */
+  readonly #checkpoints: number[] = [];
 
   private constructor({ mesh, log }: Awaited<ReturnType<typeof withLog>>, address: string, served: Served) {
     this.mesh = mesh;
@@ -173,10 +178,12 @@ export class LogWorld {
     this.source = new LedgerSource({ endpoints, ownNode: true, finalityBlocks: 1 });
   }
 
-  static async open(): Promise<LogWorld> {
+  /** @param clock of members' patience with each other */
+  static async open(clock = hastyClock): Promise<LogWorld> {
     const made = await withLog(await network.create());
     const served = await serve(made.mesh.on.provider);
     const world = new LogWorld(made, await made.log.getAddress(), served);
+    world.clock = clock;
     for (const seat of SEATS) {
       const member = new LogMember(world, seat, await scratchFolder());
       await member.start();
@@ -211,21 +218,7 @@ export class LogWorld {
 
   /** Creates the payload of a record that is valid now. */
   async record(rest: Partial<AttestationRecord> = {}): Promise<Uint8Array> {
-    const issued = await this.mesh.on.networkHelpers.time.latest();
-    return attestationPayload({
-      generation: 1,
-      index: 256,
-      key: { type: KEY_TYPE.ed25519, bytes: new Uint8Array(32).fill(1) },
-      kind: 1,
-      policy: new Uint8Array(32).fill(2),
-      nonce: toBytes(++this.#nonce, 32),
-      issued,
-      expires: issued + 30 * 86_400,
-      reason: 0,
-      detail: "",
-      measurements: new Uint8Array(32).fill(3),
-      ...rest,
-    });
+    return payloadAt(await this.mesh.on.networkHelpers.time.latest(), rest);
   }
 
   /** Has members sign a record, as if its machine had asked them. */
@@ -235,10 +228,25 @@ export class LogWorld {
     return payload;
   }
 
+  /** Has members sign many records. */
+  async attestAll(seats: readonly number[], payloads: readonly Uint8Array[]): Promise<void> {
+    await Promise.all(seats.flatMap((seat) => payloads.map((payload) => this.member(seat).pending.add(payload))));
+  }
+
+  /** Registers a further fleet. @returns the index of its first device */
+  async addFleet(devices: number): Promise<number> {
+    const { fleets, registrar } = this.mesh;
+    const base = Math.ceil(Number(await fleets.nextIndex()) / 256) * 256;
+    await fleets.connect(registrar).registerFleet(1, SCOPES, POLICY, BATCH.manifestRoot, base, devices);
+    await this.read();
+    return base;
+  }
+
   /** Lets some members read the chain, and do what is due. */
   async read(members: readonly LogMember[] = this.members): Promise<void> {
     await this.mesh.on.networkHelpers.mine();
-    const finalised = await this.source.finalised();
+    const checkpoint = this.#checkpoints.at(-3) ?? this.#checkpoints[0];
+    const finalised = await (checkpoint === undefined ? this.source.finalised() : this.source.block(checkpoint));
     const { mesh, source } = this;
     const contracts = ["anchor", "registry", "fleets", "revocations", "shards", "rotation", "ceremony", "groupKeys"];
     const addresses = Object.fromEntries(
@@ -249,7 +257,9 @@ export class LogWorld {
     const decode = eventDecoder({ ...addresses, ...none, attestations: this.address } as never);
     await Promise.all(
       members.map(async (member) => {
-        const logs = await source.logs([...followed, this.address], member.readBlock + 1, finalised.number);
+        const from = member.readBlock + 1;
+        const logs =
+          from > finalised.number ? [] : await source.logs([...followed, this.address], from, finalised.number);
         member.readBlock = finalised.number;
         for (const log of logs) member.projection.apply(decode(log));
         Object.assign(member.status, { finalised, office: member.projection.office });
@@ -266,6 +276,14 @@ export class LogWorld {
       await this.mesh.on.networkHelpers.time.increase(3);
     }
     await this.read(members);
+  }
+
+  /** Begins the next epoch of Ethereum, which finalises the first block of the last but one, and lets the members read that. */
+  async epoch(): Promise<void> {
+    const { time } = this.mesh.on.networkHelpers;
+    await time.increaseTo((Math.floor((await time.latest()) / EPOCH_SECONDS) + 1) * EPOCH_SECONDS);
+    this.#checkpoints.push(await time.latestBlock());
+    await this.read();
   }
 
   async send({ to, data }: Call): Promise<object> {
