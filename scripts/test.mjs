@@ -68,6 +68,7 @@ const LONG = new Set(
     "protocol/ceremony/model.test.ts",
     "protocol/ceremony/resharing.test.ts",
     "protocol/sortition.test.ts",
+    "validator/attestation/log-load.test.ts",
   ].map((path) => join("test", normalize(path))),
 );
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
