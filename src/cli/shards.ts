@@ -17,8 +17,7 @@ import { type Generator, countOf, generateShards } from "../operator/shards/shar
 import { type GeneratorTurn, type ShardEvent, generatorTurns, keepShards } from "../operator/shards/shard-service.js";
 import {
   invalidateShards,
-  limitDevice,
-  limitScope,
+  limitAfter,
   offerHolder,
   shortenShards,
   withdrawHolder,
@@ -363,9 +362,11 @@ async function limit(context: CommandContext, { fleet, scope, device, in: later 
     });
   }
   await withRegistrarOnLedger(context, async (on) => {
-    const until = (await blockTime(on.ledger.endpoint)) + seconds;
-    if (device !== undefined) await limitDevice(on, parseCount(device, "--device", MAXIMUM_INDEXES - 1), until);
-    else await limitScope(on, parseCount(fleet as string, "--fleet"), checkedScope(scope as string), until);
+    const target =
+      device === undefined
+        ? { fleetId: parseCount(fleet as string, "--fleet"), scope: checkedScope(scope as string) }
+        : { device: parseCount(device, "--device", MAXIMUM_INDEXES - 1) };
+    const until = await limitAfter(on, target, seconds);
     const who = device === undefined ? `devices in ${scope}` : `device ${device}`;
     context.print(
       { fleet, scope, device, until: when(until) },

@@ -11,6 +11,7 @@ import { Refusal } from "../certificate/refusal.js";
 import { isSameKey } from "../certificate/same-key.js";
 import { PATH } from "../protocol/api.js";
 import { GatherError } from "../protocol/gather.js";
+import { readIfPresent } from "../runtime/atomic-file.js";
 import { type Clock, seconds, systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { COSE_ALG, type GroupAlgorithm, type KeyType, type RevocationReason } from "../statements/cose.js";
@@ -119,7 +120,7 @@ export interface Agent {
    * @param account ledger account, 20 bytes
    */
   stand(account: Uint8Array, options?: AskOptions): Promise<SignedAdmission>;
-  /** Revokes this device permanently: the swarm signs the revocation, and validators submit it to the ledger. */
+  /** Revokes this device permanently: the swarm signs the revocation, and validators submit it to the ledger. Erases its shards. */
   revoke(reason: RevocationReason, options?: AskOptions): Promise<void>;
   /** Returns the newest head of the revocation list, verified. */
   head(signal?: AbortSignal): Promise<SignedDrlHead>;
@@ -237,10 +238,18 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     const all = [...new Set((names ?? others).map((name) => name.toLowerCase()))].sort();
     return { want: x509 === true || (names?.length ?? 0) > 0 ? "needed" : "wanted", names: all };
   };
+  /** Returns the shards if the device has ever used them: others do not load their code. */
+  const usedShards = async (): Promise<DeviceShards | undefined> =>
+    (await readIfPresent(store.folder.file("shard-map.cbor"))) === undefined ? undefined : agent.shards();
+  /** The code `revoked` also stands for a hold. The request for a map tells them apart, and erases after a revocation. */
+  const checkShards = async (signal: AbortSignal | undefined): Promise<void> => {
+    await (await usedShards())?.map(signal && { signal }).catch(() => undefined);
+  };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
     try {
       return await obtainCertificate(context, terms);
     } catch (error) {
+      if (error instanceof SwarmkeepError && error.code === "revoked") await checkShards(terms.signal);
       if (!(error instanceof SwarmkeepError) || !TO_BE_JUDGED.has(error.code)) throw error;
       const { obtainAttestedCertificate } = await import("./attested-issuance.js");
       const head = (): Promise<SignedDrlHead> => agent.head(terms.signal);
@@ -328,6 +337,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const signer = current === undefined ? keystore.identity : await keystore.find(decodeCertificate(current).key);
       const { attempts = DEFAULT_ATTEMPTS, signal } = given;
       await revokeSelf(context, { signer, certificate: current, reason, attempts, signal });
+      await (await usedShards())?.erase();
     },
 
     async stand(account, given = {}) {
@@ -369,6 +379,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       } catch (error) {
         // The refusal's own advice is for verifiers.
         if (index !== provisioning.index || !(error instanceof Refusal) || error.code !== "revoked") throw error;
+        await checkShards(signal);
         const advice =
           "If its machine failed an attestation or missed one, repair it and run `swarmkeep device renew`. Otherwise ask the fleet's registrar.";
         throw new Refusal("revoked", error.message, { advice, cause: error });

@@ -12,7 +12,7 @@ export interface ShardStanding {
   /** @throws SwarmkeepError `revoked`, `on-hold` or `map-limited` while an exclusion is recorded */
   expectGood(): Promise<void>;
   record(exclusion: Exclusion): Promise<void>;
-  /** Ends the exclusion: the swarm has signed a map for this device again. */
+  /** Ends a hold or a limit: the swarm has signed a map for this device again. */
   clear(): Promise<void>;
 }
 
@@ -24,22 +24,29 @@ export function shardStanding(path: string, index: number, erased: readonly stri
   const eraseAfter = async (exclusion: Exclusion): Promise<void> => {
     if (exclusion === "revoked") for (const file of erased) await eraseFile(file);
   };
+  const recorded = async (): Promise<Exclusion | undefined> => {
+    const content = await readIfPresent(path);
+    if (content === undefined) return undefined;
+    const text = new TextDecoder().decode(content).trim();
+    // A damaged file stops the device and erases nothing.
+    return EXCLUSIONS.find((one) => one === text) ?? "held";
+  };
   return {
     async expectGood() {
-      const content = await readIfPresent(path);
-      if (content === undefined) return;
-      const text = new TextDecoder().decode(content).trim();
-      // A damaged file stops the device and erases nothing.
-      const exclusion = EXCLUSIONS.find((one) => one === text) ?? "held";
+      const exclusion = await recorded();
+      if (exclusion === undefined) return;
       // Completes an erasure that a crash interrupted.
       await eraseAfter(exclusion);
       throw excluded(index, exclusion);
     },
     async record(exclusion) {
-      await writeAtomically(path, `${exclusion}\n`);
+      if ((await recorded()) !== "revoked") await writeAtomically(path, `${exclusion}\n`);
       await eraseAfter(exclusion);
     },
-    clear: () => eraseFile(path),
+    async clear() {
+      // Members sign maps for a device that has revoked itself until that is final on the ledger.
+      if ((await recorded()) !== "revoked") await eraseFile(path);
+    },
   };
 }
 

@@ -37,7 +37,7 @@ import { messageDigest, verifyOnce } from "../../src/shards/one-time-keys.js";
 import { holdersOf } from "../../src/shards/placement.js";
 import { sealRoot, sealedRootId } from "../../src/shards/sealed-root.js";
 import { SCHEME } from "../../src/shards/splitting.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { KEY_TYPE, REVOCATION_REASON } from "../../src/statements/cose.js";
 import { statementDigest } from "../../src/statements/eip712.js";
 import { openPackStore } from "../../src/store/pack-store.js";
 import type { ShardStore } from "../../src/store/shard-store.js";
@@ -322,6 +322,28 @@ describe("a device and the holders of its shards", () => {
     await expectFailure(shards.signOnce(DIGEST), "revoked");
     expect(await hasShards()).to.equal(false);
     await expectFailure(seed(true), "revoked");
+  });
+
+  for (const [name, learn] of [
+    ["a renewal", () => expectFailure(device.agent.renew(), "revoked")],
+    ["a proof", () => expectFailure(device.agent.drlProof(), "revoked")],
+  ] as const) {
+    it(`erases its shards when ${name} shows that it is revoked`, async () => {
+      await rotate(1);
+      await seed();
+      list({ revoked: 2n });
+      tls.mesh.revoked.add(INDEX);
+      await learn();
+      expect(await hasShards()).to.equal(false);
+    });
+  }
+
+  it("erases its shards when it revokes itself, and stops before members have read that", async () => {
+    await rotate(1);
+    await seed();
+    await device.agent.revoke(REVOCATION_REASON.cessationOfOperation);
+    expect(await hasShards()).to.equal(false);
+    await expectFailure(seed(), "revoked");
   });
 
   it("stops while it is held, erases nothing, and continues with its next key after the release", async () => {

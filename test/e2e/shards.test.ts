@@ -92,6 +92,8 @@ describe("keys in shards in a swarm of processes", function () {
     const root = /--root ([0-9a-f]{64})/.exec(signed)?.[1] ?? "";
     const verify = ["shards", "verify", file("firmware"), "--signature", file("signature"), "--root", root];
     expect(await succeed(verify)).to.contain("key 0 of 4");
+    const onMesh = await succeed([...verify.slice(0, -2), "--mesh", mesh.meshFile]);
+    expect(onMesh).to.contain(`device       ${fleet.batch.facts.base} of fleet ${fleetId}`);
     const iv = await succeed(own("iv", file("firmware"), "--offline"));
     expect(iv).to.match(/^[0-9a-f]{32}$/);
     await succeed(own("seal", file("firmware"), "--out", file("sealed"), "--offline"));
@@ -171,7 +173,8 @@ describe("keys in shards in a swarm of processes", function () {
       return ((word >> BigInt(index % 256)) & 1n) === 1n ? true : undefined;
     });
     await read();
-    await rm(join(device, "shards.cbor"));
+    expect(await readdir(device)).to.not.include("shards.cbor");
+    await rm(join(device, "shard-exclusion"));
     expect(await refused(own("reconstruct"), "revoked")).to.contain("a revocation is permanent");
     const again = await succeed(["revoke", "--data", registrar, "--index", String(index)]);
     expect(again.trim(), "asked for again it costs nothing").to.equal(`before       ${index}: already revoked`);

@@ -6,6 +6,7 @@ import { expect } from "chai";
 import { getBytes } from "ethers";
 
 import { type SignerOptions, verifyDeviceSignature } from "../../src/ledger/index.js";
+import { DeadlineTable } from "../../src/protocol/attestation-deadlines.js";
 import { formatMeshFile } from "../../src/runtime/mesh-file.js";
 import {
   type OneTimeSignature,
@@ -13,8 +14,9 @@ import {
   encodeOneTimeSignature,
 } from "../../src/shards/one-time-keys.js";
 import { expectSentence, swarmkeep } from "../cli/command-line.js";
+import { deployLog, enforce, logDeadlines } from "../contracts/attestation-log-fixture.js";
 import { type Mesh, SCOPES, connection, word } from "../contracts/mesh.js";
-import { revoke } from "../contracts/move-fixture.js";
+import { move, register, revoke } from "../contracts/move-fixture.js";
 import { BATCH, POLICY, withFleet } from "../contracts/shard-map-fixture.js";
 import { expectFailure } from "../device/device-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
@@ -84,6 +86,18 @@ describe("a one-time signature against the mesh", function () {
     expect(await expectFailure(verify(first), "revoked")).to.have.nested.property("details.exclusion", "revoked");
   });
 
+  it("is refused while its device is held because of its attestation", async () => {
+    const log = await deployLog(mesh);
+    await log.connect(mesh.registrar).changePolicy(1, "0x821901");
+    const now = await time.latest();
+    const failed = new DeadlineTable().after([{ index: DEVICE, fleetId: 1, term: 1, issued: now, deadline: now }]);
+    await logDeadlines(mesh, log, failed);
+    await enforce(mesh, log, failed);
+    const [anchor, attestationLog] = [await mesh.anchor.getAddress(), await log.getAddress()];
+    const on = { anchor, attestationLog, provider: connection.ethers.provider };
+    await expectFailure(verifyDeviceSignature(first, DIGEST, on), "on-hold");
+  });
+
   it("is refused under the versions from which its device is excluded, also after a later limit", async () => {
     await shards().limitDevice(BATCH, DEVICE, (await time.latest()) + 100);
     await verify(first);
@@ -111,6 +125,20 @@ describe("a one-time signature against the mesh", function () {
   it("is refused under an invalidated version", async () => {
     await shards().invalidate(1, 0, 1);
     await expectFailure(verify(first), "map-invalid");
+  });
+
+  it("keeps its verdict after a move, also under versions that were not copied", async () => {
+    await shards().limitDevice(BATCH, DEVICE, await time.latest());
+    const later = [];
+    for (const version of [2, 3, 4, 5]) later.push(await postSigningDevice(mesh, { version }));
+    const [invalidated, left, , copied] = later as [OneTimeSignature, OneTimeSignature, unknown, OneTimeSignature];
+    await shards().invalidate(1, 0, 2);
+    for (let i = 0; i < 6; i++) await register(mesh, i);
+    await move(mesh);
+    await expectFailure(verify(first), "map-limited");
+    await expectFailure(verify(invalidated), "map-invalid");
+    expect(await verify(left)).to.include({ version: 3, status: "ended" });
+    expect(await verify(copied)).to.include({ version: 5, status: "active" });
   });
 
   it("by the command: is good until the device is revoked, which a bare root does not show and says so", async () => {

@@ -7,7 +7,7 @@ import { hexlify } from "ethers";
 import { parseEndpoint } from "../../net/endpoint.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import type { MapName } from "../../protocol/shards.js";
-import type { MeshLedger } from "../ledger.js";
+import { type MeshLedger, blockTime } from "../ledger.js";
 import { batchOfDevice } from "../fleets/registrar.js";
 
 export interface RegistrarOnLedger {
@@ -40,7 +40,7 @@ export function shortenShards(
 }
 
 /** Excludes devices in a scope after `until`, for versions that began before. */
-export function limitScope(
+function limitScope(
   { ledger, sender }: RegistrarOnLedger,
   fleetId: number,
   scope: string,
@@ -51,14 +51,31 @@ export function limitScope(
 }
 
 /** Excludes one device, like `limitScope`. */
-export async function limitDevice(
-  { ledger, sender }: RegistrarOnLedger,
-  index: number,
-  until: number,
-): Promise<Receipt> {
+async function limitDevice({ ledger, sender }: RegistrarOnLedger, index: number, until: number): Promise<Receipt> {
   const batch = await batchOfDevice(ledger, index);
   const data = ledger.contracts.shards.interface.encodeFunctionData("limitDevice", [batch, index, until]);
   return sender.send({ to: ledger.addresses.shards, data, action: "limit a device" });
+}
+
+/**
+ * Excludes a device, or a fleet's devices in a scope, after some seconds, and returns that time. Repeats the limit if a
+ * daemon has meanwhile begun a version after it, to which it would not apply.
+ */
+export async function limitAfter(
+  on: RegistrarOnLedger,
+  target: { readonly device: number } | { readonly fleetId: number; readonly scope: string },
+  seconds: number,
+): Promise<number> {
+  const { endpoint, contracts } = on.ledger;
+  const fleetId = "device" in target ? (await batchOfDevice(on.ledger, target.device)).fleetId : target.fleetId;
+  for (;;) {
+    const until = (await blockTime(endpoint)) + seconds;
+    await ("device" in target
+      ? limitDevice(on, target.device, until)
+      : limitScope(on, target.fleetId, target.scope, until));
+    const { terms } = await contracts.shards.mapOf(fleetId, 0, await contracts.shards.latestVersion(fleetId, 0));
+    if (terms.validFrom < until || terms.validFrom > (await blockTime(endpoint))) return until;
+  }
 }
 
 /**

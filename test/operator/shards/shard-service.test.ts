@@ -4,12 +4,14 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import type { Call, TransactionSender } from "../../../src/ledger/sender.js";
 import { SharedSender } from "../../../src/ledger/shared-sender.js";
 import { openRegistrarFolder } from "../../../src/operator/fleets/registrar-folder.js";
-import { withLedger } from "../../../src/operator/ledger.js";
+import { withLedger, withSender } from "../../../src/operator/ledger.js";
 import { type Run, readRun, saveRun } from "../../../src/operator/shards/shard-folder.js";
 import { type GeneratorTurn, type ShardEvent, keepShards } from "../../../src/operator/shards/shard-service.js";
 import { FIRST_ORDER, type OrderChanges, nextOrder, orderOfRun } from "../../../src/operator/shards/shard-settings.js";
+import { limitAfter } from "../../../src/operator/shards/shard-terms.js";
 import { systemClock } from "../../../src/runtime/clock.js";
 import { takeLock } from "../../../src/runtime/lock.js";
 import { SCHEME } from "../../../src/shards/splitting.js";
@@ -161,6 +163,19 @@ describe("the daemon of a fleet's shards", function () {
     expect((await shards().mapOf(1, 0, 1)).invalidated).to.equal(true);
     expect(await shards().latestVersion(1, 0)).to.equal(2n);
     expect(await readdir(join(writing, "..")), "its next turn removes it").to.not.include(".run.json.0123456789ab.tmp");
+  });
+
+  it("does not overtake a limit with a version that begins while the limit waits for its turn", async () => {
+    await world.generate(SMALL);
+    const overtaking = [() => world.mesh.on.networkHelpers.time.increase(10).then(() => world.generate(SMALL))];
+    const until = await withLedger(world.file, (ledger) =>
+      withSender(ledger.endpoint, REGISTRAR, (own) => {
+        const send = async (call: Call) => (await overtaking.shift()?.(), own.send(call));
+        return limitAfter({ ledger, sender: { send } as TransactionSender }, { device: 1 }, 1);
+      }),
+    );
+    expect(await shards().deviceLimit(1, 1)).to.equal(BigInt(until));
+    expect(until).to.be.above(Number((await shards().mapOf(1, 0, 2)).terms.validFrom));
   });
 
   it("creates one version with two daemons of a fleet, while a command has the folder's lock", async () => {
