@@ -69,7 +69,11 @@ contract CustodyAccount is ICustodyAccount, Account, ERC7739, ERC7821, ERC721Hol
     function _rawSignatureValidation(bytes32 hash, bytes calldata signature) internal view override returns (bool) {
         if (signature.length != SIGNATURE_LENGTH) return false;
         BLS12381.G2Point memory point = abi.decode(signature, (BLS12381.G2Point));
-        return BLS12381.verify(owner(), hash, "BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_", point);
+        // Wallets estimate gas with a stub of arbitrary bytes. It must be refused without a revert, and for the gas of a
+        // real signature, so another point is verified in its place.
+        bool isPoint = !BLS12381.isInfinity(point) && BLS12381.isOnCurve(point);
+        if (!isPoint) point = BLS12381.generatorOfG2();
+        return BLS12381.verify(owner(), hash, "BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_", point) && isPoint;
     }
 
     /// @inheritdoc ERC7821

@@ -44,6 +44,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
     Move private _move;
 
     uint64 private immutable _deployedIn = uint64(block.number);
+    address private immutable _deployer = msg.sender;
 
     constructor(ITrustAnchor anchor_) MeshContract(anchor_, anchor_.meshId(), anchor_.predecessor()) {}
 
@@ -104,6 +105,10 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (_term().epoch != 0) revert IAdoption.MoveOver();
         if (anchor.start() == 0) revert ITrustAnchor.GenesisMissing();
         Office memory last = IGroupKeys(_predecessor).office();
+        // No transaction can compare all records, so the caller chooses a time at which the copy is current.
+        if (msg.sender != _deployer && IGroupKeys(_predecessor).seatOf(msg.sender) == 0) {
+            revert NotDeployerOrMember(msg.sender, _deployer);
+        }
         // A reversion at the predecessor would come too late: the failed committee would already be in office here.
         if (IGroupKeys(_predecessor).inProbation()) revert PredecessorBusy(0);
         _requireIdleCeremony(anchor.predecessor().ceremony());

@@ -20,6 +20,8 @@ contract RevocationList is IRevocationList, Adoption {
     /// @dev Bit c for each CRLReason c of a final revocation. {hold} is for certificateHold (6).
     uint256 private constant FINAL_REASONS =
         (1 << 0) | (1 << 1) | (1 << 3) | (1 << 4) | (1 << 5) | (1 << 9) | (1 << 10);
+    /// @dev Words of uncopied devices that the transaction of the move revokes, for some 25,000 gas each.
+    uint256 private constant WORDS_AT_MOVE = 64;
 
     /// @inheritdoc IRevocationList
     IFleetRegistry public immutable fleets;
@@ -32,6 +34,11 @@ contract RevocationList is IRevocationList, Adoption {
     Checkpoint private _checkpoint;
     /// @dev All words below this one were copied.
     uint32 private _adoptedWords;
+    /// @dev Words of uncopied devices that were revoked, and the predecessor's next index at the move.
+    uint32 private _uncopiedWords;
+    uint64 private _uncopiedEnd;
+    /// @inheritdoc IRevocationList
+    mapping(uint32 word => uint256 bits) public adoptedHolds;
 
     constructor(
         ITrustAnchor anchor_,
@@ -68,10 +75,9 @@ contract RevocationList is IRevocationList, Adoption {
         if (first >= last) return;
         IRevocationList predecessor = IRevocationList(_predecessor);
         uint256[] memory bits = predecessor.effectiveRange(first, uint32(last - first));
-        bool isMoved = _hasOffice();
         // Keys that were replaced since the move remain in office at the predecessor: a thief could revoke every device
         // there.
-        if (isMoved && !_isOfSameKeys()) revert MoveOver();
+        if (_hasOffice() && !_isOfSameKeys()) revert MoveOver();
         bytes memory revocations = RevocationEntries.reserve(bits.length);
         bytes memory holds = RevocationEntries.reserve(bits.length);
 
@@ -83,9 +89,10 @@ contract RevocationList is IRevocationList, Adoption {
                 revoked[word] |= added;
                 RevocationEntries.append(revocations, word, added);
             }
-            // After the move registrars release devices here: copying old holds again would undo that.
-            added = isMoved ? 0 : predecessor.held(word) & ~held[word];
+            // Each hold is copied once: after the move registrars release devices here.
+            added = predecessor.held(word) & ~adoptedHolds[word];
             if (added != 0) {
+                adoptedHolds[word] |= added;
                 held[word] |= added;
                 RevocationEntries.append(holds, word, added);
             }
@@ -93,6 +100,13 @@ contract RevocationList is IRevocationList, Adoption {
         if (first <= _adoptedWords && last > _adoptedWords) _adoptedWords = uint32(last);
         if (revocations.length != 0) emit Revoked(0, 0, revocations);
         if (holds.length != 0) emit Held(0, address(0), holds);
+    }
+
+    /// @inheritdoc IRevocationList
+    function revokeUncopied(uint32 count) external {
+        _requireSuccessor();
+
+        _revokeUncopied(count);
     }
 
     /// @inheritdoc IAdoption
@@ -104,6 +118,8 @@ contract RevocationList is IRevocationList, Adoption {
         // Numbers of heads and checkpoints continue after a move.
         _head = IRevocationList(_predecessor).latestHead();
         _checkpoint = IRevocationList(_predecessor).latestCheckpoint();
+        _uncopiedEnd = IRevocationList(_predecessor).fleets().nextIndex();
+        _revokeUncopied(WORDS_AT_MOVE);
     }
 
     /// @inheritdoc IRevocationList
@@ -150,6 +166,15 @@ contract RevocationList is IRevocationList, Adoption {
     }
 
     /// @inheritdoc IRevocationList
+    function uncopied() public view returns (uint64 next, uint64 end) {
+        uint256 copied = _wordsToAdopt();
+        // Until the first batch is known, any batch may still be copied.
+        if (copied == 0) return (0, 0);
+        end = _hasOffice() ? _uncopiedEnd : IRevocationList(_predecessor).fleets().nextIndex();
+        next = uint64(Math.min((copied + _uncopiedWords) * WORD_BITS, end));
+    }
+
+    /// @inheritdoc IRevocationList
     function effective(uint32 word) public view returns (uint256) {
         return revoked[word] | held[word];
     }
@@ -188,6 +213,23 @@ contract RevocationList is IRevocationList, Adoption {
 
     function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
         return otherAnchor.revocations();
+    }
+
+    /// @dev A word is done with one write, since the next batch at the predecessor begins in another.
+    function _revokeUncopied(uint256 most) private {
+        (uint256 next, uint256 end) = uncopied();
+        uint256 count = Math.min(most, Math.ceilDiv(end - next, WORD_BITS));
+        if (count == 0) return;
+        bytes memory entries = RevocationEntries.reserve(count);
+
+        for (uint256 i = 0; i < count; i++) {
+            uint256 base = next + i * WORD_BITS;
+            uint256 mask = type(uint256).max >> (WORD_BITS - Math.min(end - base, WORD_BITS));
+            revoked[uint32(base / WORD_BITS)] |= mask;
+            RevocationEntries.append(entries, uint32(base / WORD_BITS), mask);
+        }
+        _uncopiedWords += uint32(count);
+        emit Revoked(0, 0, entries);
     }
 
     function _isOfSameKeys() private view returns (bool) {

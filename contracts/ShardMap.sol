@@ -37,6 +37,8 @@ contract ShardMap is IShardMap, Adoption {
     /// @dev Separate from the record, so that a rotation need not write it.
     mapping(uint64 fleetId => mapping(uint64 subject => mapping(uint32 version => bool invalidated)))
         private _invalidated;
+    /// @inheritdoc IShardMap
+    mapping(uint64 fleetId => mapping(uint64 subject => uint32 version)) public adoptedVersion;
 
     constructor(
         ITrustAnchor anchor_,
@@ -100,8 +102,7 @@ contract ShardMap is IShardMap, Adoption {
         _requireRegistrar(fleetId, false);
         _requireVersion(fleetId, subject, version);
 
-        _invalidated[fleetId][subject][version] = true;
-        emit MapInvalidated(fleetId, subject, version);
+        _invalidate(fleetId, subject, version);
     }
 
     /// @inheritdoc IShardMap
@@ -159,22 +160,12 @@ contract ShardMap is IShardMap, Adoption {
 
     /// @inheritdoc IShardMap
     function adopt(uint64 fleetId, uint64[] calldata subjects) external {
-        _requireAdopting();
+        _requireSuccessor();
         _registrarOf(fleetId);
-        IShardMap predecessor = IShardMap(_predecessor);
+        bool isMoved = _hasOffice();
         for (uint256 i = 0; i < subjects.length; i++) {
-            uint64 subject = subjects[i];
-            uint32 latest = predecessor.latestVersion(fleetId, subject);
-            if (latest == 0) revert NoSuchVersion(fleetId, subject, latest);
-
-            // The previous version may be in its grace period, or serve until the newest begins.
-            for (uint32 version = latest > 1 ? latest - 1 : latest; version <= latest; version++) {
-                (Map memory map, bytes32 holdersHash, bool invalidated) = predecessor.mapOf(fleetId, subject, version);
-                _records[fleetId][subject][version] = Record({map: map, holdersHash: holdersHash});
-                if (invalidated) _invalidated[fleetId][subject][version] = true;
-            }
-            _latestVersion[fleetId][subject] = latest;
-            emit MapAdopted(fleetId, subject, latest);
+            if (isMoved) _adoptRestrictions(fleetId, subjects[i]);
+            else _adoptVersions(fleetId, subjects[i]);
         }
     }
 
@@ -227,6 +218,60 @@ contract ShardMap is IShardMap, Adoption {
     /// @dev Whether the fleet was copied from the predecessor, where another tenant's fleet may have the same number.
     function _isAdopted(uint64 fleetId) private view returns (bool) {
         return _predecessor != address(0) && fleetId <= fleets.adoptedFleets();
+    }
+
+    function _adoptVersions(uint64 fleetId, uint64 subject) private {
+        uint32 latest = IShardMap(_predecessor).latestVersion(fleetId, subject);
+        if (latest == 0) revert NoSuchVersion(fleetId, subject, latest);
+        uint32 copied = adoptedVersion[fleetId][subject];
+        uint32 oldest = _oldestCopied(latest);
+
+        // Versions of an earlier copy end here once they are not among the newest two: they are not followed any more.
+        for (uint32 version = _oldestCopied(copied); version <= copied && version < oldest; version++) {
+            _invalidate(fleetId, subject, version);
+        }
+        for (uint32 version = oldest; version <= latest; version++) {
+            (Map memory map, bytes32 holdersHash, bool invalidated) = _formerMap(fleetId, subject, version);
+            _records[fleetId][subject][version] = Record({map: map, holdersHash: holdersHash});
+            if (invalidated) _invalidated[fleetId][subject][version] = true;
+        }
+        _latestVersion[fleetId][subject] = latest;
+        adoptedVersion[fleetId][subject] = latest;
+        emit MapAdopted(fleetId, subject, latest);
+    }
+
+    /// @dev Only copied versions: a later number means different versions here and at the predecessor. Emits the events
+    /// of the changes, since readers ignore the predecessor's after the move.
+    function _adoptRestrictions(uint64 fleetId, uint64 subject) private {
+        uint32 copied = adoptedVersion[fleetId][subject];
+        for (uint32 version = _oldestCopied(copied); version <= copied; version++) {
+            (Map memory former, , bool invalidated) = _formerMap(fleetId, subject, version);
+            Map storage map = _records[fleetId][subject][version].map;
+            if (former.validUntil < map.validUntil || former.graceSeconds < map.graceSeconds) {
+                if (former.validUntil < map.validUntil) map.validUntil = former.validUntil;
+                if (former.graceSeconds < map.graceSeconds) map.graceSeconds = former.graceSeconds;
+                emit MapShortened(fleetId, subject, version, map.validUntil, map.graceSeconds);
+            }
+            if (invalidated && !_invalidated[fleetId][subject][version]) _invalidate(fleetId, subject, version);
+        }
+    }
+
+    /// @dev The previous version may be in its grace period, or serve until the newest begins.
+    function _oldestCopied(uint32 newest) private pure returns (uint32) {
+        return newest > 1 ? newest - 1 : 1;
+    }
+
+    function _formerMap(
+        uint64 fleetId,
+        uint64 subject,
+        uint32 version
+    ) private view returns (Map memory, bytes32, bool) {
+        return IShardMap(_predecessor).mapOf(fleetId, subject, version);
+    }
+
+    function _invalidate(uint64 fleetId, uint64 subject, uint32 version) private {
+        _invalidated[fleetId][subject][version] = true;
+        emit MapInvalidated(fleetId, subject, version);
     }
 
     function _postVersion(uint64 fleetId, uint64 subject, Map calldata map, bytes calldata holders) private {

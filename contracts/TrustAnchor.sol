@@ -109,7 +109,7 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
     /// @inheritdoc ITrustAnchor
     function release() external pure returns (uint256) {
-        return 2;
+        return 3;
     }
 
     /// @inheritdoc ITrustAnchor

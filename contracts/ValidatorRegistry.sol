@@ -49,6 +49,9 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     /// @dev Number of the predecessor's candidates that were processed, and of those that it had when copying began.
     uint64 private _adopted;
     uint64 private _adoptionEnd;
+    /// @dev End of the term for an offence that was judged here, if there is a predecessor. A copied term must not
+    /// protect the stake here: an offender could buy one with the rest of its former stake.
+    mapping(address account => uint64 until) private _sentencedUntil;
 
     constructor(ITrustAnchor anchor_, IGroupKeys groupKeys_) SwarmGoverned(anchor_, groupKeys_) {}
 
@@ -68,23 +71,25 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
         _adopted = next + uint64(positions.length);
         address[] memory accounts = predecessor.candidatesAt(positions);
-        for (uint256 i = 0; i < accounts.length; i++) {
-            Validator memory known = predecessor.validator(accounts[i]);
-            if (known.state != State.Admitted && known.state != State.Active) continue;
-            Validator storage candidate = _addCandidate(accounts[i], known.operator);
-            candidate.isDevice = known.isDevice;
-            if (known.jailedUntil == 0) continue;
-            candidate.jailedUntil = known.jailedUntil;
-            emit Jailed(accounts[i], known.jailedUntil);
-        }
+        for (uint256 i = 0; i < accounts.length; i++) _adoptCandidate(accounts[i], true);
+    }
+
+    /// @inheritdoc IValidatorRegistry
+    function adoptAgain(address[] calldata accounts) external {
+        _requireSuccessor();
+
+        for (uint256 i = 0; i < accounts.length; i++) _adoptCandidate(accounts[i], false);
     }
 
     /// @inheritdoc IAdoption
-    function closeAdoption() external view {
+    function closeAdoption() external {
         _requireCaller(address(groupKeys));
         if (_adoptionEnd == 0 || _adopted < _adoptionEnd) {
             revert AdoptionIncomplete(address(this), _adopted, IValidatorRegistry(_predecessor).candidateCount());
         }
+
+        address[] memory committee = groupKeys.committee();
+        for (uint256 i = 0; i < committee.length; i++) _adoptCandidate(committee[i], true);
     }
 
     /// @inheritdoc IValidatorRegistry
@@ -220,13 +225,13 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     function reportEquivocation(Equivocation calldata shown) external nonReentrant returns (uint256 burnt) {
         uint256 gasBefore = gasleft();
         address account = _tlsPinOwner[_judge(shown)];
-        uint64 jailedUntil = _validators[account].jailedUntil;
+        uint64 jailedUntil = _predecessor == address(0) ? _validators[account].jailedUntil : _sentencedUntil[account];
         if (block.timestamp <= jailedUntil) revert AlreadyJailed(account, jailedUntil);
         uint256 lost = account == address(0) ? 0 : _slash(account, Offence.Equivocation);
         if (lost == 0) revert NothingAtStake(account);
         uint64 until = uint64(block.timestamp) + anchor.parameters().unbondingSeconds;
-        _validators[account].jailedUntil = until;
-        emit Jailed(account, until);
+        if (_predecessor != address(0)) _sentencedUntil[account] = until;
+        _jail(account, until);
 
         // Paid at the base fee, which the chain burns: nobody recovers stake by reporting itself. Gas estimation runs
         // with a base fee of 0 and must take the same steps, hence the minimum of 1. Contracts are not paid for
@@ -312,6 +317,48 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
     function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
         return otherAnchor.registry();
+    }
+
+    /// @dev Copies a candidate that is unknown here, or else a later jail term.
+    /// @param isListed Whether the caller has the account from the predecessor, and not from the sender.
+    function _adoptCandidate(address account, bool isListed) private {
+        Validator memory known = IValidatorRegistry(_predecessor).validator(account);
+        if (_validators[account].state != State.None) {
+            // A term that is over may have ended here by {unjail}.
+            if (known.jailedUntil > block.timestamp && _isFromBeforeMove(known.jailedUntil)) {
+                _jail(account, known.jailedUntil);
+            }
+            return;
+        }
+        bool isStaying = known.state == State.Admitted || known.state == State.Active;
+        // An exiting member stays in office, and the move may need it.
+        bool isCopied = (isListed && isStaying) || _isInFormerOffice(account);
+        if (!isCopied || candidateOf[known.operator] != address(0)) return;
+
+        _addCandidate(account, known.operator).isDevice = known.isDevice;
+        _jail(account, known.jailedUntil);
+    }
+
+    /// @dev After the move, ceremonies at the predecessor admit nobody here. The caller {closeAdoption} is still part
+    /// of the move.
+    function _isInFormerOffice(address account) private view returns (bool) {
+        if (_hasOffice()) return msg.sender == address(groupKeys) && account != address(0);
+        return IGroupKeys(anchor.predecessor().groupKeys()).seatOf(account) != 0;
+    }
+
+    /// @dev Whether a term at the predecessor can be for an offence before the move: its evidence counts for one
+    /// unbonding time, and the term lasts another. The predecessor does not know of TLS keys that were replaced here,
+    /// so a thief of one could otherwise keep its owner in jail.
+    function _isFromBeforeMove(uint64 until) private view returns (bool) {
+        uint256 moved = groupKeys.move().time;
+        return moved == 0 || until <= moved + 2 * uint256(anchor.predecessor().parameters().unbondingSeconds);
+    }
+
+    /// @dev Never shortens a term.
+    function _jail(address account, uint64 until) private {
+        if (until <= _validators[account].jailedUntil) return;
+        _validators[account].jailedUntil = until;
+        emit Jailed(account, until);
     }
 
     /// @dev Starts unbonding of an account that no seat binds. None can bind it again, since exiting accounts get no

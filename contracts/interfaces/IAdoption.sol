@@ -5,7 +5,8 @@ pragma solidity ^0.8.37;
 /// 3.9)
 /// @notice Copying starts once the swarm has named this deployment as the successor, and ends when it takes over the
 /// office ({IGroupKeys-takeOver}). Any account may copy, in parts that fit into a transaction. The first part fixes how
-/// much is copied, so that later writes at the predecessor cannot delay the move.
+/// much is copied, so that later writes at the predecessor cannot delay the move. Revocations, holds, restrictions of
+/// shard maps and jail terms can be copied after the move too.
 interface IAdoption {
     /// @notice The mesh does not move here: the predecessor's anchor names another successor or none, or there is no
     /// predecessor.

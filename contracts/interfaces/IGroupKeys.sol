@@ -88,6 +88,9 @@ interface IGroupKeys {
     /// @notice `eligible` members of the committee in office have registered here with enough stake; `needed` are
     /// required.
     error TooFewStaked(uint256 eligible, uint256 needed);
+    /// @notice Only `deployer`, which deployed these contracts, and members in office can complete the move, not
+    /// `caller`.
+    error NotDeployerOrMember(address caller, address deployer);
 
     /// @notice Puts a committee into office. Only the key ceremony may call it, after the committee has proved by a
     /// signature that it holds the keys.
@@ -98,8 +101,9 @@ interface IGroupKeys {
     function revertOffice() external;
 
     /// @notice Moves the mesh here, permanently: the committee in office at the predecessor takes office here, with the
-    /// same keys, in the next epoch. Anyone may call it once all records are copied ({IAdoption-adoption}) and enough
-    /// members have registered.
+    /// same keys, in the next epoch. The account that deployed this contract, or a member in office, may call it once
+    /// all records are copied ({IAdoption-adoption}) and enough members have registered. The caller first copies again
+    /// what has changed at the predecessor: otherwise these changes apply only once they are copied after the move.
     function takeOver() external;
 
     /// @notice Whether the swarm signed `digest`, the EIP-712 digest of a statement. Always false before the first

@@ -33,7 +33,7 @@ interface IRevocationList is IAdoption {
     }
 
     /// @notice The swarm revoked these devices permanently. A `digest` of zero marks revocations copied from the
-    /// predecessor, whose events have the reason.
+    /// predecessor, whose events have the reason, and those of {revokeUncopied}.
     /// @param reason CRLReason of RFC 5280, section 5.3.1.
     /// @param entries 36 bytes each: the word in 4 bytes, the mask in 32 (as in the other two events; half the gas of
     /// two arrays).
@@ -81,10 +81,14 @@ interface IRevocationList is IAdoption {
         BLS12381.G2Point calldata signature
     ) external;
 
-    /// @notice Copies `count` words of the predecessor, from `first` on: revocations and, until the mesh has moved
-    /// here, holds. Copying again adds later revocations, even after the move, as long as the group keys are those that
-    /// moved.
+    /// @notice Copies the revocations and holds in `count` words of the predecessor, from `first` on. Copying again adds
+    /// later ones, even after the move, as long as the group keys are those that moved. The hold of a device is copied
+    /// once, so that a release here lasts.
     function adopt(uint32 first, uint32 count) external;
+
+    /// @notice Revokes the next `count` words of {uncopied}. These devices may have certificates, and no registrar here
+    /// that could revoke them. Anyone may call it, before and after the move; the move itself revokes 64 words.
+    function revokeUncopied(uint32 count) external;
 
     /// @notice Holds devices of one batch. Only the registrar of its fleet may call it, even after its grant has
     /// expired.
@@ -108,6 +112,11 @@ interface IRevocationList is IAdoption {
     function revoked(uint32 word) external view returns (uint256);
     /// @notice Holds of a word.
     function held(uint32 word) external view returns (uint256);
+    /// @notice Holds of a word that were copied from the predecessor, including those that were released since.
+    function adoptedHolds(uint32 word) external view returns (uint256);
+    /// @notice Indexes [next, end) were allocated at the predecessor between the start of copying and the move, and are
+    /// not revoked yet.
+    function uncopied() external view returns (uint64 next, uint64 end);
     /// @notice The word that heads commit to: revoked | held.
     function effective(uint32 word) external view returns (uint256);
     /// @notice {effective} of words [first, first + count).

@@ -153,8 +153,9 @@ interface IShardMap {
     /// @notice Withdraws the offer. Only the fleet's registrar may call it.
     function removeHolder(IFleetRegistry.Batch calldata batch, uint64 index) external;
 
-    /// @notice Copies the newest two versions of these subjects' maps from the predecessor, until the mesh has moved
-    /// here. It can be repeated after changes there.
+    /// @notice Copies the newest two versions of these subjects' maps from the predecessor. It can be repeated after
+    /// changes there, and then invalidates older versions that it copied before. After the move it copies only
+    /// invalidations and shortenings of the copied versions.
     function adopt(uint64 fleetId, uint64[] calldata subjects) external;
 
     /// @notice The registry of fleets and their registrars, which created this contract.
@@ -162,6 +163,8 @@ interface IShardMap {
     /// @notice The newest version of a subject's map; that of the predecessor if a copied fleet has none here yet; 0
     /// before the first.
     function latestVersion(uint64 fleetId, uint64 subject) external view returns (uint32);
+    /// @notice The newest version of a subject's map that was copied from the predecessor; 0 if none was.
+    function adoptedVersion(uint64 fleetId, uint64 subject) external view returns (uint32);
     /// @notice A version with its current end and grace period; all zero if there is none.
     /// @return terms The version.
     /// @return holdersHash keccak256 of the list of holders.

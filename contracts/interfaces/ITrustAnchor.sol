@@ -150,7 +150,7 @@ interface ITrustAnchor {
     /// over; on another chain at once.
     function nameSuccessor(Successor calldata next, BLS12381.G2Point calldata signature) external;
 
-    /// @notice The release of this deployment's contracts, 2. Contracts of release 1 do not have this function.
+    /// @notice The release of this deployment's contracts, 3. Contracts of release 1 do not have this function.
     function release() external view returns (uint256);
     /// @notice The anchor that the mesh moved from; zero if it began here.
     function predecessor() external view returns (ITrustAnchor);

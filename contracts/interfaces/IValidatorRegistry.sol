@@ -132,10 +132,15 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// @notice Admits the first candidates, in order. Only the anchor may call it, at genesis.
     function acceptGenesis(ITrustAnchor.Member[] calldata members) external;
 
-    /// @notice Copies the next `count` candidates of the predecessor, in its order: those that are admitted or active
-    /// there, with their operators and jail terms. They register here themselves, with a new stake; the proofs of
-    /// possession are the same.
+    /// @notice Copies the next `count` candidates of the predecessor, in its order: those that are admitted, active or
+    /// in office there, with their operators and jail terms. They register here themselves, with a new stake; the
+    /// proofs of possession are the same.
     function adopt(uint256 count) external;
+
+    /// @notice Copies what has changed for these accounts at the predecessor: jail terms, also after the move if they
+    /// can be for an offence before it, and until the move members in office that are unknown here. The move itself
+    /// does this for the committee. Anyone may call it.
+    function adoptAgain(address[] calldata accounts) external;
 
     /// @notice Admits the members of a recovery that are not known yet. Only the {IRecovery} may call it. If the given
     /// operator already has a candidate, or is not one that {admit} accepts, the member's operator is `swarmkeep of` in

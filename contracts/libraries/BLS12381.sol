@@ -423,6 +423,33 @@ library BLS12381 {
             (point.x0Hi | point.x1Lo | point.x1Hi | point.y0Lo | point.y0Hi | point.y1Lo | point.y1Hi) == 0;
     }
 
+    /// @notice Whether `point` is canonical and on the curve of G2; it may be outside the subgroup. A refusal burns
+    /// 4,800 gas, where that of a pairing burns 823,200.
+    function isOnCurve(G2Point memory point) internal view returns (bool) {
+        uint256 terms = _allocate(512);
+        // Writes the point twice, within the 512 bytes.
+        assembly ("memory-safe") {
+            mcopy(terms, point, 256)
+            mcopy(add(terms, 256), point, 256)
+        }
+        return _tryCall(G2ADD, G2ADD_GAS, terms, 512, terms, 256);
+    }
+
+    /// @notice The generator of G2 (EIP-2537, "Curve parameters").
+    function generatorOfG2() internal pure returns (G2Point memory) {
+        return
+            G2Point({
+                x0Hi: 0x024aa2b2f08f0a91260805272dc51051,
+                x0Lo: 0xc6e47ad4fa403b02b4510b647ae3d1770bac0326a805bbefd48056c8c121bdb8,
+                x1Hi: 0x13e02b6052719f607dacd3a088274f65,
+                x1Lo: 0x596bd0d09920b61ab5da61bbdc7f5049334cf11213945d57e5ac7d055d042b7e,
+                y0Hi: 0x0ce5d527727d6e118cc9cdc6da2e351a,
+                y0Lo: 0xadfd9baa8cbdd3a76d429a695160d12c923ac9cc3baca289e193548608b82801,
+                y1Hi: 0x0606c4a02ea734cc32acd2b02bc28b99,
+                y1Lo: 0xcb3e287e85a763af267492ab572e99ab3f370d275cec1da1aaa9075ff05f79be
+            });
+    }
+
     /// @notice Whether `a` and `b` are the same point.
     function equal(G1Point memory a, G1Point memory b) internal pure returns (bool) {
         return a.xHi == b.xHi && a.xLo == b.xLo && a.yHi == b.yHi && a.yLo == b.yLo;

@@ -153,6 +153,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   NotCancellable: ["The swarm cannot cancel request `number`, because it is about compromised keys."],
   NotCompromised: ["Request `number` is about lost keys: it needs no declarations, only the end of its window."],
+  NotDeployerOrMember: [
+    "Only `deployer`, which deployed these contracts, and members in office can complete the move, not `caller`.",
+  ],
   NotInBatch: ["Device `index` is not in the batch, which has `count` devices from `base` on."],
   NotInOffice: ["`account` has no seat in the committee in office."],
   NotMalformed: ["Commitment `index` decodes, or the witness does not prove the contrary."],

@@ -110,6 +110,8 @@ const ZERO_MASK = "0".repeat(64);
 export class Projection {
   genesis: GenesisFacts | undefined;
   successor: LedgerEventNamed<"SuccessorNamed">["args"] | undefined;
+  /** The block in which the swarm named it. */
+  successorNamedIn: number | undefined;
   /** The newest cross-certificate of the group keys of each generation, DER in hex. */
   readonly certificates = new Map<bigint, string>();
   readonly grants = new Map<bigint, Grant>();
@@ -180,6 +182,7 @@ export class Projection {
         return;
       case "SuccessorNamed":
         this.successor = event.args;
+        this.successorNamedIn = block;
         return;
       case "OfficeTaken":
         this.#takeovers.push({ office: event.args, before: this.office, blockNumber: block, probationHead: undefined });
@@ -352,6 +355,7 @@ export class Projection {
    */
   #leavePlace(block: number): void {
     this.successor = undefined;
+    this.successorNamedIn = undefined;
     this.#registries.set(block, new Map());
     this.#formerFleets = new Map(this.fleets);
     this.fleets.clear();

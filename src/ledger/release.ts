@@ -6,16 +6,21 @@ import { AbiCoder, type Provider, id } from "ethers";
 
 import { LedgerError } from "./errors.js";
 
-export type Release = 1 | 2;
+export type Release = 1 | 2 | 3;
 
 /** Release of the contracts that this program deploys. */
-export const NEWEST_RELEASE: Release = 2;
+export const NEWEST_RELEASE: Release = 3;
 
 export interface ReleaseRules {
   /** The statement that changes the size of committees. */
   readonly resize: "Resize" | "CommitteeResize";
   /** The statement that requests keys of the next generation. */
   readonly rekey: "Rekey" | "RekeyAfter";
+  /**
+   * Whether a mesh that moves to these contracts keeps exiting members in office, late jail terms, and holds and
+   * restrictions of shard maps that are missing at the move, and whether devices that were not copied are revoked.
+   */
+  readonly copiesLateRecords: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -23,16 +28,15 @@ export interface ReleaseRules {
 /** Devices in a word of the revocation list; two batches never share one. */
 const WORD = 256n;
 
+function chargeWords(count: bigint, remaining: bigint): bigint {
+  const words = ((count + WORD - 1n) / WORD) * WORD;
+  return words > remaining && count <= remaining ? remaining : words;
+}
+
 export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
-  1: { resize: "Resize", rekey: "Rekey", charge: (count) => count },
-  2: {
-    resize: "CommitteeResize",
-    rekey: "RekeyAfter",
-    charge: (count, remaining) => {
-      const words = ((count + WORD - 1n) / WORD) * WORD;
-      return words > remaining && count <= remaining ? remaining : words;
-    },
-  },
+  1: { resize: "Resize", rekey: "Rekey", copiesLateRecords: false, charge: (count) => count },
+  2: { resize: "CommitteeResize", rekey: "RekeyAfter", copiesLateRecords: false, charge: chargeWords },
+  3: { resize: "CommitteeResize", rekey: "RekeyAfter", copiesLateRecords: true, charge: chargeWords },
 };
 
 /** Selector of the getter of later anchors. Release 1 has none. */
@@ -50,7 +54,7 @@ export async function releaseOf(anchor: string, provider: Provider): Promise<Rel
   if (!code.includes(SELECTOR.slice(2))) return 1;
   const answer = await provider.call({ to: anchor, data: SELECTOR });
   const [found] = AbiCoder.defaultAbiCoder().decode(["uint256"], answer) as unknown as [bigint];
-  if (found === 2n) return 2;
+  if (found > 1n && found <= NEWEST_RELEASE) return Number(found) as Release;
   const message = `the contracts of the trust anchor at ${anchor} have release ${found}, which this program does not support`;
   throw new LedgerError("unknown-release", message, { anchor, release: String(found) });
 }

@@ -70,7 +70,8 @@ export class ShardBook {
       case "MapRotated": {
         const { subject, terms: map, holders } = event.args;
         const version: MapVersion = { fleetId, subject, map, holders, invalidated: false };
-        inner(this.#versions, nameOf(fleetId, subject), () => []).push(version);
+        // Replaces versions of the former contracts that a move did not copy: their numbers are given again.
+        inner(this.#versions, nameOf(fleetId, subject), () => []).splice(Number(map.version) - 1, Infinity, version);
         return;
       }
       case "MapAdopted": {

@@ -144,7 +144,8 @@ export async function overPlaces<T>(
 
 /** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */
 export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
-  if (places.next === undefined) return;
+  // Stolen shares suffice to name a successor without a genesis, which cannot take over.
+  if (places.next?.addresses === undefined) return;
   const { anchor } = places.next;
   throw new SwarmkeepError(`the mesh is moving to other contracts, with the trust anchor ${anchor}`, {
     kind: "network",

@@ -36,7 +36,7 @@ import {
   revoke,
   use,
 } from "./move-fixture.js";
-import { release1 } from "./release-1.js";
+import { release1, release2 } from "./releases.js";
 import { HOLDERS, POLICY, mapOf } from "./shard-map-fixture.js";
 
 const { ethers, networkHelpers } = connection;
@@ -44,6 +44,10 @@ const { loadFixture, time } = networkHelpers;
 
 async function oldMesh(): Promise<Mesh> {
   return use(await openMesh(connection, 1n, { deploy: release1(connection) }));
+}
+
+async function secondMesh(): Promise<Mesh> {
+  return use(await openMesh(connection, 1n, { deploy: release2(connection) }));
 }
 
 async function newMesh(): Promise<Mesh> {
@@ -91,13 +95,14 @@ async function grantOf(mesh: Mesh, indexes = 1_000n) {
 describe("a mesh that moves to other contracts", () => {
   for (const [release, before] of [
     ["1", oldMesh],
-    ["2", newMesh],
+    ["2", secondMesh],
+    ["3", newMesh],
   ] as const) {
     it(`keeps committee, candidates, grants, devices, revocations and shard maps of release ${release}`, async () => {
       const from = await loadFixture(before);
       const office = await from.groupKeys.office();
       const next = await prepare(from);
-      await expect(next.groupKeys.connect(next.stranger).takeOver())
+      await expect(next.groupKeys.takeOver())
         .to.emit(next.groupKeys, "OfficeTaken")
         .and.to.emit(next.fleets, "AdoptionClosed")
         .withArgs(769n, 769n, 2n);
@@ -159,7 +164,7 @@ describe("a mesh that moves to other contracts", () => {
       expect(await third[part].domainSeparator()).to.equal(hexlify(domainSeparator(domain)));
     }
     expect(await third.anchor.predecessor()).to.equal(second.anchor.target);
-    expect([await second.anchor.release(), await third.anchor.release()]).to.deep.equal([2n, 2n]);
+    expect([await second.anchor.release(), await third.anchor.release()]).to.deep.equal([3n, 3n]);
     expect((await third.groupKeys.office()).epoch).to.equal(3n);
   });
 
@@ -174,6 +179,8 @@ describe("a mesh that moves to other contracts", () => {
           [next.fleets, () => next.fleets.adoptGrants(1)],
           [next.fleets, () => next.fleets.adoptBatches([])],
           [next.revocations, () => next.revocations.adopt(0, 1)],
+          [next.revocations, () => next.revocations.revokeUncopied(1)],
+          [next.registry, () => next.registry.adoptAgain([])],
           [next.shards, () => next.shards.adopt(1, [0])],
           [next.groupKeys, () => next.groupKeys.takeOver()],
         ] as const) {
@@ -269,12 +276,7 @@ describe("a mesh that moves to other contracts", () => {
       await groupKeys.takeOver();
 
       await expect(groupKeys.takeOver()).to.be.revertedWithCustomError(registry, "MoveOver");
-      for (const send of [
-        () => registry.adopt(1),
-        () => fleets.adoptGrants(1),
-        () => fleets.adoptBatches([]),
-        () => next.shards.adopt(1, [0]),
-      ]) {
+      for (const send of [() => registry.adopt(1), () => fleets.adoptGrants(1), () => fleets.adoptBatches([])]) {
         await expect(send()).to.be.revertedWithCustomError(registry, "MoveOver");
       }
     });
@@ -309,16 +311,17 @@ describe("a mesh that moves to other contracts", () => {
       const old = from.fleets.connect(from.registrar);
       await old.appendBatch(1, word(13), 1_024, 7);
       await old.registerFleet(1, SCOPES, POLICY, word(14), 1_280, 1);
-      await revoke(from, [4], [1n]);
       await expect(next.groupKeys.takeOver()).to.emit(next.fleets, "AdoptionClosed").withArgs(769n, 1_281n, 3n);
 
       expect(await next.fleets.batchHash(1, 2)).to.equal(word(0));
       await expect(next.fleets.connect(next.registrar).registerFleet(1, SCOPES, POLICY, word(14), 1_536, 1))
         .to.emit(next.fleets, "FleetRegistered")
         .withArgs(4n, 1n, (policy: unknown) => policy !== undefined);
-      // Word 4 is of a device that was not copied.
+      // Word 6 is of other devices at each place.
+      await old.appendBatch(1, word(15), 1_536, 1);
+      await revoke(from, [6], [1n]);
       await next.revocations.adopt(0, 100);
-      expect(await next.revocations.effective(4)).to.equal(0n);
+      expect(await next.revocations.effective(6)).to.equal(0n);
     });
 
     it("moves to the successor that the swarm named last, until it has moved", async () => {

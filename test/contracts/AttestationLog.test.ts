@@ -4,7 +4,7 @@ import { hexlify, sha256 } from "ethers";
 import { append, deployLog, headOf, loggedBatch, signBatch, withLog } from "./attestation-log-fixture.js";
 import { move, use } from "./move-fixture.js";
 import { DAY, connection, deployMesh, gasOf, officeOf, openMesh, secretOf, word } from "./mesh.js";
-import { release1 } from "./release-1.js";
+import { ALL_RELEASES, release1 } from "./releases.js";
 
 const { ethers, networkHelpers } = connection;
 const { loadFixture } = networkHelpers;
@@ -123,19 +123,22 @@ describe("AttestationLog", () => {
     });
   });
 
-  it("stays with its batches and policies when the mesh moves, under the keys and registrars at the new contracts", async () => {
-    const mesh = await use(await openMesh(connection));
-    const log = await deployLog(mesh);
-    await append(mesh, log, loggedBatch());
-    await log.connect(mesh.registrar).changePolicy(1, POLICY);
-    const next = await move(mesh);
-    // The next generation of keys, and new fleets, exist only there.
-    await next.ceremony.install(officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secretOf(99n)));
-    const second = loggedBatch({ number: 2n, previousHead: (await log.head()).digest });
-    await expect(append(mesh, log, second)).to.be.revertedWithCustomError(log, "InvalidSwarmSignature");
-    await log.connect(mesh.registrar).changePolicy(1, "0x");
-    expect((await log.policyOf(1)).version).to.equal(2n);
-  });
+  for (const [release, deployer] of ALL_RELEASES.slice(1)) {
+    it(`of release ${release} stays with its batches and policies when the mesh moves, under the keys and registrars at the new contracts`, async () => {
+      const deploy = deployer(connection);
+      const mesh = await use(await openMesh(connection, 1n, { deploy }));
+      const log = await deploy("AttestationLog", [mesh.anchor]);
+      await append(mesh, log, loggedBatch());
+      await log.connect(mesh.registrar).changePolicy(1, POLICY);
+      const next = await move(mesh);
+      // The next generation of keys, and new fleets, exist only there.
+      await next.ceremony.install(officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secretOf(99n)));
+      const second = loggedBatch({ number: 2n, previousHead: (await log.head()).digest });
+      await expect(append(mesh, log, second)).to.be.revertedWithCustomError(log, "InvalidSwarmSignature");
+      await log.connect(mesh.registrar).changePolicy(1, "0x");
+      expect((await log.policyOf(1)).version).to.equal(2n);
+    });
+  }
 
   it("can be added to a mesh with contracts of the first release", async () => {
     const mesh = await openMesh(connection, BigInt(DAY), { deploy: release1(connection) });

@@ -12,7 +12,7 @@ import { withLog } from "./attestation-log-fixture.js";
 import { type CeremonyMesh, STAKE, deployMesh, present, register } from "./ceremony-fixture.js";
 import { FAR, SCOPES, connection, openMesh, word } from "./mesh.js";
 import { move, use } from "./move-fixture.js";
-import { release1 } from "./release-1.js";
+import { release1 } from "./releases.js";
 import {
   refreshAll,
   reshareToAcknowledge,

@@ -10,7 +10,8 @@ import { type UserOperation, packUserOperation, userOperationHash } from "../../
 import { blstBls } from "../../src/runtime/blst.js";
 import { CustodyAccount__factory, type EntryPointStandIn } from "../../typechain-types/index.js";
 import { codeOf } from "../operator/custody/custodian-servers.js";
-import { type Signer, connection, secretOf } from "./mesh.js";
+import { type Signer, blsPublicKey, connection, secretOf } from "./mesh.js";
+import { release2 } from "./releases.js";
 
 const { ethers, networkHelpers } = connection;
 const ONE = 10n ** 18n;
@@ -104,6 +105,46 @@ describe("CustodyAccount: user operations", () => {
         account.connect(payer).validateUserOp(packUserOperation(signed), hash, 0),
       ).to.be.revertedWithCustomError(account, "AccountUnauthorized");
     }
+  });
+
+  it("fail validation without a revert, for the gas of a real signature, if a wallet's stub is not a point", async () => {
+    const { signer, account, entryPoint, stranger, address } = await networkHelpers.loadFixture(fixture);
+    const built = await signer.buildUserOperation({ to: await stranger.getAddress(), value: 1n });
+    const hash = await signer.userOperationHash(built);
+    const from = await entryPoint.getAddress();
+    const validate = async (signature: string): Promise<{ result: bigint; gas: number }> => {
+      const operation = packUserOperation({ ...built, signature });
+      const data = account.interface.encodeFunctionData("validateUserOp", [operation, hash, 0]);
+      const call = { from, to: address, data, gasLimit: built.verificationGasLimit };
+      const result = BigInt(await ethers.provider.call(call));
+      return { result, gas: Number(await ethers.provider.estimateGas(call)) };
+    };
+    const real = await validate((await signer.signUserOperation(built)).signature);
+    expect(real.result).to.equal(0n);
+    const offCurve = `${built.signature.slice(0, -2)}02`;
+    for (const stub of [`0x${"ff".repeat(256)}`, `0x${"00".repeat(256)}`, offCurve]) {
+      const { result, gas } = await validate(stub);
+      expect(result, stub).to.equal(1n);
+      expect(gas, stub).to.be.closeTo(real.gas, Math.round(real.gas / 20));
+    }
+  });
+
+  it("need the signer's stub at an account of release 2, which reverts for one that is not a point", async () => {
+    const { entryPoint, payer, stranger } = await networkHelpers.loadFixture(fixture);
+    const account = await release2(connection)("CustodyAccount", [blsPublicKey(secretOf(5n)), entryPoint]);
+    const [from, to] = await Promise.all([entryPoint.getAddress(), account.getAddress()]);
+    const signer = new CustodyAccountSigner({ account: to, owner, payer, entryPointVersion: "0.8" });
+    const built = await signer.buildUserOperation({ to: await stranger.getAddress() });
+    const hash = await signer.userOperationHash(built);
+    const validate = async (operation: UserOperation): Promise<bigint> => {
+      const data = account.interface.encodeFunctionData("validateUserOp", [packUserOperation(operation), hash, 0]);
+      return BigInt(await ethers.provider.call({ from, to, data, gasLimit: built.verificationGasLimit }));
+    };
+    expect([await validate(built), await validate(await signer.signUserOperation(built))]).to.deep.equal([1n, 0n]);
+    await expect(validate({ ...built, signature: `0x${"ff".repeat(256)}` })).to.be.revertedWithCustomError(
+      account,
+      "InsufficientGas",
+    );
   });
 
   it("are validated with the opcodes that ERC-7562 permits", async () => {

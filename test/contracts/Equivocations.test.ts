@@ -389,7 +389,7 @@ describe("equivocation", () => {
         .to.be.revertedWithCustomError(next.registry, "JudgedBefore")
         .withArgs(from.registry.target, moved);
     await judged(0n);
-    await next.groupKeys.connect(next.stranger).takeOver();
+    await next.groupKeys.takeOver();
     await judged((await next.groupKeys.move()).time);
     await time.increase(2n * BigInt(PARAMETERS.tickSeconds));
     await reportTwoHeads(next, 1, await currentTick(next));

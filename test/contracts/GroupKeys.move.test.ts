@@ -1,9 +1,9 @@
-/** A committee with real shares moves from the contracts of release 1, and hands the keys over at the next ones. */
+/** A committee with real shares moves from the contracts of an earlier release, and hands the keys over at the next ones. */
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
 import { Phase, deployMesh, register, type CeremonyMesh } from "./ceremony-fixture.js";
-import { release1 } from "./release-1.js";
+import { type Deployer, release1, release2 } from "./releases.js";
 import {
   handOver,
   passProbation,
@@ -17,9 +17,9 @@ import {
 
 const FAR = 5_000_000_000n;
 
-/** A mesh of release 1 with four seats and five candidates, whose first committee is in office. */
-async function founded(): Promise<CeremonyMesh> {
-  const mesh = await deployMesh(4, 5, 0, { deploy: release1 });
+/** A mesh with four seats and five candidates, whose first committee is in office. */
+async function founded(deploy: Deployer): Promise<CeremonyMesh> {
+  const mesh = await deployMesh(4, 5, 0, { deploy });
   await takeOffice(mesh, await mesh.runToAcknowledge());
   return mesh;
 }
@@ -36,26 +36,28 @@ async function prepare(from: CeremonyMesh): Promise<CeremonyMesh> {
 }
 
 describe("a committee of a mesh that moves", () => {
-  it("signs with its shares at the new contracts, and hands them over there", async () => {
-    const from = await founded();
-    const next = await prepare(from);
-    const office = await from.groupKeys.office();
-    await next.groupKeys.takeOver();
-    next.incumbents = from.incumbents;
-    await postHead(next);
+  for (const [i, deployer] of [release1, release2].entries()) {
+    it(`signs with its shares of release ${i + 1} at the new contracts, and hands them over there`, async () => {
+      const from = await founded(deployer);
+      const next = await prepare(from);
+      const office = await from.groupKeys.office();
+      await next.groupKeys.takeOver();
+      next.incumbents = from.incumbents;
+      await postHead(next);
 
-    await refreshAll(next);
-    await handOver(next);
-    const after = await next.groupKeys.office();
-    expect([after.generation, after.epoch]).to.deep.equal([1n, 3n]);
-    expect([after.blsKey, after.edKey]).to.deep.equal([office.blsKey, office.edKey]);
-    // Members store shares by the number of the ceremony.
-    expect(after.ceremony).to.be.greaterThan(await from.ceremony.current());
-    await passProbation(next);
-  });
+      await refreshAll(next);
+      await handOver(next);
+      const after = await next.groupKeys.office();
+      expect([after.generation, after.epoch]).to.deep.equal([1n, 3n]);
+      expect([after.blsKey, after.edKey]).to.deep.equal([office.blsKey, office.edKey]);
+      // Members store shares by the number of the ceremony.
+      expect(after.ceremony).to.be.greaterThan(await from.ceremony.current());
+      await passProbation(next);
+    });
+  }
 
   it("creates no other keys before the move, and leaves no ceremony in which its members would be slashed", async () => {
-    const from = await founded();
+    const from = await founded(release1);
     const next = await prepare(from);
     await expect(next.ceremony.startKeyGeneration())
       .to.be.revertedWithCustomError(next.ceremony, "KeysExist")

@@ -24,7 +24,7 @@ import {
   withDirectory,
 } from "./key-directory-fixture.js";
 import { move, prepare, use } from "./move-fixture.js";
-import { release1 } from "./release-1.js";
+import { release1, release2 } from "./releases.js";
 
 const { ethers, networkHelpers } = connection;
 const { loadFixture } = networkHelpers;
@@ -146,6 +146,16 @@ describe("KeyDirectory", () => {
       await prepare(mesh);
       await post(mesh, directory, updateOf());
     });
+  });
+
+  it("of release 2 stays when its mesh moves to the newest contracts", async () => {
+    const deploy = release2(connection);
+    const mesh = await use(await openMesh(connection, 1n, { deploy }));
+    const directory = await deploy("KeyDirectory", [mesh.anchor]);
+    await post(mesh, directory, updateOf());
+    await move(mesh);
+    await post(mesh, directory, second());
+    expect((await directory.directoryOf(CUSTOMER)).version).to.equal(2n);
   });
 
   it("can be added to a mesh with contracts of the first release", async () => {

@@ -22,6 +22,9 @@ import { HOLDERS, POLICY, mapOf } from "./shard-map-fixture.js";
 /** Required number of members that register at the new contracts: the threshold of a committee of four. */
 const ENOUGH = 3;
 
+/** The first batch of the mesh that `use` returns. */
+export const FIRST_BATCH = { fleetId: 1, batch: 0, manifestRoot: word(9), base: 0, count: 300 };
+
 /** Registers member number `i` with the same keys at any place. */
 export async function register(mesh: Mesh, i: number): Promise<void> {
   const member = mesh.members[i] as Signer;
@@ -40,8 +43,7 @@ export async function use(mesh: Mesh): Promise<Mesh> {
   await fleets.registerFleet(1, SCOPES, POLICY, word(10), 512, 1);
   await fleets.appendBatch(1, word(11), 768, 1);
   await revoke(mesh, [0, 2], [2n, 1n]);
-  const first = { fleetId: 1, batch: 0, manifestRoot: word(9), base: 0, count: 300 };
-  await mesh.revocations.connect(mesh.registrar).hold(first, [0], [4n]);
+  await mesh.revocations.connect(mesh.registrar).hold(FIRST_BATCH, [0], [4n]);
   const shards = mesh.shards.connect(mesh.registrar);
   const validFrom = BigInt(await mesh.on.networkHelpers.time.latest());
   for (const version of [1n, 2n, 3n]) {
@@ -132,9 +134,9 @@ export async function adoptAll(from: Mesh, next: Mesh): Promise<void> {
   await next.shards.connect(by).adopt(1, [0]);
 }
 
-/** Completes all steps before the move itself. */
-export async function prepare(from: Mesh): Promise<Mesh> {
-  const next = await deploySuccessor(from);
+/** Completes all steps before the move itself. @param deployed by default new contracts of this source */
+export async function prepare(from: Mesh, deployed?: Mesh): Promise<Mesh> {
+  const next = deployed ?? (await deploySuccessor(from));
   await begin(next);
   await nameSuccessor(from, next);
   await adoptAll(from, next);
@@ -145,6 +147,6 @@ export async function prepare(from: Mesh): Promise<Mesh> {
 /** Completes a move. */
 export async function move(from: Mesh): Promise<Mesh> {
   const next = await prepare(from);
-  await next.groupKeys.connect(next.stranger).takeOver();
+  await next.groupKeys.takeOver();
   return next;
 }

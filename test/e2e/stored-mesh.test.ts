@@ -8,6 +8,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { expect } from "chai";
 
 import { takeNumbers } from "../../src/device/shard-counters.js";
+import { NEWEST_RELEASE } from "../../src/ledger/release.js";
 import { removeScratchFolders } from "../runtime/scratch.js";
 import type { Ended } from "./processes.js";
 import { StoredMesh } from "./stored-mesh.js";
@@ -84,7 +85,7 @@ describe("a mesh stored by a release", function () {
     expect(existsSync(proposal)).to.equal(true);
     for (const name of mesh.validators) {
       const words = ["validator", "approve", "--statement", proposal, "--mesh", meshFile, "--yes"];
-      expect(await mesh.succeed(`validators/${name}`, ...words)).to.contain("of release 1 -> 2");
+      expect(await mesh.succeed(`validators/${name}`, ...words)).to.contain(`of release 1 -> ${NEWEST_RELEASE}`);
     }
     const { code, stdout, stderr } = await mesh.command("operator", ...migrate, "--wait", "20m").ended;
     expect(code, stderr).to.equal(0);
@@ -94,7 +95,7 @@ describe("a mesh stored by a release", function () {
     await eventually("the committee goes on at the next contracts", async () => {
       const status = JSON.parse(await mesh.succeed("operator", "mesh", "status", "--json")) as Record<string, unknown>;
       const { release, movingTo, head } = status as { release: number; movingTo?: string; head?: object };
-      return release === 2 && movingTo === undefined && head !== undefined ? true : undefined;
+      return release === NEWEST_RELEASE && movingTo === undefined && head !== undefined ? true : undefined;
     });
     // A repetition with the parameters that the mesh has now begins no further move.
     const { parameters } = JSON.parse(await readFile(proposal, "utf8")) as { parameters: object };

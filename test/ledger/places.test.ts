@@ -18,7 +18,7 @@ import { RELEASES, releaseOf } from "../../src/ledger/release.js";
 import { LedgerSource } from "../../src/ledger/source.js";
 import { type Mesh, openMesh, word } from "../contracts/mesh.js";
 import { move, prepare, register, revoke, use } from "../contracts/move-fixture.js";
-import { release1 } from "../contracts/release-1.js";
+import { release1 } from "../contracts/releases.js";
 import { endpointOf } from "./support/chain.js";
 import { type Served, serve } from "./support/serve.js";
 
@@ -88,7 +88,7 @@ describe("the ledger of a mesh that moves", () => {
       start: projection.genesis?.blockNumber,
     };
     const last = read;
-    await next.groupKeys.connect(next.stranger).takeOver();
+    await next.groupKeys.takeOver();
     // Events of the old contracts after the migration are not part of the history.
     await revoke(from, [1], [1n]);
     await takeNew();
@@ -98,7 +98,7 @@ describe("the ledger of a mesh that moves", () => {
     expect(places.all).to.have.length(2);
     expect(places.current.addresses.anchor).to.equal(await next.anchor.getAddress());
     expect(await addressesOf(anchor, endpoint.provider)).to.deep.equal(places.current.addresses);
-    expect(await releaseOf(places.current.addresses.anchor, endpoint.provider)).to.equal(2);
+    expect(await releaseOf(places.current.addresses.anchor, endpoint.provider)).to.equal(3);
 
     expect(projection.office).to.deep.equal({ ...before.office, epoch: (before.office?.epoch ?? 0n) + 1n });
     expect(projection.genesis?.blockNumber).to.equal(before.start);
@@ -155,14 +155,14 @@ describe("the ledger of a mesh that moves", () => {
     const base = 1_024n;
     const before = await left(next);
     await next.fleets.connect(next.registrar).appendBatch(1, word(12), base, 300);
-    expect(before - (await left(next))).to.equal(RELEASES[2].charge(300n, before));
+    expect(before - (await left(next))).to.equal(RELEASES[3].charge(300n, before));
     expect(RELEASES[2].charge(300n, before)).to.equal(512n);
     expect(RELEASES[2].charge(300n, 400n)).to.equal(400n);
     expect(RELEASES[1].charge(300n, before)).to.equal(300n);
     expect(2_000_000n - (await left(from))).to.equal(RELEASES[1].charge(302n, 2_000_000n));
   });
 
-  it("can change again, also from release 2 on", async () => {
+  it("can change again, also from the newest release", async () => {
     const third = await move(next);
     await takeNew();
     expect(history.places.all).to.have.length(3);

@@ -50,10 +50,10 @@ function describe({ from, to, changed, devices, fleets, grants, epoch, unregiste
     `moved        from release ${from.release}, anchor ${from.addresses.anchor}`,
     `to           release ${to.release}, anchor ${to.addresses.anchor}, in office from epoch ${epoch} on`,
     `records      ${grants} grants, ${fleets} fleets, device indexes up to ${devices}`,
-    ...(late === 0 ? [] : [`late         revocations in ${late} words were copied after the move`]),
+    ...(late === 0 ? [] : [`late         revocations and holds in ${late} words were copied after the move`]),
     ...(changes.length === 0 ? ["parameters   unchanged"] : changes),
     ...unregistered.map(
-      (account) => `unregistered ${account}is in office without a stake: check that it runs and has funds`,
+      (account) => `unregistered ${account} is in office without a stake: check that it runs and has funds`,
     ),
     "mesh file    unchanged: devices, validators and registrars switch automatically",
   ].join("\n");

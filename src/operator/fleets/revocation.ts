@@ -102,7 +102,7 @@ export async function holdDevices(
   kind: "hold" | "release",
   indexes: readonly number[],
 ): Promise<Receipt> {
-  // A hold during a move is copied; a release would be undone by the copy.
+  // Members copy a hold during a move, but a copied hold stays: a release has to wait for the next contracts.
   if (kind === "release") expectSettled(ledger);
   const [found] = await batchesOfDevices(ledger, indexes);
   const { batch } = found as NonNullable<typeof found>;

@@ -6,7 +6,7 @@
  */
 import { ZeroAddress, hexlify } from "ethers";
 
-import { INTERFACES, type MeshAddresses, type MeshContracts, contractsAt } from "../../ledger/contracts.js";
+import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../ledger/contracts.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { placesOf } from "../../ledger/places.js";
 import { NEWEST_RELEASE, type Release, releaseOf } from "../../ledger/release.js";
@@ -14,9 +14,10 @@ import type { TransactionSender } from "../../ledger/sender.js";
 import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
 import { readReplaced, writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
+import { deviceOfOperator } from "../../statements/device-operator.js";
 import { quorumOf } from "../../statements/quorum.js";
 import { decodeText } from "../../statements/text.js";
-import { type Adoption, adoptAll, adoptLate, readRecords } from "./adoption.js";
+import { type Adoption, adoptAll, adoptLate, adoptionOf } from "./adoption.js";
 import { type MeshLedger, VALIDATOR_STATES, formerPlace, openMeshLedger, withSender } from "../ledger.js";
 import { type NextPlace, preparePlace } from "./next-place.js";
 import type { OperatorFolder } from "./operator-folder.js";
@@ -48,7 +49,8 @@ export interface Migrated {
   /** Candidates that have no stake at the new contracts yet. */
   readonly unregistered: readonly string[];
   /**
-   * Revocations that were copied after the move because they reached the former contracts late, in words of the list.
+   * Revocations and holds that this command copied after the move because they reached the former contracts late, in
+   * words of the list.
    */
   readonly late: number;
 }
@@ -61,7 +63,7 @@ const ALL_SECONDS = 60;
 /** Temporary refusals of `takeOver`, which end when others have acted. */
 const WAITING: ReadonlySet<unknown> = new Set(["PredecessorBusy", "TooFewStaked"]);
 
-/** @throws SwarmkeepError `nothing-to-migrate`, `migration-waits`, `root-signature-needed`; LedgerError */
+/** @throws SwarmkeepError `nothing-to-migrate`, `migration-waits`, `too-few-members`, `root-signature-needed`; LedgerError */
 export async function migrateMesh(operator: OperatorFolder, options: MigrationOptions): Promise<Migrated> {
   const ledger = await openMeshLedger(await operator.meshFile());
   try {
@@ -86,8 +88,9 @@ async function migrate(
   // The command is repeated after a move, with the same options.
   const isSame =
     parameters === undefined || (hasMoved && formatParameters(parameters.values) === formatParameters(former));
+  // The last chance for late records of the previous move: the next one copies from the current contracts only.
+  if (hasMoved) await adoptLate(adoptionOf(formerPlace(ledger), ledger.addresses, sender, say));
   if (release === NEWEST_RELEASE && isSame && ledger.places.next === undefined) {
-    if (hasMoved) await adoptLate({ ledger: formerPlace(ledger), sender, next: ledger.contracts, say }, true);
     throw new SwarmkeepError(`the mesh already has the contracts of release ${release}`, {
       kind: "usage",
       code: "nothing-to-migrate",
@@ -95,13 +98,12 @@ async function migrate(
     });
   }
   const place = await preparePlace(operator, ledger, options);
-  const next = contractsAt(place.addresses, ledger.endpoint.provider);
-  const adoption: Adoption = { ledger, sender, next, say };
+  const adoption = adoptionOf(ledger, place.addresses, sender, say);
   await nameSuccessor(adoption, place, options);
-  await adoptAll(adoption, await readRecords(ledger));
-  await untilFinal(ledger, options);
+  await adoptAll(adoption);
+  await untilFinal(ledger, place.addresses.anchor, options);
   await takeOver(adoption, options);
-  return summary(ledger, former, place, next, await adoptLate(adoption, true));
+  return summary(ledger, former, place, adoption.next, (await adoptLate(adoption)).words);
 }
 
 /** Has the swarm name the next anchor, once enough operators have approved it. */
@@ -113,11 +115,13 @@ async function nameSuccessor(
   const { say, proposalPath } = options;
   if ((await ledger.contracts.anchor.successor()).anchor === addresses.anchor) return;
   await expectUsable(ledger, next);
+  await expectEnoughMembers(ledger);
   const proposal = await keptProposal(ledger, addresses.anchor, parameters, proposalPath);
   say(
     `proposal     ${proposalPath}: the validators' operators approve it with \`swarmkeep validator approve --statement <file> --yes\``,
   );
   await until("enough validators' operators have approved the successor", options, async () => {
+    await expectEnoughMembers(ledger);
     try {
       const validators = await openValidators(ledger);
       try {
@@ -150,6 +154,37 @@ async function expectUsable({ contracts, addresses }: MeshLedger, next: MeshCont
       kind: "refused",
       code: "wrong-successor",
       advice: "Remove move.json from the operator's folder and run the command again, which deploys others.",
+    },
+  );
+}
+
+/**
+ * Checks that enough members in office will count at the next contracts: a naming cannot be withdrawn, and stops
+ * registrations until the move.
+ * @throws SwarmkeepError `too-few-members`
+ */
+export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contracts">): Promise<void> {
+  const committee = await contracts.groupKeys.committee();
+  const obstacles = await Promise.all(
+    committee.map(async (account, i) => {
+      if (account === ZeroAddress) return `seat ${i + 1} is empty`;
+      const { jailedUntil, operator } = await contracts.registry.validator(account);
+      if (jailedUntil !== 0n) return `${account} is jailed`;
+      const device = deviceOfOperator(operator);
+      const isBarred = device !== undefined && (await contracts.revocations.isRevoked(device));
+      return isBarred ? `the device of ${account} is revoked or held` : undefined;
+    }),
+  );
+  const found = obstacles.filter((obstacle) => obstacle !== undefined);
+  const { t } = quorumOf(committee.length);
+  if (committee.length - found.length >= t) return;
+  throw new SwarmkeepError(
+    `the move requires ${t} of the ${committee.length} members in office, but ${found.join(", ")}`,
+    {
+      kind: "refused",
+      code: "too-few-members",
+      advice: "Run the command again after the next handover, or after `swarmkeep validator unjail` of these members.",
+      details: { needed: t, obstacles: found },
     },
   );
 }
@@ -189,13 +224,17 @@ async function keptProposal(
  * Waits until the successor's name is final. From then on members end no epoch at the former contracts, so that the committee in office
  * is the one that continues.
  */
-async function untilFinal({ contracts, endpoint }: MeshLedger, options: MigrationOptions): Promise<void> {
+async function untilFinal(
+  { contracts, endpoint }: MeshLedger,
+  nextAnchor: string,
+  options: MigrationOptions,
+): Promise<void> {
   const { finalityBlocks } = await contracts.anchor.parameters();
   await until("the successor's name is final", options, async () => {
     const newest = await endpoint.provider.getBlockNumber();
     const blockTag = finalityBlocks === 0n ? "finalized" : Math.max(0, newest - Number(finalityBlocks));
     const { anchor } = await contracts.anchor.successor({ blockTag });
-    return anchor === ZeroAddress ? "its block is not final yet" : undefined;
+    return anchor === nextAnchor ? undefined : "its block is not final yet";
   });
 }
 
@@ -211,8 +250,9 @@ async function takeOver(adoption: Adoption, options: MigrationOptions): Promise<
     const missing = await unregistered(ledger, next);
     const { t } = quorumOf((await ledger.contracts.groupKeys.committee()).length);
     const who = missing.length === 0 ? "" : `not registered there yet: ${missing.join(", ")} (${t} are required)`;
+    // Also while it waits: members of a new committee can register only once they are copied.
+    await adoptAll(adoption);
     if (missing.length > 0 && performance.now() - begun < patience) return who;
-    await adoptAll(adoption, await readRecords(ledger));
     try {
       await sender.send({ to, data, action: "take over the office" });
       return undefined;

@@ -5,6 +5,7 @@ import { getBytes } from "ethers";
 
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 import { type MeshAddresses, addressesAt } from "../../ledger/contracts.js";
+import { NEWEST_RELEASE, releaseOf } from "../../ledger/release.js";
 import { readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { expectDeployable, expectFunds } from "./deployment-checks.js";
@@ -53,7 +54,10 @@ export async function preparePlace(
   }
   const state = await decided(operator, ledger, options);
   const { parameters } = state;
-  const addresses = state.addresses ?? (await deploy(operator, ledger, state, options));
+  // Contracts that an earlier version of this program deployed are replaced as long as the swarm has not named them.
+  const kept = state.addresses;
+  const isNewest = kept !== undefined && (await releaseOf(kept.anchor, endpoint.provider)) === NEWEST_RELEASE;
+  const addresses = isNewest ? kept : await deploy(operator, ledger, state, options);
   const anchor = TrustAnchor__factory.connect(addresses.anchor, endpoint.provider);
   if ((await anchor.start()) === 0n) {
     const { registry, ceremony, groupKeys, fleets, revocations, rotation } = addresses;
@@ -124,7 +128,8 @@ async function deploy(
     root: rootCoordinates(operator),
     nonce: getBytes(await ledger.contracts.anchor.nonce()),
     predecessor: state.from,
-    journalFolder: operator.folder.file(`ignition-${state.from.slice(2, 10).toLowerCase()}`),
+    // A journal continues only with the code with which it began.
+    journalFolder: operator.folder.file(`ignition-${state.from.slice(2, 10).toLowerCase()}-${NEWEST_RELEASE}`),
     ...(confirmations === undefined ? {} : { confirmations }),
   });
   await keep(operator, { ...state, addresses });

@@ -29,6 +29,7 @@ import { callOf } from "./ceremony-calls.js";
 import { type Committee, committeeOf } from "./committee.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { MemberChannel } from "../network/peers.js";
+import { declinesSeat } from "./move-pause.js";
 import { PhaseWatch } from "./phase-watch.js";
 import { RepeatedSender } from "../chain/repeated-sender.js";
 import { ceremonyUnderWay, rotationPhase } from "./rotation.js";
@@ -118,10 +119,10 @@ export class CeremonyRunner {
       activating.stop("the attempt is over");
       this.#activating = undefined;
     }
-    // No seat is accepted while the mesh moves: an attempt without enough members slashes nobody, and ends with the
-    // move.
-    const isMoving = this.#options.context.places.next !== undefined;
-    const due = isMoving ? effects.filter(({ name }) => name !== "accept") : effects;
+    // An attempt without enough members slashes nobody, and ends with the move.
+    const isInvited = effects.some(({ name }) => name === "accept");
+    const declines = isInvited && (await declinesSeat(this.#options, finalised, view.kind === "resharing"));
+    const due = declines ? effects.filter(({ name }) => name !== "accept") : effects;
     // A missing dealing costs stake, so members still deal in an attempt that began before attestation was required.
     const began = projection.ceremonies
       .get(id)

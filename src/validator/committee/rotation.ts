@@ -16,6 +16,7 @@ import type { Logger } from "../../runtime/log.js";
 import { statementDigest } from "../../statements/eip712.js";
 import { SORTITION } from "../../statements/sortition.js";
 import type { MeshContext } from "../mesh-context.js";
+import { isPausedByMove } from "./move-pause.js";
 import type { RepeatedSender } from "../chain/repeated-sender.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 import { Turns, turnOf } from "../chain/turns.js";
@@ -73,8 +74,7 @@ export class RotationRunner {
     }
     const { calls, context } = this.#options;
     // No epoch ends while the mesh moves: the committee in office continues at the next contracts.
-    const isMoving = context.places.next !== undefined && rotationPhase(projection) !== "probation";
-    if (isMoving) {
+    if (rotationPhase(projection) !== "probation" && (await isPausedByMove(this.#options, finalised))) {
       this.#turns.rest();
       return;
     }

@@ -19,6 +19,7 @@ export const CANCELLATION = new ProposalKind<"RecoveryCancellation", Cancellatio
   // Name of the files since the first release.
   name: "objection",
   statements: ["RecoveryCancellation"],
+  whileMoving: true,
   command: {
     name: "cancel-recovery",
     alias: "object",

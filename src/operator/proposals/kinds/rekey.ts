@@ -24,6 +24,7 @@ const MAXIMUM_GENERATION = 2 ** 32;
 export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { readonly expiresIn: string }>({
   name: "rekey",
   statements: ["Rekey", "RekeyAfter"],
+  whileMoving: true,
   version: ({ ceremony }) => (ceremony === undefined ? 1 : 2),
   command: {
     name: "rekey",
