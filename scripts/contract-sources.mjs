@@ -39,6 +39,11 @@ export function deployedSources() {
   return hashOf([DEPLOYED]);
 }
 
+/** Returns the hash of the sources of all contracts that tests deploy. */
+export function contractSources() {
+  return hashOf([{ folder: "contracts" }]);
+}
+
 /** Returns the hash of each source of the deployed contracts, including those of imported packages, by its path. */
 export function deployedFiles() {
   const files = {};

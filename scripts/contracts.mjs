@@ -3,6 +3,7 @@
 // code, and programs are built without the Solidity compiler, which takes two minutes.
 //
 //   node scripts/contracts.mjs           writes types for programs, from deploy/compiled; compiles if sources have changed
+//   node scripts/contracts.mjs --tests   writes artifacts and types for tests, from their archive; compiles likewise
 //   node scripts/contracts.mjs --all     compiles everything, contracts of tests too, and updates the generated files
 //   node scripts/contracts.mjs --check   compiles everything, and fails if a generated file differs
 import { execFileSync } from "node:child_process";
@@ -11,6 +12,7 @@ import { join, sep } from "node:path";
 import { pathToFileURL } from "node:url";
 
 import { areCompiled, deployedFiles, deployedSources, markCompiled, readText } from "./contract-sources.mjs";
+import { ARCHIVE, archivedText, artifactPaths, compiledText, unpackArchive, writeArchive } from "./test-artifacts.mjs";
 
 const COMPILED = "deploy/compiled";
 const TYPES = "typechain-types";
@@ -65,38 +67,46 @@ function isCurrent(sources) {
   return existsSync(path) && JSON.parse(readFileSync(path, "utf8")).sources === sources;
 }
 
-/** Writes the same types as the compiler's plugin, without the compiler. */
-async function writeTypes() {
+/**
+ * Writes the same types as the compiler's plugin, without the compiler.
+ * @param artifacts paths of all artifacts, for tests. Programs import the types of linked libraries from the top of the
+ * folder, where only the first pass puts them.
+ */
+async function writeTypes(artifacts) {
   const plugin = pathToFileURL(
     join("node_modules/@nomicfoundation/hardhat-typechain/dist/src/internal/generate-types.js"),
   );
   const { generateTypes } = await import(plugin.href);
-  const paths = DEPLOYED.map((name) => join(process.cwd(), COMPILED, `${name}.json`));
-  await generateTypes(process.cwd(), { outDir: `./${TYPES}`, tsNocheck: true }, false, paths);
+  const generate = (paths) => generateTypes(process.cwd(), { outDir: `./${TYPES}`, tsNocheck: true }, false, paths);
+  rmSync(TYPES, { recursive: true, force: true });
+  await generate(DEPLOYED.map((name) => join(process.cwd(), COMPILED, `${name}.json`)));
+  if (artifacts !== undefined) await generate(artifacts);
+  writeFileSync(STAMP, sources);
 }
 
 const sources = deployedSources();
+const unpacked = mode === "--tests" && isCurrent(sources) && !areCompiled() ? unpackArchive() : undefined;
 if (mode === "" && isCurrent(sources)) {
-  if (!existsSync(STAMP) || readFileSync(STAMP, "utf8") !== sources) {
-    rmSync(TYPES, { recursive: true, force: true });
-    await writeTypes();
-    writeFileSync(STAMP, sources);
-  }
-} else {
-  if (mode === "--check" || !areCompiled()) {
-    execFileSync("hardhat", ["build", "--quiet"], { stdio: "inherit" });
-    markCompiled();
-  }
+  if (!existsSync(STAMP) || readFileSync(STAMP, "utf8") !== sources) await writeTypes();
+} else if (unpacked !== undefined) await writeTypes(unpacked);
+else {
+  const compiles = mode === "--check" || !areCompiled();
+  if (compiles) execFileSync("hardhat", ["build", "--quiet"], { stdio: "inherit" });
   const files = await generatedFiles(sources);
   const differing = files.filter(([path, text]) => !existsSync(path) || readText(path) !== text);
-  if (mode === "--check" && differing.length > 0) {
-    const paths = differing.map(([path]) => path).join(", ");
+  const archive = compiledText();
+  const stale = [...differing.map(([path]) => path), ...(archive === archivedText() ? [] : [ARCHIVE])];
+  if (mode === "--check" && stale.length > 0) {
     process.stderr.write(
-      `error: files differ from the contracts' sources: ${paths}. Run \`npm run contracts\` and commit it.\n`,
+      `error: files differ from the contracts' sources: ${stale.join(", ")}. Run \`npm run contracts\` and commit it.\n`,
     );
     process.exit(1);
   }
   mkdirSync(COMPILED, { recursive: true });
   for (const [path, text] of differing) writeFileSync(path, text);
-  writeFileSync(STAMP, sources);
+  if (stale.includes(ARCHIVE)) writeArchive(archive);
+  if (compiles) {
+    await writeTypes(artifactPaths());
+    markCompiled();
+  }
 }

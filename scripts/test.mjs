@@ -1,136 +1,139 @@
-// `npm test`: all files except the LONG ones, and one scenario of real processes; finishes within minutes.
-// `npm run test:all`: everything. `npm run test:all -- --rest`: the tests that the last `npm test` omitted; totals and
-// exit code include both runs.
-// `npm test -- <files or options>` passes the arguments to the runner.
+// Runs the tests; CONTRIBUTING.md has the forms of the command.
 //
 // There are three parallel runs. Scenarios of real processes mostly wait for blocks and have deadlines, so they have
 // priority on the processor. The output of the contracts' tests is shown immediately, that of the others afterwards.
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, normalize, sep } from "node:path";
+import { posix, sep } from "node:path";
+import { parseArgs } from "node:util";
 
-import { areCompiled } from "./contract-sources.mjs";
+import { isScenario, quickFiles, shardFiles, unexpectedSkips } from "./test-plan.mjs";
 import { runWatched } from "./watched-process.mjs";
 
-const SCENARIOS = join("test", "e2e", sep);
-/** The scenario of `npm test`: a mesh from its founding to a device that authenticates. */
-const FIRST_SCENARIO = join(SCENARIOS, "up.test.ts");
+const scenario = (name) => `test/e2e/${name}.test.ts`;
 /** The longest scenario. It runs after the contracts' tests, in parallel with the others. */
-const LONGEST = join(SCENARIOS, "rotation.test.ts");
+const LONGEST = scenario("rotation");
 /**
  * Scenarios whose meshes change their committee all the time. They run alone, when the shared meshes of the others have
  * stopped: once a rotation outlasts an epoch on busy cores, everything else slows down several times.
  */
-const LAST = ["anonymous-credentials", "attested-validators", "start", "stored-mesh"].map((name) =>
-  join(SCENARIOS, `${name}.test.ts`),
-);
-/** Files that take more than ten seconds of processor time, if other files test the same parts. */
-const LONG = new Set(
-  [
-    "certificate/manifest.test.ts",
-    "cli/fleet/fleet.test.ts",
-    "cli/keys/explain.test.ts",
-    "cli/keys/keys.test.ts",
-    "cli/keys/killed-client.test.ts",
-    "cli/keys/refusals.test.ts",
-    "cli/mesh/mesh.test.ts",
-    "cli/shards.test.ts",
-    "cli/validator/validator.test.ts",
-    "contracts/Adoption.test.ts",
-    "contracts/AttestedDraw.test.ts",
-    "contracts/BLS12381.test.ts",
-    "contracts/CeremonyInvitations.test.ts",
-    "contracts/KeyCeremony.gas.test.ts",
-    "contracts/KeyCeremony.resharing.test.ts",
-    "contracts/KeyCeremony.test.ts",
-    "contracts/Recovery.test.ts",
-    "contracts/Rotation.gas.test.ts",
-    "credentials/device.test.ts",
-    "credentials/key-keeper.test.ts",
-    "crypto/decoders.test.ts",
-    "custody/messages.test.ts",
-    "device/commands.test.ts",
-    "device/enrolment.test.ts",
-    "device/round-trips.test.ts",
-    "device/tpm.test.ts",
-    "explorer/pages.test.ts",
-    "explorer/scale.test.ts",
-    "explorer/staged-pages.test.ts",
-    "fuzz.test.ts",
-    "ledger/block-ranges.test.ts",
-    "operator/custody/catching-up.test.ts",
-    "operator/custody/killed-custodian.test.ts",
-    "operator/custody/killed-refresh.test.ts",
-    "operator/custody/whole-key/whole-key.test.ts",
-    "operator/fleets/killed-factory.test.ts",
-    "package/install.test.ts",
-    "protocol/ceremony/engine.test.ts",
-    "protocol/ceremony/model.test.ts",
-    "protocol/ceremony/resharing.test.ts",
-    "protocol/sortition.test.ts",
-    "validator/attestation/log-load.test.ts",
-  ].map((path) => join("test", normalize(path))),
-);
+const LAST = ["anonymous-credentials", "attested-validators", "start", "stored-mesh"].map(scenario);
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
 /** A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process. */
 const SILENCE_SECONDS = 1_200;
-const EXIT_CHECK = join("test", "exit-check.ts");
-/** Files and results of the last `npm test`. */
-const RECORD = join("cache", "tests.json");
+const MAXIMUM_SHARDS = 64;
+const HOOKS = ["test/run-report.ts", "test/exit-check.ts"];
+const DURATIONS = "test/durations.json";
+const ALLOWED_SKIPS = "test/allowed-skips.json";
+/** Files and results of the last run. */
+const RECORD = "cache/tests.json";
+const OPTIONS = {
+  all: { type: "boolean" },
+  rest: { type: "boolean" },
+  shard: { type: "string" },
+  record: { type: "boolean" },
+};
 
-const given = process.argv.slice(2);
-const mode = { "": "quick", "--all": "all", "--all --rest": "rest" }[given.join(" ")];
-
+const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
 const hardhat = (args, options) => start("hardhat", ["test", ...args, "--no-compile"], options);
-/** Runs some files; none for an empty list, for which the runner would run all. */
-const mocha = (files, options) => (files.length === 0 ? undefined : hardhat(["mocha", ...files, EXIT_CHECK], options));
-const compile = () => start("node", ["scripts/contracts.mjs", "--all"], { isShown: true, niceness: NICENESS });
+const contracts = (mode) => start("node", ["scripts/contracts.mjs", mode], { isShown: true });
 
-if (mode === undefined) {
-  if (!areCompiled()) await compile();
+const FILES = readdirSync("test", { recursive: true })
+  .map((name) => `test/${name.split(sep).join("/")}`)
+  .filter((path) => path.endsWith(".test.ts"))
+  .toSorted();
+const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) => (names[2] ? [names[1]] : [])))];
+
+const given = process.argv.slice(2);
+const { values: options, positionals } = parseArgs({ args: given, options: OPTIONS, strict: false });
+const isOwn =
+  Object.keys(options).every((name) => name in OPTIONS) && positionals.every((word) => /^[\w-]+$/.test(word));
+
+if (options.record) recordDurations();
+else if (isOwn) process.exitCode = (await runAll(plan())) ? 0 : 1;
+else if ((await contracts("--tests")).ok) {
   const child = spawn("hardhat", ["test", ...given, "--no-compile"], { stdio: "inherit" });
   child.once("exit", (code) => process.exit(code ?? 1));
-} else {
-  process.exitCode = (await runAll()) ? 0 : 1;
+} else process.exitCode = 1;
+
+function refuse(problem) {
+  console.error(`error: ${problem}`);
+  process.exit(2);
+}
+
+/** Returns the files to run, whether the tests in Solidity are among them, and the results that the totals include. */
+function plan() {
+  const durations = readJson(DURATIONS);
+  const earlier = { files: [], totals: { passing: 0, pending: 0, failing: 0 }, isOk: true, durations: {} };
+  if (positionals.length > 0) {
+    const unknown = positionals.find((part) => !PARTS.includes(part));
+    if (unknown !== undefined) refuse(`there is no part ${unknown}: name a file, or one of ${PARTS.join(", ")}`);
+    const files = FILES.filter((path) => positionals.includes(path.split("/")[1]));
+    return { files, hasSolidity: positionals.includes("contracts"), earlier };
+  }
+  if (options.shard !== undefined) {
+    const [index, shards] = /^(\d+)\/(\d+)$/.exec(options.shard)?.slice(1).map(Number) ?? [];
+    if (!(index >= 1 && index <= shards && shards <= MAXIMUM_SHARDS)) {
+      refuse(`--shard takes i/n with i from 1 to n, and n up to ${MAXIMUM_SHARDS}, not ${options.shard}`);
+    }
+    return { files: shardFiles(FILES, durations, index, shards), hasSolidity: index === 1, earlier };
+  }
+  if (!options.all) return { files: quickFiles(FILES, durations), hasSolidity: false, earlier };
+  if (!options.rest) return { files: FILES, hasSolidity: true, earlier };
+  const last = lastRun("--rest");
+  return { files: FILES.filter((path) => !last.files.includes(path)), hasSolidity: true, earlier: last };
+}
+
+function lastRun(option) {
+  return existsSync(RECORD) ? readJson(RECORD) : refuse(`${option} uses the last run of tests: run \`npm test\` first`);
+}
+
+/** Copies the durations of the last run into the repository; those of other files stay. */
+function recordDurations() {
+  const durations = { ...readJson(DURATIONS), ...lastRun("--record").durations };
+  const lines = FILES.filter((path) => path in durations).map(
+    (path) => `  "${path}": [${durations[path].map((seconds) => Number(seconds.toFixed(1))).join(", ")}]`,
+  );
+  writeFileSync(DURATIONS, `{\n${lines.join(",\n")}\n}\n`);
 }
 
 /** Returns whether a test, or a fixture or measurement that it imports, imports Hardhat or types of contracts. */
-function needsCompiler(path, seen = new Set()) {
+function usesContracts(path, seen = new Set()) {
   if (seen.has(path) || !existsSync(path)) return false;
   seen.add(path);
   const text = readFileSync(path, "utf8");
   if (/from "hardhat"|\/typechain-types\//.test(text)) return true;
-  const fixtures = [...text.matchAll(/from "(\.[^"]+)\.js"/g)].map(([, name]) => join(dirname(path), `${name}.ts`));
-  return fixtures.some((name) => !name.startsWith(join("src", sep)) && needsCompiler(name, seen));
+  const imported = [...text.matchAll(/from "(\.[^"]+)\.js"/g)];
+  const fixtures = imported.map(([, name]) => posix.join(posix.dirname(path), `${name}.ts`));
+  return fixtures.some((name) => !name.startsWith("src/") && usesContracts(name, seen));
 }
 
-async function runAll() {
-  const record =
-    mode === "rest" ? readRecord() : { files: [], totals: { passing: 0, pending: 0, failing: 0 }, isOk: true };
-  // An interrupted run leaves no record.
-  rmSync(RECORD, { force: true });
-  const known = new Set(record.files);
-  const files = readdirSync("test", { recursive: true })
-    .filter((name) => name.endsWith(".test.ts"))
-    .map((name) => join("test", name))
-    .filter((path) => !known.has(path) && (mode !== "quick" || isQuick(path)))
-    .toSorted();
-  const scenarios = files.filter((path) => path.startsWith(SCENARIOS));
-  const others = files.filter((path) => !path.startsWith(SCENARIOS));
-  const onContracts = others.filter((path) => needsCompiler(path));
+/** Runs some files in one process; none for an empty list, for which the runner would run all. */
+async function mocha(files, settings) {
+  if (files.length === 0) return undefined;
+  const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
+  rmSync(path, { force: true });
+  const ended = await hardhat(["mocha", ...files, ...HOOKS], { ...settings, env: { SWARMKEEP_TEST_REPORT: path } });
+  // A run that crashed has no report.
+  return { ...ended, ...(existsSync(path) && readJson(path)) };
+}
 
-  const ended = [];
-  // Compiling takes two minutes. Meanwhile `npm test` runs the tests that need no contracts. The other mode compiles
-  // first, since some scenarios need the contracts.
-  if (mode !== "quick" && !areCompiled()) ended.push(await compile());
+async function runFiles(files, hasSolidity) {
+  // Only the tests in Solidity need the compiler's own output.
+  const prepared = await contracts(hasSolidity ? "--all" : "--tests");
+  if (!prepared.ok) return [prepared];
+  const scenarios = files.filter(isScenario);
+  const others = files.filter((path) => !isScenario(path));
+  const onContracts = others.filter((path) => usesContracts(path));
   const first = async () => {
-    const options = { niceness: NICENESS, isShown: true };
-    if (!areCompiled()) ended.push(await compile());
-    if (mode !== "quick") ended.push(await hardhat(["solidity"], options));
-    ended.push(await mocha(onContracts, options));
-    return mocha(scenarios.filter((path) => path === LONGEST));
+    const settings = { niceness: NICENESS, isShown: true };
+    return [
+      hasSolidity ? await hardhat(["solidity"], settings) : undefined,
+      await mocha(onContracts, settings),
+      await mocha(scenarios.filter((path) => path === LONGEST)),
+    ];
   };
   const runs = await Promise.all([
     first(),
@@ -141,34 +144,35 @@ async function runAll() {
     mocha(scenarios.filter((path) => path !== LONGEST && !LAST.includes(path))),
   ]);
   runs.push(await mocha(scenarios.filter((path) => LAST.includes(path))));
-  const outcomes = [...ended, ...runs].filter((run) => run !== undefined);
-  for (const { text, isShown } of outcomes) if (!isShown) process.stdout.write(text);
+  return runs.flat().filter((run) => run !== undefined);
+}
 
-  const { totals } = record;
-  for (const { text, ok } of outcomes) {
+async function runAll({ files, hasSolidity, earlier }) {
+  // An interrupted run leaves no record.
+  rmSync(RECORD, { force: true });
+  mkdirSync(posix.dirname(RECORD), { recursive: true });
+  const runs = await runFiles(files, hasSolidity);
+  for (const { text, isShown } of runs) if (!isShown) process.stdout.write(text);
+
+  const { totals } = earlier;
+  for (const { text, ok } of runs) {
     const { failing } = totals;
     count(text, totals);
     // A run that crashed or was killed has no summary.
     if (!ok && totals.failing === failing) totals.failing++;
   }
-  const isOk = record.isOk && outcomes.every(({ ok }) => ok);
-  if (mode === "quick") {
-    mkdirSync(dirname(RECORD), { recursive: true });
-    writeFileSync(RECORD, JSON.stringify({ files, totals, isOk }));
-  }
+  const skipped = runs.flatMap((run) => run.skipped ?? []);
+  const refused = process.env.SWARMKEEP_SKIPS === "fail" ? unexpectedSkips(skipped, readJson(ALLOWED_SKIPS)) : [];
+  for (const { file, title } of refused) console.log(`error: skipped, and not in ${ALLOWED_SKIPS}: ${file}: ${title}`);
+  totals.failing += refused.length;
+  totals.pending -= refused.length;
+
+  const isOk = earlier.isOk && refused.length === 0 && runs.every(({ ok }) => ok);
+  const durations = Object.assign(earlier.durations, ...runs.map((run) => run.durations));
+  writeFileSync(RECORD, JSON.stringify({ files: [...earlier.files, ...files], totals, isOk, durations }));
   if (totals.pending > 0) console.log(`${totals.pending} skipped`);
   console.log(`${totals.passing} passed, ${totals.failing} failed`);
   return isOk;
-}
-
-function isQuick(path) {
-  return path.startsWith(SCENARIOS) ? path === FIRST_SCENARIO : !LONG.has(path);
-}
-
-function readRecord() {
-  if (existsSync(RECORD)) return JSON.parse(readFileSync(RECORD, "utf8"));
-  console.error("error: --rest continues after `npm test`, which has not run: run that first, or omit --rest");
-  process.exit(2);
 }
 
 /** Adds the last summary of a run, such as `12 passing (12 mocha)`. */

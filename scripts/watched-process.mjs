@@ -7,10 +7,10 @@ const DRAIN_MILLISECONDS = 5_000;
 
 /**
  * Resolves with the output, and whether the command succeeded. It is killed after `silenceSeconds` without output.
- * `isShown` passes the output on as it arrives.
+ * `isShown` passes the output on as it arrives, and `env` has further variables.
  */
-export function runWatched(command, args, { silenceSeconds, niceness = 0, isShown = false }) {
-  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"] });
+export function runWatched(command, args, { silenceSeconds, niceness = 0, isShown = false, env }) {
+  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, ...env } });
   if (child.pid !== undefined && niceness > 0) setPriority(child.pid, niceness);
   const printed = [];
   const print = (bytes, to) => {

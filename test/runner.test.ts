@@ -1,8 +1,14 @@
-/** A test that hangs, or leaves something open, ends its run with a message. */
+/** The scripts that choose, watch and report runs of tests. */
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
 import { expect } from "chai";
 
 // @ts-expect-error scripts have no types
+import { quickFiles, shardFiles, unexpectedSkips } from "../scripts/test-plan.mjs";
+// @ts-expect-error scripts have no types
 import { runWatched } from "../scripts/watched-process.mjs";
+import { removeScratchFolders, scratchFolder } from "./runtime/scratch.js";
 
 const node = (code: string, silenceSeconds = 60): Promise<{ ok: boolean; text: string }> =>
   runWatched(process.execPath, ["--no-warnings", "--input-type=module", "-e", code], { silenceSeconds });
@@ -30,5 +36,51 @@ describe("the runner of tests", () => {
 
   it("passes a run that leaves nothing open", async () => {
     expect(await checked(`console.log("done");`)).to.include({ ok: true, text: "done\n" });
+  });
+});
+
+describe("the plan of a run", () => {
+  after(removeScratchFolders);
+
+  const durations = { "test/a": [90, 2], "test/b": [12, 11], "test/c": [50, 10], "test/e2e/slow.test.ts": [40, 1] };
+  const files = [...Object.keys(durations), "test/e2e/up.test.ts", "test/new"];
+
+  it("is quick without the files that take a processor for long, and with one scenario", () => {
+    expect(quickFiles(files, durations)).to.deep.equal(["test/a", "test/c", "test/e2e/up.test.ts", "test/new"]);
+  });
+
+  it("gives each file to one shard, and each shard about the same time", () => {
+    expect(shardFiles(files, durations, 1, 2)).to.deep.equal(["test/a", "test/b"]);
+    for (const count of [1, 2, 3, 9]) {
+      const shards = Array.from({ length: count }, (_, i) => shardFiles(files, durations, i + 1, count));
+      expect(shards.flat()).to.have.members(files);
+    }
+  });
+
+  it("finds tests that are skipped in any way, unless a list names them with a reason", async () => {
+    const folder = await scratchFolder();
+    const [file, path] = [join(folder, "some.test.mjs"), join(folder, "report.json")];
+    await writeFile(
+      file,
+      `it("runs", () => {});
+      it.skip("by its definition");
+      it("by itself", function () { this.skip(); });
+      describe("by", () => {
+        before(function () { this.skip(); });
+        describe("an outer", () => it("hook", () => {}));
+      });`,
+    );
+    const words = ["--import", "tsx", "node_modules/mocha/bin/mocha.js", file, "test/run-report.ts"];
+    await runWatched(process.execPath, words, { silenceSeconds: 60, env: { SWARMKEEP_TEST_REPORT: path } });
+    const { skipped, durations: measured } = JSON.parse(await readFile(path, "utf8"));
+    const [{ file: name }] = skipped;
+    expect(measured).to.have.all.keys(name);
+    const allowed = [
+      { file: name, title: "definition", reason: "it takes hours" },
+      { file: name, title: "itself" },
+      { file: "test/other", title: "hook", reason: "it takes hours" },
+    ];
+    const titles = unexpectedSkips(skipped, allowed).map(({ title }: { title: string }) => title);
+    expect(titles).to.deep.equal(["by itself", "by an outer hook"]);
   });
 });

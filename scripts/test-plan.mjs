@@ -1,0 +1,37 @@
+// Chooses the files of a run of tests. Paths have forward slashes, and `durations` has the recorded seconds of the clock
+// and of processors by path (test/durations.json).
+
+const SCENARIOS = "test/e2e/";
+/** The scenario of `npm test`: a mesh from its founding to a device that authenticates. */
+const FIRST_SCENARIO = `${SCENARIOS}up.test.ts`;
+/** `npm test` leaves files to `npm run test:all` that take a processor for longer. */
+const QUICK_SECONDS = 10;
+/** Assumed for a file that has no record yet. */
+const UNKNOWN = [5, 5];
+
+export const isScenario = (path) => path.startsWith(SCENARIOS);
+
+export function quickFiles(files, durations) {
+  return files.filter((path) =>
+    isScenario(path) ? path === FIRST_SCENARIO : (durations[path] ?? UNKNOWN)[1] <= QUICK_SECONDS,
+  );
+}
+
+/** Returns the files of shard `index` (from 1) of `count`. The longest file goes to the shard with the least work. */
+export function shardFiles(files, durations, index, count) {
+  const secondsOf = (path) => (durations[path] ?? UNKNOWN)[0];
+  const shards = Array.from({ length: count }, () => ({ seconds: 0, files: [] }));
+  for (const path of files.toSorted().toSorted((one, other) => secondsOf(other) - secondsOf(one))) {
+    const least = shards.reduce((one, other) => (other.seconds < one.seconds ? other : one));
+    least.seconds += secondsOf(path);
+    least.files.push(path);
+  }
+  return shards[index - 1].files.toSorted();
+}
+
+/** Returns the skipped tests that no entry of `allowed` names by its file and a part of its title, with a reason. */
+export function unexpectedSkips(skipped, allowed) {
+  const isAllowed = ({ file, title }) =>
+    allowed.some((entry) => entry.file === file && title.includes(entry.title) && entry.reason?.length > 0);
+  return skipped.filter((test) => !isAllowed(test));
+}
