@@ -17,7 +17,7 @@ const REQUESTS_OF_EACH = 16;
 
 /** What is to be approved. */
 export interface ApprovalSubject {
-  /** Digest of the key's record: nothing is left to approve after a rotation. */
+  /** Digest of the key's record: no operation is left to approve after a rotation. */
   readonly record: Uint8Array;
   readonly action: "sign" | "decrypt" | "derive" | "delete";
   /** Pin of the client that asks. */
@@ -117,13 +117,17 @@ export function withRequest(
   return [...open.filter((one) => one !== oldest), request];
 }
 
-/** @param record digest of the record that is in use */
+/**
+ * A deletion concerns all versions, so that its request counts for any: custodians and approvers need not know the same newest one.
+ * @param record digest of the record that is in use
+ */
 export function openRequests(
   known: readonly OperationRequest[],
   record: Uint8Array,
   nowSeconds: number,
 ): readonly OperationRequest[] {
   return known
+    .map((one) => (one.action === "delete" ? { ...one, record, digest: record } : one))
     .map((one) => ({ ...one, approvals: one.approvals.filter(({ time }) => nowSeconds - time < APPROVAL_SECONDS) }))
     .filter((one) => equalBytes(one.record, record))
     .filter(({ asked, approvals }) => nowSeconds - asked < APPROVAL_SECONDS || approvals.length > 0);

@@ -41,7 +41,7 @@ import { SwarmkeepError } from "../../statements/errors.js";
 import { type About, Beacons } from "./beacons.js";
 import { HeldSubkeys } from "./held-subkeys.js";
 import { complete } from "./completion.js";
-import { type KeptKey, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
+import { type KeptKey, currentOf, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
 import {
   canFollowListed,
   expectCustomer,
@@ -55,7 +55,6 @@ import {
   isUser,
   isWithoutShares,
   keyExists,
-  newest,
   ownRemoval,
   reportedRecord,
   versionUnknown,
@@ -245,14 +244,13 @@ export class Custodian {
   async status(body: Uint8Array, user: Uint8Array): Promise<CustodyStatus> {
     const kept = await readKey(this.#options.vault, hex(decodeStatusRequest(body)));
     const isKnown =
-      kept !== undefined &&
-      (isParty(newest(kept).record, user) || isNextCustomer(kept, user) || (await this.#isCustodian(kept, user)));
+      kept !== undefined && (isUser(kept, user) || isNextCustomer(kept, user) || (await this.#isCustodian(kept, user)));
     if (!isKnown) return { records: [], deletion: 0, changes: [] };
     const { deletion, changes = [] } = kept;
     return { records: withoutRivals(kept).map(({ record }) => recordDigest(record)), deletion, changes };
   }
 
-  /** Whether a caller is on standby for any version here, or has had shares of the key: it may have those of a rival. */
+  /** Whether a caller is a custodian of any version here, also on standby, or has had shares of the key: it may have those of a rival. */
   async #isCustodian({ versions }: KeptKey, user: Uint8Array): Promise<boolean> {
     const { plan } = (versions[0] as HeldKey).record;
     const plans = [...versions, ...(await this.#options.mandates.steps(hex(plan.keyId)))].map(
@@ -318,7 +316,7 @@ export class Custodian {
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
       if (kept === undefined || !isUser(kept, user)) throw versionUnknown();
-      const { record } = newest(kept);
+      const { record } = currentOf(kept);
       if (!cancel) expectCustomer(record.plan, user);
       if (cancel === (kept.deletion === 0)) return kept.deletion;
       const use = approvedUse(

@@ -4,7 +4,6 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 import { isAmong } from "../../custody/approval.js";
 import { type KeyPlan, positionOf } from "../../custody/plan.js";
 import { decodeRecord } from "../../custody/record.js";
-import type { HeldKey } from "../../custody/run.js";
 import {
   type HeldSubkey,
   SUBKEYS_PAGE,
@@ -15,7 +14,7 @@ import {
   slotOf,
 } from "../../custody/subkeys.js";
 import { SwarmkeepError } from "../../statements/errors.js";
-import { type KeptKey, newestComplete } from "./kept-key.js";
+import { type KeptKey, currentOf } from "./kept-key.js";
 import { beingDeleted, isNextCustomer, isUser } from "./key-versions.js";
 import { type ShareVault, hex, readKey } from "./share-vault.js";
 
@@ -96,7 +95,7 @@ export class HeldSubkeys {
 }
 
 function planInForce(kept: KeptKey): KeyPlan {
-  return (newestComplete(kept) ?? (kept.versions[0] as HeldKey)).record.plan;
+  return currentOf(kept).record.plan;
 }
 
 function notAdmitted(problem: string): SwarmkeepError {

@@ -48,6 +48,11 @@ export function newestComplete(kept: Versions): HeldKey | undefined {
   return complete.findLast(({ record }) => !complete.some((other) => supersedes(other.record.plan, record.plan)));
 }
 
+/** The version whose terms apply to the whole key. Later ones may never be completed. */
+export function currentOf(kept: Versions): HeldKey {
+  return newestComplete(kept) ?? (kept.versions[0] as HeldKey);
+}
+
 /**
  * Leaves out what a former customer has withheld: versions of another customer that would replace the version in force, but derive from
  * none of its customer's. A later handover does, and stays.

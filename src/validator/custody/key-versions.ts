@@ -1,13 +1,21 @@
 /** Rules for the stored versions of a custody key: who may change or use it, and which version a plan follows. */
 import { equalBytes } from "../../crypto/bytes.js";
 import { isAmong, isCustomerLeaving, membersOf, requestedChange } from "../../custody/approval.js";
-import { type KeyPlan, checkSuccessor, decodePlan, hasCustomerNonce, planId, positionOf } from "../../custody/plan.js";
+import {
+  type KeyPlan,
+  checkSuccessor,
+  decodePlan,
+  hasCustomerNonce,
+  planId,
+  positionOf,
+  supersedes,
+} from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import type { HeldKey } from "../../custody/run.js";
 import type { Report } from "../../custody/signed-part.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { when } from "../../statements/time.js";
-import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutRivals } from "./kept-key.js";
+import { type KeptKey, currentOf, newestComplete, rivalsOf, versionOf, withoutRivals } from "./kept-key.js";
 import { HANDOVER_VERSIONS, MAXIMUM_VERSIONS } from "./share-vault.js";
 
 /**
@@ -16,13 +24,10 @@ import { HANDOVER_VERSIONS, MAXIMUM_VERSIONS } from "./share-vault.js";
  */
 const MAXIMUM_MANDATED = 3;
 
-export function newest({ versions }: KeptKey): HeldKey {
-  return versions.at(-1) as HeldKey;
-}
-
-/** Whether a client is the customer, a user or an approver of a key. */
+/** Whether a client is the customer, a user or an approver of a key, by its current version or one that is to follow. */
 export function isUser(kept: KeptKey, user: Uint8Array): boolean {
-  return isAmong(membersOf(newest(kept).record.plan), user);
+  const { plan: current } = currentOf(kept).record;
+  return kept.versions.some(({ record: { plan } }) => !supersedes(current, plan) && isAmong(membersOf(plan), user));
 }
 
 /** Whether an approver has requested that a client become the customer of a key. */
@@ -121,7 +126,7 @@ export function reportedRecord(
   if (kept === undefined) throw versionUnknown();
   const held = versionOf(kept, proof.record);
   if (held !== undefined) return held.record;
-  const { plan } = (newestComplete(kept) ?? newest(kept)).record;
+  const { plan } = currentOf(kept).record;
   const isAccepted = plan.mandate?.isListed === true && positionOf(plan, user) !== undefined;
   if (!isAccepted || record === undefined || !equalBytes(record.plan.keyId, keyId)) throw versionUnknown();
   return record;

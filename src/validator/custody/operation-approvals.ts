@@ -61,7 +61,7 @@ export class OperationApprovals {
     id: string,
     { subject, seat, needed, users, nowSeconds }: ApprovedUse,
   ): Promise<readonly OperationRequest[]> {
-    const known = await this.#read(id);
+    const known = await this.open(id, subject.record, nowSeconds);
     const isOpen = (one: OperationRequest): boolean => isSameSubject(one, subject) && !one.spent.includes(seat);
     // The same operation once more takes other approvals.
     const others = known.filter((one) => isOpen(one) || !isSameSubject(one, subject));

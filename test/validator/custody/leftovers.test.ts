@@ -14,7 +14,7 @@ import { Contacts } from "../../../src/validator/custody/contacts.js";
 import { hex, readKey } from "../../../src/validator/custody/share-vault.js";
 import { deleteApproved, permit } from "../../operator/custody/approving.js";
 import { codeOf, newKey, revokedPins } from "../../operator/custody/custodian-servers.js";
-import { DAY, HOUR, MESSAGE, type World, openWorld, withhold } from "./custody-world.js";
+import { DAY, HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
 describe("what a custodian keeps of a key", function () {
   this.timeout(240_000);
@@ -74,6 +74,16 @@ describe("what a custodian keeps of a key", function () {
       });
     }
     for (let day = 0; day < 2; day++) await nextDay();
+    expect((await everywhere(first)).flat()).to.deep.equal([]);
+  });
+
+  it("is deleted although a version is withheld, or its receipts have reached only one custodian", async () => {
+    const { owner } = world;
+    const first = await createKey(owner, "withheld", world.key());
+    const second = await withhold(owner.custodians, refreshOf(first), first);
+    await withhold(owner.custodians, refreshOf(second.record), second.record);
+    await announce(owner.custodians, second, [world.target(0)]);
+    await erase("withheld");
     expect((await everywhere(first)).flat()).to.deep.equal([]);
   });
 
