@@ -37,6 +37,7 @@ import { pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
 import { storeSuccessor } from "./following.js";
+import { deleteGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
 import { type RecoveryFile, withRecovery, writeRecoveryFile } from "./recovery-files.js";
 import { settle } from "./settling.js";
@@ -311,6 +312,10 @@ export async function carryOut(
 ): Promise<KeyRecord> {
   const { folder, custodians } = access;
   const pending = await dealKey({ plan, previous }, custodians.coordination(plan, previous), deal);
+  const begun = previous === undefined ? (await folder.find(name))?.pending : undefined;
+  // With receipts, the ledger may list it.
+  if (begun !== undefined && begun.receipts === undefined)
+    await deleteGivenUp(custodians, begun.record, pending.record, files);
   for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
   await folder.write(name, { record: previous, pending, unfinished: undefined });
   return settledRecord(access, name);

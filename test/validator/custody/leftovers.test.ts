@@ -113,6 +113,25 @@ describe("what a custodian keeps of a key", function () {
     expect(await codeOf(owner.custodians.sign(unannounced.record, MESSAGE))).to.equal("it worked");
   });
 
+  it("is deleted if the client begins an interrupted creation anew", async () => {
+    const { owner, clock } = world;
+    const { coordination } = owner.custodians;
+    owner.custodians.coordination = (...given) => {
+      const real = coordination.apply(owner.custodians, given);
+      const ask: typeof real.ask = (i, step, messages) =>
+        step === STEP.store && i === 2 ? Promise.reject(new Error("away")) : real.ask(i, step, messages);
+      return { ...real, ask };
+    };
+    expect(await codeOf(createKey(owner, "again", world.key()))).to.equal("custody-silent");
+    owner.custodians.coordination = coordination;
+    const givenUp = (await owner.folder.read("again")).pending?.record as KeyRecord;
+    const created = await createKey(owner, "again", world.key());
+    await clock.advance(2 * HOUR);
+    for (const { custodian } of world.servers) await custodian?.deleteDue();
+    expect((await everywhere(givenUp)).flat()).to.deep.equal([]);
+    expect(await codeOf(owner.custodians.sign(created, MESSAGE))).to.equal("it worked");
+  });
+
   it("is not erased because a request for another key reads it while it is overwritten", async () => {
     const { owner, other } = world;
     const { plan } = await firstPlan(owner, "running", world.key());
