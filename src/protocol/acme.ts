@@ -2,12 +2,8 @@
  * Messages of ACME between members (docs/protocol.md, section 23), and the credential with which a registrar permits
  * an account. Each member verifies accounts, challenges and orders itself.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
-
 import { type CborLimits, decodeCbor, encodeCbor } from "../certificate/cbor.js";
-import { bytes, entry, map, oneOf, text, tuple, uint } from "../certificate/reader.js";
-import { TAG } from "../statements/tags.js";
+import { bytes, entry, extendedTuple, map, oneOf, text, tuple, uint } from "../certificate/reader.js";
 
 const LIMITS: CborLimits = { maximumLength: 12_288, maximumDepth: 3 };
 const U32 = 0xffff_ffff;
@@ -19,22 +15,22 @@ export interface AcmeAccount {
   readonly credential: Uint8Array;
   /** The account's public key: the canonical JSON of RFC 7638, whose SHA-256 is its thumbprint. */
   readonly key: string;
+  /** Signature over the key by the credential's secret, 64 bytes (acme-credential.ts); none for a `derived` credential. */
+  readonly proof?: Uint8Array;
 }
 
-const readAccount = tuple<AcmeAccount>({ credential: bytes(1, 512), key: length("a public key", 1_024) });
+const readAccount = extendedTuple<Omit<AcmeAccount, "proof">, { proof: Uint8Array }>(
+  { credential: bytes(1, 512), key: length("a public key", 1_024) },
+  { proof: bytes(64) },
+);
 
-export function encodeAcmeAccount({ credential, key }: AcmeAccount): Uint8Array {
-  return encodeCbor([credential, key]);
+export function encodeAcmeAccount({ credential, key, proof }: AcmeAccount): Uint8Array {
+  return encodeCbor(proof === undefined ? [credential, key] : [credential, key, proof]);
 }
 
 /** @throws Refusal `malformed` */
 export function decodeAcmeAccount(encoded: Uint8Array): AcmeAccount {
   return readAccount(decodeCbor(encoded, "account", LIMITS), "account");
-}
-
-/** The MAC key of an external account binding (RFC 8555, section 7.3.4), whose key identifier is the credential. */
-export function acmeSecret(credential: Uint8Array): Uint8Array {
-  return sha256(concatBytes(utf8ToBytes(TAG.acmeCredential), credential));
 }
 
 export const ACME_CHALLENGE = { "http-01": 1, "dns-01": 2, "tls-alpn-01": 3 } as const;

@@ -99,6 +99,7 @@ export const PATH = {
   frostResult: "/v1/frost/result",
   /** src/protocol/acme.ts. */
   acmeChallenge: "/v1/acme/challenge",
+  acmeOpening: "/v1/acme/opening",
   acmePlace: "/v1/acme/place",
   /** src/protocol/repair.ts. */
   repairCommit: "/v1/repair/commit",

@@ -1,4 +1,5 @@
 import * as ahead from "../../src/protocol/ahead.js";
+import * as acmeCredential from "../../src/protocol/acme-credential.js";
 import * as acme from "../../src/protocol/acme.js";
 import * as attestation from "../../src/protocol/attestation-batches.js";
 import * as api from "../../src/protocol/api.js";
@@ -240,9 +241,24 @@ export const protocolTargets: readonly FuzzTarget[] = [
   ),
   target<acme.AcmeAccount>(
     "decodeAcmeAccount",
-    [{ credential: word, key: '{"crv":"Ed25519"}' }],
+    [
+      { credential: word, key: '{"crv":"Ed25519"}' },
+      { credential: word, key: "{}", proof: new Uint8Array(64) },
+    ],
     acme.encodeAcmeAccount,
     acme.decodeAcmeAccount,
+  ),
+  target<acmeCredential.AcmeKeyId>(
+    "decodeAcmeKeyId",
+    [{ credential: word, capsule: new Uint8Array(48), signature: new Uint8Array(64) }],
+    acmeCredential.encodeAcmeKeyId,
+    acmeCredential.decodeAcmeKeyId,
+  ),
+  target<acmeCredential.AcmeOpening>(
+    "decodeAcmeOpening",
+    [{ seat: 2, capsule: new Uint8Array(48) }],
+    acmeCredential.encodeAcmeOpening,
+    acmeCredential.decodeAcmeOpening,
   ),
   target<acme.AcmeChallenge>(
     "decodeAcmeChallenge",

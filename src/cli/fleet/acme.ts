@@ -46,7 +46,7 @@ async function acme(context: CommandContext, options: AcmeOptions, name = ""): P
           `key id       ${keyId}`,
           `HMAC key     ${hmacKey}`,
           `names        below ${domain}`,
-          `valid until  ${when(expiry)}; keep both secret`,
+          `valid until  ${when(expiry)}; keep the HMAC key secret`,
         ].join("\n"),
       );
     }),

@@ -4,8 +4,11 @@ import { randomBytes } from "node:crypto";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import type { BaseWallet } from "ethers";
 
-import { acmeSecret } from "../../protocol/acme.js";
+import { g1FromEip2537 } from "../../crypto/points.js";
+import { g1Bytes } from "../../ledger/points.js";
+import { CREDENTIAL_FORM, bind, encapsulate, encodeAcmeKeyId, publicKeyOf } from "../../protocol/acme-credential.js";
 import { type EnrolmentCode, encodeCodeList, encodeEnrolmentCodes } from "../../protocol/enrolment-codes.js";
+import { SwarmkeepError } from "../../runtime/errors.js";
 import type { MeshLedger } from "../ledger.js";
 import type { BatchFolder } from "./batch-folder.js";
 import { type CodeOrder, expectX509Device } from "./enrolment-code.js";
@@ -23,7 +26,7 @@ export interface AcmeCredential {
 /**
  * Creates a credential for accounts that get certificates for servers below the domain of a scope, within the quota of
  * a device. Validators verify it by the ledger, so none of them has to be asked.
- * @throws those of `expectX509Device`
+ * @throws SwarmkeepError `no-group-keys`, and those of `expectX509Device`
  */
 export async function makeAcmeCredential(
   ledger: MeshLedger,
@@ -33,12 +36,23 @@ export async function makeAcmeCredential(
 ): Promise<AcmeCredential> {
   const { fleetId, scope } = await expectX509Device(ledger, batch, order);
   const expiry = Math.floor(Date.now() / 1000) + order.lifetimeSeconds;
+  const office = await ledger.contracts.groupKeys.office();
+  if (office.generation === 0n) {
+    throw new SwarmkeepError("the mesh has no group keys yet", {
+      kind: "usage",
+      code: "no-group-keys",
+      advice: "Start the validators and wait until `swarmkeep mesh status` shows a committee in office.",
+    });
+  }
+  const groupKey = g1FromEip2537(g1Bytes(office.blsKey)).toBytes();
+  const { secret, capsule } = encapsulate(groupKey, (length) => new Uint8Array(randomBytes(length)));
   // No characters and no key have these hashes, so it is not a code for EST.
-  const code = { codeHash: new Uint8Array(randomBytes(32)), keyHash: new Uint8Array(32) };
-  const codes: readonly EnrolmentCode[] = [{ index: order.index, ...code, deviceClass: 0, scope }];
+  const code = { codeHash: publicKeyOf(secret), keyHash: new Uint8Array(32) };
+  const codes: readonly EnrolmentCode[] = [{ index: order.index, ...code, deviceClass: CREDENTIAL_FORM.bound, scope }];
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const signature = signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const credential = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
+  const keyId = encodeAcmeKeyId({ credential, capsule, signature: bind(secret, { capsule }) });
   const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
-  return { keyId: base64url(credential), hmacKey: base64url(acmeSecret(credential)), scope, expiry };
+  return { keyId: base64url(keyId), hmacKey: base64url(secret), scope, expiry };
 }

@@ -13,6 +13,7 @@ import type { InOfficeParts } from "../committee/office.js";
 import { collectCertificate, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";
+import { tooFew } from "./problems.js";
 import type { Proofs } from "./proofs.js";
 import type { Subscriber } from "./subscriber.js";
 
@@ -214,14 +215,5 @@ function otherNames(names: readonly string[]): HttpError {
     kind: "usage",
     code: "bad-csr",
     advice: "Request the names of the order, all as DNS names.",
-  });
-}
-
-function tooFew(cause: unknown): SwarmkeepError {
-  return new SwarmkeepError("too few validators have answered", {
-    kind: "network",
-    code: "too-few-validators",
-    advice: "Order the certificate again in a minute.",
-    cause,
   });
 }

@@ -3,7 +3,7 @@ import { Refusal } from "../../certificate/refusal.js";
 import { retryAfterOf, statusOf } from "../../net/error-body.js";
 import { typed } from "../../net/server-errors.js";
 import type { Answer } from "../../net/server.js";
-import type { SwarmkeepError } from "../../statements/errors.js";
+import { SwarmkeepError } from "../../statements/errors.js";
 
 const TYPES: Readonly<Record<string, string>> = {
   "bad-nonce": "badNonce",
@@ -12,6 +12,7 @@ const TYPES: Readonly<Record<string, string>> = {
   "account-unknown": "accountDoesNotExist",
   "binding-needed": "externalAccountRequired",
   "no-credential": "unauthorized",
+  "credential-outdated": "unauthorized",
   "name-not-allowed": "rejectedIdentifier",
   "order-not-ready": "orderNotReady",
   "bad-csr": "badCSR",
@@ -54,4 +55,13 @@ export function problemAnswer(raised: unknown, explain?: (error: unknown) => Swa
     body: Buffer.from(JSON.stringify(problem)),
     ...(retryAfter === undefined ? {} : { headers: { "retry-after": String(retryAfter) } }),
   };
+}
+
+export function tooFew(cause: unknown): SwarmkeepError {
+  return new SwarmkeepError("too few validators have answered", {
+    kind: "network",
+    code: "too-few-validators",
+    advice: "Repeat the request in a minute.",
+    cause,
+  });
 }

@@ -8,16 +8,17 @@ import { certificateSerial } from "../../certificate/certificate.js";
 import { expectServerNames, serverCertificateToSign } from "../../protocol/server-certificate.js";
 import { meshAuthority } from "../../certificate/x509-authority.js";
 import { meshLabel } from "../../certificate/x509-names.js";
+import { equalBytes } from "../../crypto/bytes.js";
 import { expectToken } from "../../net/server-errors.js";
 import { TokenBuckets } from "../../net/token-buckets.js";
-import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder } from "../../protocol/acme.js";
+import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder, encodeAcmeAccount } from "../../protocol/acme.js";
 import { checkPolicy, expectDevice, issuanceContext } from "../../protocol/issuance-rules.js";
 import { refused } from "../../statements/errors.js";
 import { neededAuthority } from "../issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type FrostTopic, type FrostTopicAnswer, claimCertificate } from "../signing/frost-signing.js";
 import type { ChallengeVerifier } from "./challenges.js";
-import { badRequest, isSignedBy, parseJson, parseJws } from "./jws.js";
+import { accountIn, badRequest, isSignedBy, parseJson, parseJws } from "./jws.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
 
 /** Seconds for which a proof counts, from the challenge on. */
@@ -43,8 +44,8 @@ export class Proofs {
   }
 
   get checks(): SubscriberChecks {
-    const { context, signingStatus, nowSeconds } = this.#options;
-    return { context, projection: signingStatus.projection, now: nowSeconds() };
+    const { context, signingStatus, checks, nowSeconds } = this.#options;
+    return { context, projection: signingStatus.projection, signatures: checks.device, now: nowSeconds() };
   }
 
   /**
@@ -130,10 +131,13 @@ export class Proofs {
     return { subscriber, names, message };
   }
 
-  /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`; Refusal */
-  requestOf(body: Uint8Array, { key }: Pick<Subscriber, "key">): CertificateRequest {
+  /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`, `account-unknown`; Refusal */
+  requestOf(body: Uint8Array, subscriber: Subscriber): CertificateRequest {
     const jws = parseJws(parseJson(Buffer.from(body).toString("utf8"), "body"));
-    if (!isSignedBy(key, jws)) throw badRequest("it is not signed by the account's key");
+    if (!isSignedBy(subscriber.key, jws)) throw badRequest("it is not signed by the account's key");
+    // Prevents: a validator that forwards the request with the credential of another device.
+    if (!equalBytes(accountIn(jws.header["kid"]), encodeAcmeAccount(subscriber)))
+      throw badRequest("it is signed for another account than that of the order");
     const { csr } = parseJson(jws.payload.toString("utf8"), "payload");
     if (typeof csr !== "string") throw badRequest("the payload has no certificate request");
     return verifyCertificateRequest(new Uint8Array(Buffer.from(csr, "base64url")), this.#options.checks.device);

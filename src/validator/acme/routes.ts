@@ -6,8 +6,8 @@ import { addressKey } from "../../net/addresses.js";
 import { expectToken } from "../../net/server-errors.js";
 import type { Answer, Exchange, Route } from "../../net/server.js";
 import { TokenBuckets } from "../../net/token-buckets.js";
-import { acmeSecret, encodeAcmeAccount } from "../../protocol/acme.js";
-import { type SwarmkeepError, refused } from "../../statements/errors.js";
+import type { SwarmkeepError } from "../../statements/errors.js";
+import type { Bindings } from "./bindings.js";
 import {
   type JsonObject,
   type Jws,
@@ -15,7 +15,6 @@ import {
   badRequest,
   canonicalKey,
   isSignedBy,
-  isSignedWith,
   parseJson,
   parseJws,
   unknownAccount,
@@ -25,7 +24,7 @@ import type { Ordering } from "./ordering.js";
 import { type Authorization, CHALLENGE_TYPES, type Order, Orders, statusOfOrder } from "./orders.js";
 import { problemAnswer, problemOf } from "./problems.js";
 import { Renewals, isCertificateIdentifier } from "./renewals.js";
-import { type Subscriber, type SubscriberChecks, expectCredential, expectSubscriber } from "./subscriber.js";
+import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
 
 /** Signed requests of one address: an order with eight names takes about forty. */
 const ASKING = { perSecond: 5, burst: 200 } as const;
@@ -42,6 +41,7 @@ export interface AcmeOptions {
   /** The same of a validator in office. */
   readonly orderingAt: () => Promise<string>;
   readonly checks: () => SubscriberChecks;
+  readonly bindings: Bindings;
   readonly ordering: Ordering;
   /** Revokes the certificate in a client's signed request. */
   readonly revoke: (request: Uint8Array, signal: AbortSignal) => Promise<void>;
@@ -171,15 +171,13 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       });
     }),
     get("nonce", () => ({ body: new Uint8Array() })),
-    post("new-account", (exchange) => {
+    post("new-account", async (exchange) => {
       const jws = read(exchange, "new-account");
       const key = canonicalKey(jws.header["jwk"]);
       if (!isSignedBy(key, jws)) throw badRequest("it is not signed by the key that it contains");
       const { externalAccountBinding, onlyReturnExisting } = parseJson(jws.payload.toString("utf8"), "payload");
       if (onlyReturnExisting === true) throw unknownAccount();
-      const credential = boundCredential(externalAccountBinding, key, url("new-account"));
-      expectCredential(credential, checks());
-      const account = encodeAcmeAccount({ credential, key });
+      const account = await options.bindings.accountOf(externalAccountBinding, key, url("new-account"));
       return json({ status: "valid" }, { status: 201, headers: { location: accountUrl(account) } });
     }),
     post("account", (exchange) => {
@@ -254,31 +252,6 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       return json({ suggestedWindow }, { headers: { "retry-after": String(RENEWAL_SECONDS) } });
     }),
   ];
-}
-
-/** Returns the credential of an external account binding (RFC 8555, section 7.3.4). */
-function boundCredential(binding: unknown, key: string, address: string): Uint8Array {
-  if (binding === undefined) {
-    throw refused(
-      "binding-needed",
-      "accounts need a binding to a fleet",
-      "Register the client with the key identifier and HMAC key from `swarmkeep fleet acme`.",
-    );
-  }
-  const jws = parseJws(binding);
-  const { kid, url, nonce } = jws.header;
-  const credential = new Uint8Array(Buffer.from(typeof kid === "string" ? kid : "", "base64url"));
-  const isBound =
-    isSignedWith(acmeSecret(credential), jws) &&
-    url === address &&
-    nonce === undefined &&
-    canonicalKey(parseJson(jws.payload.toString("utf8"), "payload of the binding")) === key;
-  if (isBound) return credential;
-  throw refused(
-    "no-credential",
-    "the external account binding is not valid for this key and address",
-    "Use the key identifier and HMAC key exactly as `swarmkeep fleet acme` printed them.",
-  );
 }
 
 /** Returns the identifier of the certificate that an order replaces. It has no effect, but clients expect it back. */

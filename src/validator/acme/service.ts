@@ -5,14 +5,18 @@ import type { Bls } from "../../crypto/bls.js";
 import { keyIdentifier } from "../../certificate/x509.js";
 import { HttpError } from "../../net/error-body.js";
 import type { Route } from "../../net/server.js";
+import { capsuleIdentity, decodeAcmeOpening } from "../../protocol/acme-credential.js";
+import type { PartialAnswer } from "../../protocol/api.js";
 import type { Clock } from "../../runtime/clock.js";
 import { KEY_TYPE } from "../../statements/cose.js";
 import type { SwarmkeepError } from "../../statements/errors.js";
 import type { InOfficeParts } from "../committee/office.js";
 import { neededAuthority } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
+import { type Caller, expectMember } from "../network/caller.js";
 import { type MemberChannel, registeredPeers } from "../network/peers.js";
 import type { RevokingOptions } from "../revocation/revoking.js";
+import { Bindings } from "./bindings.js";
 import { OrderingPlace } from "./place.js";
 import { ChallengeVerifier } from "./challenges.js";
 import { Ordering } from "./ordering.js";
@@ -54,9 +58,21 @@ export class AcmeService {
     });
   }
 
+  /**
+   * Returns this member's part of the signature that opens the capsule of a credential. Only members get it: any account can be a candidate.
+   * @throws Refusal `malformed`; SwarmkeepError as `expectMember`
+   */
+  openCapsule(body: Uint8Array, caller: Caller): PartialAnswer {
+    const { signingStatus } = this.#options;
+    const { seat, capsule } = decodeAcmeOpening(body);
+    expectMember(caller, signingStatus, seat);
+    return signingStatus.inOffice().signer.partial(capsuleIdentity(capsule));
+  }
+
   /** @param base `https://host:port` of the port with these routes */
   routes(base: () => string, explain: (error: unknown) => SwarmkeepError | undefined): Route[] {
-    const { context, signingStatus, channel, nowSeconds } = this.#options;
+    const { context, signingStatus, channel, nowSeconds, office, revoking } = this.#options;
+    const checks = () => this.proofs.checks;
     const place = new OrderingPlace({
       isInOffice: () => signingStatus.signer !== undefined,
       members: () =>
@@ -68,7 +84,8 @@ export class AcmeService {
       meshId: context.meshId,
       base,
       orderingAt: () => place.find(base()),
-      checks: () => this.proofs.checks,
+      checks,
+      bindings: new Bindings({ checks, office, bls: revoking.bls, signal: this.#stop.signal }),
       ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
       chain: () => {
         const { committee, projection } = signingStatus.inOffice();

@@ -4,8 +4,10 @@
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
+import type { DeviceSignatures } from "../../certificate/signatures.js";
 import type { Projection } from "../../ledger/projection.js";
 import { type AcmeAccount, decodeAcmeAccount } from "../../protocol/acme.js";
+import { CREDENTIAL_FORM, isBound } from "../../protocol/acme-credential.js";
 import { decodeEnrolmentCodes, encodeCodeList } from "../../protocol/enrolment-codes.js";
 import { statementDigest } from "../../statements/eip712.js";
 import { refused } from "../../statements/errors.js";
@@ -26,20 +28,23 @@ export interface Subscriber extends AcmeAccount {
 export interface SubscriberChecks {
   readonly context: MeshContext;
   readonly projection: Projection;
+  readonly signatures: DeviceSignatures;
   /** Seconds since 1970. */
   readonly now: number;
 }
 
 /**
+ * @returns also the public key of the credential's secret, unless its MAC key is derived
  * @throws Refusal `malformed`; SwarmkeepError `no-credential`, `credential-expired` and those of `expectOfRegistrar`
  */
 export function expectCredential(
   credential: Uint8Array,
   { context, projection, now }: SubscriberChecks,
-): Pick<Subscriber, "index" | "scope"> {
+): Pick<Subscriber, "index" | "scope"> & { readonly bindingKey?: Uint8Array } {
   const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
   const [code] = codes;
-  if (code === undefined || codes.length > 1 || code.keyHash.some((byte) => byte !== 0)) {
+  const isKnown = Object.values(CREDENTIAL_FORM).some((form) => form === code?.deviceClass);
+  if (code === undefined || !isKnown || codes.length > 1 || code.keyHash.some((byte) => byte !== 0)) {
     throw refused(
       "no-credential",
       "the key identifier is not a credential for ACME",
@@ -56,7 +61,11 @@ export function expectCredential(
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", values);
   expectOfRegistrar(projection, { fleetId, digest, signature, devices: codes }, "credential");
-  return { index: code.index, scope: code.scope };
+  return {
+    index: code.index,
+    scope: code.scope,
+    ...(code.deviceClass === CREDENTIAL_FORM.bound && { bindingKey: code.codeHash }),
+  };
 }
 
 /** Verifies an encoded account. @throws the errors of `expectCredential`; HttpError `account-unknown`, `bad-key`, `bad-jws` */
@@ -64,5 +73,13 @@ export function expectSubscriber(encoded: Uint8Array, checks: SubscriberChecks):
   const account = decodeAcmeAccount(encoded);
   // The client could have encoded it itself, with a key that no validator would accept for a new one.
   if (canonicalKey(parseJson(account.key, "key of the account")) !== account.key) throw unknownAccount();
-  return { ...account, ...expectCredential(account.credential, checks), thumbprint: thumbprintOf(account.key) };
+  const { key, proof } = account;
+  const { bindingKey, ...granted } = expectCredential(account.credential, checks);
+  // Prevents: an account of somebody who has seen the credential in the URL of another one, or in an order.
+  const isPermitted =
+    bindingKey === undefined || proof === undefined
+      ? bindingKey === proof
+      : isBound(bindingKey, { key }, proof, checks.signatures);
+  if (!isPermitted) throw unknownAccount();
+  return { ...account, ...granted, thumbprint: thumbprintOf(key) };
 }

@@ -386,6 +386,11 @@ function apiRoutes(options: RouteOptions, calling: CallerOptions): CalledRoute[]
     { method: "GET", path: PATH.acmePlace, handle: () => ({ body: encodeCbor(options.acme.place) }) },
     {
       method: "POST",
+      path: PATH.acmeOpening,
+      handle: ({ body }, caller) => ({ body: encodePartialAnswer(options.acme.openCapsule(body, caller)) }),
+    },
+    {
+      method: "POST",
       path: PATH.acmeChallenge,
       handle: async ({ body }, caller) => {
         expectValidator(caller);

@@ -1,5 +1,5 @@
 /** ACME on one validator: requests of hostile clients, and what it signs for other members. */
-import { createHash, generateKeyPairSync } from "node:crypto";
+import { createHash, generateKeyPairSync, randomBytes } from "node:crypto";
 import { request } from "node:https";
 
 import { keccak_256 } from "@noble/hashes/sha3.js";
@@ -8,19 +8,41 @@ import { getBytes } from "ethers";
 
 import { makeCertificateRequest } from "../../../src/certificate/csr-proofs.js";
 import { meshLabel, scopeDomain } from "../../../src/certificate/x509-names.js";
-import { nobleBls } from "../../../src/crypto/bls.js";
 import type { RunningServer } from "../../../src/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/net/tls-identity.js";
-import { acmeSecret, encodeAcmeAccount, encodeAcmeChallenge, encodeAcmeOrder } from "../../../src/protocol/acme.js";
+import {
+  decodeAcmeAccount,
+  encodeAcmeAccount,
+  encodeAcmeChallenge,
+  encodeAcmeOrder,
+} from "../../../src/protocol/acme.js";
+import {
+  CREDENTIAL_FORM,
+  bind,
+  capsuleIdentity,
+  decodeAcmeKeyId,
+  decodeAcmeOpening,
+  derivedSecret,
+  encapsulate,
+  encodeAcmeKeyId,
+  encodeAcmeOpening,
+  publicKeyOf,
+} from "../../../src/protocol/acme-credential.js";
+import { encodePartialAnswer } from "../../../src/protocol/api.js";
 import { encodeCodeList, encodeEnrolmentCodes, hashOfCode } from "../../../src/protocol/enrolment-codes.js";
 import { FROST_KIND } from "../../../src/protocol/member-messages.js";
+import { blstBls } from "../../../src/runtime/blst.js";
 import { systemClock } from "../../../src/runtime/clock.js";
 import { silentLogger } from "../../../src/runtime/log.js";
 import { createMetrics } from "../../../src/runtime/metrics.js";
 import { statementDigest } from "../../../src/statements/eip712.js";
+import { accountIn } from "../../../src/validator/acme/jws.js";
 import { AcmeService } from "../../../src/validator/acme/service.js";
+import type { InOfficeParts } from "../../../src/validator/committee/office.js";
 import { FORM } from "../../../src/validator/issuing/issued-book.js";
+import type { Caller } from "../../../src/validator/network/caller.js";
 import { NOW, meshId, p256Holder, seed } from "../../certificate/fixtures.js";
+import { sharedKeys } from "../../crypto/shared-key-fixture.js";
 import { type NameServer, startNameServer } from "../../e2e/name-server.js";
 import { codeOf } from "../../errors.js";
 import { removeScratchFolders } from "../../runtime/scratch.js";
@@ -32,14 +54,19 @@ const DOMAIN = scopeDomain(meshLabel(meshId), SCOPE);
 const NAME = `shop.${DOMAIN}`;
 const TOKEN = "evaGxfADs6pSRb2LAv9IZf17Dt3juxGJ-PCt92wr-oA";
 
+const swarm = sharedKeys(4, "est world");
+
+/** By default as release 566d5392 made them. */
 function credential({
   by = registrar,
   expiry = NOW + 600,
   keyHash = new Uint8Array(32) as Uint8Array,
   index = BASE,
   scope = SCOPE,
+  codeHash = hashOfCode("random"),
+  deviceClass = CREDENTIAL_FORM.derived as number,
 } = {}): Uint8Array {
-  const codes = [{ index, codeHash: hashOfCode("random"), keyHash, deviceClass: 0, scope }];
+  const codes = [{ index, codeHash, keyHash, deviceClass, scope }];
   const values = { fleetId: 1, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", values);
   return encodeEnrolmentCodes({
@@ -50,6 +77,14 @@ function credential({
   });
 }
 
+function boundCredential(groupKey = swarm.bls.groupKey): { readonly keyId: Uint8Array; readonly secret: Uint8Array } {
+  const { secret, capsule } = encapsulate(groupKey, (length) => new Uint8Array(randomBytes(length)));
+  const signed = credential({ codeHash: publicKeyOf(secret), deviceClass: CREDENTIAL_FORM.bound });
+  return { keyId: encodeAcmeKeyId({ credential: signed, capsule, signature: bind(secret, { capsule }) }), secret };
+}
+
+const keyOf = ({ jwk: { crv, kty, x, y } }: AcmeClient): string => JSON.stringify({ crv, kty, x, y });
+
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
 describe("ACME", () => {
@@ -59,6 +94,8 @@ describe("ACME", () => {
   let server: RunningServer;
   let client: AcmeClient;
   let nonce: string;
+  /** What the other members do when they are asked to open a capsule, and how often they were. */
+  let members: { asked: number; readonly lying: number[]; readonly away: number[] };
 
   const url = (path: string): string => `https://127.0.0.1:${server.port}/acme/${path}`;
   interface Reply {
@@ -103,9 +140,9 @@ describe("ACME", () => {
     });
   }
 
-  const account = (given: Uint8Array, by = client): Promise<Reply> => {
+  const account = (given: Uint8Array, by = client, secret = derivedSecret(given)): Promise<Reply> => {
     const address = url("new-account");
-    const externalAccountBinding = by.binding(base64url(given), base64url(acmeSecret(given)), address);
+    const externalAccountBinding = by.binding(base64url(given), base64url(secret), address);
     return send("new-account", by.jws({ jwk: by.jwk, nonce, url: address }, { externalAccountBinding }));
   };
   const ask = (kid: string, path: string, payload: object | string = "", by = client): Promise<Reply> =>
@@ -119,11 +156,21 @@ describe("ACME", () => {
   beforeEach(async () => {
     world = await estWorld(holders);
     client = new AcmeClient();
+    members = { asked: 0, lying: [], away: [] };
+    const post = async (seat: number, _path: string, body: Uint8Array): Promise<Uint8Array> => {
+      members.asked++;
+      if (members.away.includes(seat)) throw new Error("there is no such route");
+      const share = swarm.blsShares.get(members.lying.includes(seat) ? 1 : seat) as Uint8Array;
+      const partial = blstBls.sign(share, capsuleIdentity(decodeAcmeOpening(body).capsule));
+      return encodePartialAnswer({ seat, partial, evidence: new Uint8Array(64) });
+    };
+    const { signer, committee } = world.signingStatus;
+    const signing = { signer, committee: { ...committee, blsKey: swarm.bls } };
     service = new AcmeService({
       ...world.issuing,
       revoking: {
         ...world.issuing,
-        bls: nobleBls,
+        bls: blstBls,
         submitted: new Map(),
         sender: {
           send: async () => {
@@ -132,9 +179,7 @@ describe("ACME", () => {
         },
       },
       settings: { acmeResolvers: [names.endpoint] },
-      office: () => {
-        throw new Error("no other member is needed here");
-      },
+      office: () => ({ signing, peers: { seats: [2, 3, 4], post } }) as unknown as InOfficeParts,
       clock: systemClock,
       channel: { credentials: () => undefined, servers: {} } as never,
     });
@@ -195,7 +240,7 @@ describe("ACME", () => {
     const address = url("new-account");
     const header = (): object => ({ jwk: client.jwk, nonce, url: address });
     expect((await send("new-account", client.jws(header(), {}))).type).to.equal("externalAccountRequired");
-    const [good, secret] = [credential(), base64url(acmeSecret(credential()))];
+    const [good, secret] = [credential(), base64url(derivedSecret(credential()))];
     const wrong = [
       client.binding(base64url(good), base64url(seed("guess")), address),
       client.binding(base64url(good), secret, `${address}x`),
@@ -208,6 +253,82 @@ describe("ACME", () => {
     expect((await send("new-account", client.jws(header(), { onlyReturnExisting: true }))).type).to.equal(
       "accountDoesNotExist",
     );
+  });
+
+  describe("with a credential that has a secret", () => {
+    it("the HMAC key creates accounts, also while a member lies, and members are asked once", async () => {
+      const { keyId, secret } = boundCredential();
+      members.lying.push(2);
+      const created = await account(keyId, client, secret);
+      expect(created.status, JSON.stringify(created.json)).to.equal(201);
+      expect((await order(created.location, NAME)).status).to.equal(201);
+      expect((await account(keyId, client, secret)).location).to.equal(created.location);
+      expect((await account(keyId, new AcmeClient(), secret)).status).to.equal(201);
+      expect(members.asked).to.equal(3);
+    });
+
+    it("neither the key identifier nor the URL of an account creates another one", async () => {
+      const { keyId, secret } = boundCredential();
+      const logged = accountIn((await account(keyId, client, secret)).location);
+      const { credential: seen, proof } = decodeAcmeAccount(logged);
+      const { capsule, signature } = decodeAcmeKeyId(keyId);
+      expect(Buffer.from(logged).includes(Buffer.from(capsule))).to.equal(false);
+      const stranger = new AcmeClient();
+      const own = encapsulate(swarm.bls.groupKey, (length) => new Uint8Array(randomBytes(length)));
+      const asked = members.asked;
+      const attempts: [string, Uint8Array, Uint8Array][] = [
+        ["the derived key of the identifier", keyId, derivedSecret(keyId)],
+        ["the derived key of the credential", keyId, derivedSecret(seen)],
+        ["the credential as an identifier", seen, derivedSecret(seen)],
+        ["another capsule", encodeAcmeKeyId({ credential: seen, capsule: own.capsule, signature }), own.secret],
+      ];
+      for (const [what, given, key] of attempts) {
+        expect((await account(given, stranger, key)).title, what).to.equal("no-credential");
+      }
+      expect(members.asked).to.equal(asked);
+
+      // As a member could, which sees the account in each order.
+      const key = keyOf(stranger);
+      for (const given of [undefined, proof, bind(own.secret, { key })]) {
+        const forged = encodeAcmeAccount({ credential: seen, key, ...(given && { proof: given }) });
+        const identifiers = [{ type: "dns", value: NAME }];
+        const reply = await ask(url(`account?id=${base64url(forged)}`), "new-order", { identifiers }, stranger);
+        expect(reply.type).to.equal("accountDoesNotExist");
+        const challenge = encodeAcmeChallenge({ account: forged, name: NAME, type: "dns-01", token: TOKEN });
+        expect(await codeOf(service.proofs.prove(challenge))).to.equal("account-unknown");
+      }
+    });
+
+    it("a new account needs a threshold of members that can open it, and one of the release's form none", async () => {
+      const { keyId, secret } = boundCredential();
+      members.away.push(2, 3);
+      expect((await account(keyId, client, secret)).title).to.equal("too-few-validators");
+      expect((await account(credential())).status).to.equal(201);
+      members.away.pop();
+      expect((await account(keyId, client, secret)).status).to.equal(201);
+    });
+
+    it("its accounts outlast the group keys, but it creates no more", async () => {
+      const { keyId, secret } = boundCredential(sharedKeys(4, "former").bls.groupKey);
+      expect((await account(keyId, client, secret)).title).to.equal("credential-outdated");
+      const [key, { credential: signed }] = [keyOf(client), decodeAcmeKeyId(keyId)];
+      const earlier = encodeAcmeAccount({ credential: signed, key, proof: bind(secret, { key }) });
+      expect((await order(url(`account?id=${base64url(earlier)}`), NAME)).status).to.equal(201);
+    });
+
+    it("a member opens it only for members", () => {
+      const { capsule } = decodeAcmeKeyId(boundCredential().keyId);
+      Object.assign(world.signingStatus.inOffice().committee, { accounts: new Map([[2, "0xa2"]]) });
+      const open = (caller: object) => service.openCapsule(encodeAcmeOpening({ seat: 2, capsule }), caller as Caller);
+      const { partial } = open({ kind: "validator", account: "0xa2" });
+      expect(partial).to.deep.equal(blstBls.sign(swarm.blsShares.get(1) as Uint8Array, capsuleIdentity(capsule)));
+      expect(() => open({ kind: "validator", account: "0xb7" }))
+        .to.throw()
+        .with.property("code", "not-a-member");
+      expect(() => open({ kind: "device" }))
+        .to.throw()
+        .with.property("code", "not-a-validator");
+    });
   });
 
   it("has no accounts with keys in another form than its own, or of unsupported sizes", async () => {
@@ -285,7 +406,7 @@ describe("ACME", () => {
     expect(finalized.type).to.equal("orderNotReady");
   });
 
-  it("a member signs only for names that it has verified itself, and for the key in the client's request", async () => {
+  it("a member signs only for names that it has verified itself, and for the key and the account in the client's request", async () => {
     const key = JSON.stringify({ crv: "P-256", kty: "EC", x: client.jwk.x, y: client.jwk.y });
     const encoded = encodeAcmeAccount({ credential: credential(), key });
     const csrOf = async (...wanted: string[]): Promise<Uint8Array> => {
@@ -293,10 +414,11 @@ describe("ACME", () => {
       const fields = { commonName: "ignored", key: holder.key, names: wanted };
       return makeCertificateRequest(fields, async (message) => holder.sign(message));
     };
+    let forwarded = encoded;
     const sign = async (by: AcmeClient, ...wanted: string[]) => {
-      const body = by.jws({}, { csr: base64url(await csrOf(...wanted)) });
+      const body = by.jws({ kid: url(`account?id=${base64url(encoded)}`) }, { csr: base64url(await csrOf(...wanted)) });
       const terms = { period: Math.floor(NOW / 3_600), k: 0, notBefore: NOW };
-      const given = encodeAcmeOrder({ ...terms, account: encoded, request: Uint8Array.from(body) });
+      const given = encodeAcmeOrder({ ...terms, account: forwarded, request: Uint8Array.from(body) });
       return service.proofs.topic({
         kind: FROST_KIND.acme,
         number: 0,
@@ -316,7 +438,11 @@ describe("ACME", () => {
 
     expect(await codeOf(sign(new AcmeClient(), NAME))).to.equal("bad-jws");
     expect(await codeOf(sign(client, NAME, `other.${DOMAIN}`))).to.equal("name-not-proven");
-    const { message, claim } = await sign(client, NAME);
+    forwarded = encodeAcmeAccount({ credential: credential({ index: BASE + 1 }), key });
+    expect(await codeOf(sign(client, NAME)), "with the credential of another device").to.equal("bad-jws");
+    forwarded = encoded;
+    const { message, claim, asker } = await sign(client, NAME);
+    expect(asker).to.equal(`device ${BASE}`);
     expect(Buffer.from(message).includes(NAME)).to.equal(true);
     expect(Buffer.from(message).includes("spiffe")).to.equal(false);
     await claim?.();
