@@ -23,21 +23,19 @@ import type { Logger } from "../runtime/log.js";
 import { MemoryRelease, YoungGeneration } from "../runtime/memory.js";
 import type { MeshFile } from "../runtime/mesh-file.js";
 import { type Metrics, createMetrics } from "../runtime/metrics.js";
-import { CLOCK_SKEW_SECONDS } from "../statements/cose.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { type Parts, assemble } from "./assembly.js";
-import { isCustodian, openCustodian } from "./custody/open-custodian.js";
-import { WithoutLedger } from "./custody/without-ledger.js";
-import type { HeadStore } from "./revocation/head-store.js";
 import { HistoryMark } from "./chain/history-mark.js";
 import { LedgerWatch } from "./chain/ledger-watch.js";
-import { announceValidator } from "./network/announcing.js";
-import { Listening } from "./network/listening.js";
-import { EntryWatch, ensureRegistered } from "./committee/membership.js";
-import { meshContext } from "./mesh-context.js";
 import { openEndpoints, openFollowedMesh } from "./chain/mesh-source.js";
+import { EntryWatch, ensureRegistered } from "./committee/membership.js";
 import { MoveWatch } from "./committee/move-watch.js";
+import { meshContext } from "./mesh-context.js";
+import { announceValidator } from "./network/announcing.js";
+import { validatorAt } from "./network/caller.js";
+import { Listening } from "./network/listening.js";
 import type { ReachWatch } from "./network/reach-watch.js";
+import type { HeadStore } from "./revocation/head-store.js";
 import type { ValidatorKeys, ValidatorSettings } from "./settings.js";
 import { type FinalisedBlock, SigningStatus } from "./signing-status.js";
 
@@ -117,62 +115,49 @@ class Validator implements RunningValidator {
 
     const { projection } = signingStatus;
     const identity = keys.tls;
-    const custody = { folder, sealer: keys.sealer, identity, clock, log, projection, atEnd };
-    const custodian = isCustodian(folder, settings)
-      ? await openCustodian({ ...custody, settings: { ...settings, region: settings.scope.slice(0, 32) } })
-      : undefined;
-    const withoutLedger = new WithoutLedger({ custodian, identity, listen: settings.listen, log });
-    atEnd(() => withoutLedger.close());
-
     const endpoints = openEndpoints(mesh);
     atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
-    const mark = new HistoryMark(folder.file("finalised.json"));
-    const { source, history } = await openFollowedMesh(mesh, endpoints, mark, {
-      signal: this.#stop.signal,
-      log,
-      onWait: () => withoutLedger.serve(),
-    });
-    const { places } = history;
     const [endpoint] = endpoints;
-    const { maximumFeeGwei } = settings;
-    const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
-    const sender = new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas });
-    atEnd(() => sender.close());
-    const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places, mesh.attestationLog);
-
+    const mark = new HistoryMark(folder.file("finalised.json"));
+    const { signal } = this.#stop;
     const metrics = createMetrics();
     const parts = await assemble({
-      folder,
+      host: { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd },
       keys,
       settings,
-      mesh,
-      context,
-      source,
-      sender,
       signingStatus,
-      custodian,
       bls,
-      clock,
       metrics,
-      log,
+      signal,
       onShown: (credentials) => this.#listening?.renew(credentials),
-      atEnd,
+      async reachLedger(onWait) {
+        const followed = await openFollowedMesh(mesh, endpoints, mark, { signal, log, onWait });
+        const { maximumFeeGwei } = settings;
+        const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
+        const own = new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas });
+        atEnd(() => own.close());
+        const { places: all } = followed.history;
+        const domains = meshContext(mesh.meshId, mesh.chainId, all.first.addresses, all, mesh.attestationLog);
+        return { ...followed, sender: own, context: domains };
+      },
     });
-    const { stores, est, acme, own, routes, memberOf, instanceLease, attestationLog } = parts;
-    const { psk, files, heads } = stores;
-    await withoutLedger.close();
-    this.#listening = new Listening(est);
+    const { context, source, history, sender, modules, ca, calling } = parts;
+    const { places } = history;
+    const { instanceLease } = parts.committee;
+    const { psk, files, heads } = parts.stores;
+    for (const module of modules) await module.beforeListening?.();
+    this.#listening = new Listening(ca.est);
     await this.#listening.open({
       settings,
       identity,
       psk,
-      routes,
-      acme,
-      memberOf,
-      credentials: own.credentials,
+      routes: modules.flatMap(({ routes }) => routes),
+      acme: ca.acme,
+      memberOf: (peer) => validatorAt(calling, peer),
+      credentials: parts.own.credentials,
       files,
       health: () => this.#health(heads),
-      attestations: attestationLog && ((batch) => attestationLog.content(batch).catch(() => undefined)),
+      attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
       metrics,
       log,
       limits,
@@ -249,11 +234,7 @@ class Validator implements RunningValidator {
     { entry, move }: { readonly entry: EntryWatch; readonly move: MoveWatch },
     metrics: Metrics,
   ): (finalised: FinalisedBlock) => Promise<void> {
-    const { log } = this.#options;
-    const { stores, own, committeeTerm, ceremony, rotation, measuring, holding, reach } = parts;
-    const { attestationLog } = parts;
-    const { issued } = stores;
-    const signed = metrics.gauge("swarmkeep_certificates_signed_count", "Certificates this validator helped to sign");
+    const { modules, reach } = parts;
     const clockAhead = metrics.gauge(
       "swarmkeep_clock_ahead_seconds",
       "Seconds by which this machine's clock is ahead of the newest block's time; the age of the block if the clock is correct",
@@ -265,11 +246,6 @@ class Validator implements RunningValidator {
       const { genesis } = this.#signingStatus.projection;
       if (genesis === undefined) return;
       source.finalityBlocks = Number(genesis.parameters.finalityBlocks);
-      // The oldest period that a request may still have (`judgeIssuance`), and one more.
-      const { certificatePeriodSeconds } = genesis.parameters;
-      const oldest = Math.floor((finalised.timestamp - CLOCK_SKEW_SECONDS) / Number(certificatePeriodSeconds));
-      await issued.forgetBefore(oldest - 1);
-      signed.set(issued.count);
       finalisedBlock.set(finalised.number);
       await this.#compareClock(source);
       entry.advance();
@@ -277,18 +253,7 @@ class Validator implements RunningValidator {
       move.advance(finalised);
       clockAhead.set(this.#watch.clockAhead ?? 0);
       await mark.move(finalised);
-      await ceremony.advance(finalised);
-      await rotation.advance(finalised);
-      await committeeTerm.advance(finalised);
-      own.advance(committeeTerm.speaking?.signing, this.#stop.signal);
-      await measuring.advance(finalised).catch((error: unknown) => {
-        log.warn({ error }, "a step of the measurements failed; trying again with the next block");
-      });
-      // Not awaited: it asks other members.
-      void attestationLog?.advance(finalised);
-      void parts.credentialKeys?.advance(finalised);
-      const deleted = await holding.deleteExpired();
-      if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");
+      for (const module of modules) await module.onFinalised?.(finalised);
       // A ceremony and the start use most memory.
       memory.advance(this.#signingStatus.office);
       youngGeneration.advance();

@@ -15,7 +15,7 @@ import { checkInterfaces } from "../net/mdns/links.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../net/tls-identity.js";
 import { encodeScalar, g1, randomScalar } from "../crypto/group.js";
 import { type AcmeSettings, parseAcmeSettings } from "./acme/settings.js";
-import { type CustodySettings, checkCustody } from "./custody/open-custodian.js";
+import { type CustodySettings, checkCustody } from "./custody/settings.js";
 import { type IpfsSettings, checkIpfsSettings, initialiseIpfs } from "./shards/shard-store.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { parseJsonObject, withNumbers } from "../statements/json.js";

@@ -5,28 +5,20 @@
 import type { Projection } from "../ledger/projection.js";
 import type { DataFolder } from "../runtime/data-folder.js";
 import { openJournal } from "../runtime/journal.js";
-import type { Logger } from "../runtime/log.js";
-import type { ShardStore } from "../store/shard-store.js";
-import { HeadStore } from "./revocation/head-store.js";
+import type { Sealer } from "../runtime/sealed-file.js";
 import { IssuedBook } from "./issuing/issued-book.js";
-import type { MeshContext } from "./mesh-context.js";
-import { LeaseBook } from "./signing/lease-book.js";
 import { PskStore } from "./issuing/psk-store.js";
-import type { ValidatorKeys, ValidatorSettings } from "./settings.js";
-import { openIpfsKeys, openShardStore } from "./shards/shard-store.js";
-import { VoteRecord } from "./signing/voting.js";
+import type { MeshContext } from "./mesh-context.js";
+import { HeadStore } from "./revocation/head-store.js";
 import { X509Files } from "./revocation/x509-files.js";
-
-/** Default maximum of shards in bytes that a validator stores for devices. */
-const SHARD_QUOTA_BYTES = 2 ** 30;
+import { LeaseBook } from "./signing/lease-book.js";
+import { VoteRecord } from "./signing/voting.js";
 
 export interface StoresOptions {
   readonly folder: DataFolder;
-  readonly keys: ValidatorKeys;
-  readonly settings: ValidatorSettings;
+  readonly sealer: Sealer;
   readonly context: MeshContext;
   readonly projection: Projection;
-  readonly log: Logger;
   /** Registers a step for the validator's shutdown, also if a later store cannot be opened. */
   readonly atEnd: (step: () => Promise<void> | void) => void;
 }
@@ -38,10 +30,6 @@ export interface Stores {
   readonly record: VoteRecord;
   /** Pre-shared keys of devices. */
   readonly psk: PskStore;
-  /** Shards of devices' keys. */
-  readonly shards: ShardStore;
-  /** Maximum size of the shards in bytes. */
-  readonly shardQuota: number;
   /** The newest head of the revocation list. */
   readonly heads: HeadStore;
   /** Numbers of its own instance lease, and the newest ones of others. */
@@ -54,28 +42,17 @@ export interface Stores {
 
 /** @throws SwarmkeepError naming the damaged file */
 export async function openStores(options: StoresOptions): Promise<Stores> {
-  const { folder, keys, settings, context, projection, log, atEnd } = options;
+  const { folder, sealer, context, projection, atEnd } = options;
   const issuedJournal = await openJournal(await folder.folder("issued"));
   atEnd(() => issuedJournal.close());
   const votesJournal = await openJournal(await folder.folder("votes"));
   atEnd(() => votesJournal.close());
-  const psk = await PskStore.open(await folder.folder("psk"), keys.sealer, context);
+  const psk = await PskStore.open(await folder.folder("psk"), sealer, context);
   atEnd(() => psk.wipe());
-  const shardQuota = settings.shardQuotaBytes ?? SHARD_QUOTA_BYTES;
-  const shards = await openShardStore({
-    folder,
-    quota: shardQuota,
-    ipfs: settings.ipfs && { settings: settings.ipfs, keys: await openIpfsKeys(folder, keys.sealer) },
-    meshId: context.meshId,
-    log,
-  });
-  atEnd(() => shards.close());
   return {
     issued: await IssuedBook.open(issuedJournal),
     record: await VoteRecord.open(votesJournal),
     psk,
-    shards,
-    shardQuota,
     heads: await HeadStore.open(folder.file("head.cbor"), projection),
     lease: await LeaseBook.open(folder.file("presence.cbor")),
     files: await X509Files.open(folder),

@@ -14,7 +14,7 @@ import {
   REVOCATION_REASON,
   type RevocationReason,
 } from "../../statements/cose.js";
-import type { CustodySettings } from "../../validator/custody/open-custodian.js";
+import type { CustodySettings } from "../../validator/custody/settings.js";
 import type { HolderSettings } from "../../validator/shards/holder-folder.js";
 import { parseHex } from "./command.js";
 

@@ -26,7 +26,7 @@ import {
   writeMemberFile,
 } from "../../validator/settings.js";
 import type { AcmeSettings } from "../../validator/acme/settings.js";
-import type { CustodySettings } from "../../validator/custody/open-custodian.js";
+import type { CustodySettings } from "../../validator/custody/settings.js";
 import type { Progress } from "../shared/progress.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";

@@ -1,59 +1,22 @@
 /** The custodian of a process: a gateway that runs `holder run`, or a validator, whose operator has named customers. */
-import { existsSync } from "node:fs";
-
-import { isLabel } from "../../custody/beacon.js";
 import type { Projection } from "../../ledger/projection.js";
 import type { TlsIdentity } from "../../net/tls-identity.js";
+import { TrustBook } from "../../operator/custody/trust-book.js";
 import { type Clock, seconds } from "../../runtime/clock.js";
 import type { DataFolder } from "../../runtime/data-folder.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
 import type { Logger } from "../../runtime/log.js";
 import type { Sealer } from "../../runtime/sealed-file.js";
-import { TrustBook } from "../../operator/custody/trust-book.js";
-import { SwarmkeepError } from "../../statements/errors.js";
 import { Caretaker } from "./caretaker.js";
 import { Custodian } from "./custodian.js";
 import { isExcluded } from "./exclusion.js";
 import { Mandates } from "./mandates.js";
 import { RepairFiles } from "./repair-files.js";
-import { CUSTODY_FOLDER, ShareVault } from "./share-vault.js";
+import type { CustodySettings } from "./settings.js";
+import { ShareVault } from "./share-vault.js";
 
-/** The part of a process's settings that concerns custody. */
-export interface CustodySettings {
-  /** Pins of clients that may create custody keys here, 64 lower-case hexadecimal digits each; absent for none. */
-  readonly customers?: readonly string[];
-  /** Where the machine is, for its trust beacons: at most 32 printable characters. */
-  readonly region?: string;
-  /** File with the machine's attestation record, for its trust beacons. */
-  readonly attestation?: string;
-}
-
-const MAXIMUM_CUSTOMERS = 256;
 /** Between two searches for deletions that are due. */
 const DELETION_MILLISECONDS = 2_000;
-
-/** @throws SwarmkeepError `bad-customer`, `bad-region` */
-export function checkCustody({ customers = [], region = "" }: CustodySettings): void {
-  if (typeof region !== "string" || !isLabel(region)) {
-    throw new SwarmkeepError(`${JSON.stringify(region)} is not a valid region`, {
-      kind: "usage",
-      code: "bad-region",
-      advice: "Use at most 32 printable ASCII characters, such as eu-north.",
-    });
-  }
-  const isList = Array.isArray(customers) && customers.length <= MAXIMUM_CUSTOMERS;
-  if (isList && customers.every((pin) => typeof pin === "string" && /^[0-9a-f]{64}$/.test(pin))) return;
-  throw new SwarmkeepError(`customers are given by their pins, and there are at most ${MAXIMUM_CUSTOMERS}`, {
-    kind: "usage",
-    code: "bad-customer",
-    advice: "Copy the pin that the customer's `swarmkeep keys init` prints.",
-  });
-}
-
-/** Whether the process is a custodian. Existing keys stay in custody also if no customers are left. */
-export function isCustodian(folder: DataFolder, { customers }: CustodySettings): boolean {
-  return customers !== undefined || existsSync(folder.file(CUSTODY_FOLDER));
-}
 
 export interface CustodianParts {
   readonly folder: DataFolder;

@@ -17,7 +17,7 @@ import { type CompleteRecord, RECORD_REQUEST_BYTES, decodeComplete, encodeComple
 import { readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import type { DataFolder } from "../../runtime/data-folder.js";
 import { MAXIMUM_COMMITTEE } from "../../statements/quorum.js";
-import { CUSTODY_FOLDER } from "./share-vault.js";
+import { CUSTODY_FOLDER } from "./settings.js";
 
 /** One for each custodian. */
 const MAXIMUM_PROOFS = MAXIMUM_COMMITTEE;

@@ -31,6 +31,7 @@ import { AuditLogs } from "./audit-logs.js";
 import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
+import { CUSTODY_FOLDER } from "./settings.js";
 
 /** A complete version of a key, without the shares. */
 export interface HeldVersion extends CompleteRecord {
@@ -71,8 +72,6 @@ const readUses = tuple({
   uses: list(tuple({ seat: uint(MAXIMUM_COMMITTEE), count: uint() }), 0, MAXIMUM_COMMITTEE),
 });
 const SEALED = ".sealed";
-/** In the custodian's data folder. */
-export const CUSTODY_FOLDER = "custody";
 const FOLDERS = ["keys", "runs", "use", "audit", "approvals"] as const;
 
 /** Reads a key outside its turn. A read that meets a write or an erasure sees overwritten content, and is repeated after it. */

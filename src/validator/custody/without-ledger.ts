@@ -12,8 +12,7 @@ import type { Custodian } from "./custodian.js";
 import { custodyRoutes } from "./custody-routes.js";
 
 export interface WithoutLedgerOptions {
-  /** Undefined if the process is not a custodian. */
-  readonly custodian: Custodian | undefined;
+  readonly custodian: Custodian;
   readonly identity: TlsIdentity;
   /** `host:port` of the process's server. */
   readonly listen: string;
@@ -31,7 +30,6 @@ export class WithoutLedger {
   /** Opens the port. A failure is logged, and ends the process when its own server meets it too. */
   serve(): void {
     const { custodian, identity, listen, log } = this.#options;
-    if (custodian === undefined) return;
     const custody = custodyRoutes(custodian, undefined, identifyWithoutLedger);
     // Clients try another member after this refusal, but not after `not-found`.
     const others = Object.values(PATH)

@@ -21,7 +21,7 @@ import { SwarmkeepError } from "../../statements/errors.js";
 import { parseJsonObject, withNumbers } from "../../statements/json.js";
 import { decodeText } from "../../statements/text.js";
 import type { IpfsKeys } from "../../store/ipfs-node.js";
-import { type CustodySettings, checkCustody, isCustodian } from "../custody/open-custodian.js";
+import { type CustodySettings, checkCustody, isCustodian } from "../custody/settings.js";
 import { type IpfsSettings, checkIpfsSettings, initialiseIpfs, openIpfsKeys } from "./shard-store.js";
 
 export const HOLDER_ROLE = "holder";

@@ -3,36 +3,33 @@
  * 20.8), without the rest. It reads the ledger like a validator, stores shards of the fleets to which their registrars
  * added it, and signs nothing.
  */
-import { getBytes, hexlify } from "ethers";
+import { getBytes } from "ethers";
 
-import { g1FromEip2537, packG1 } from "../../crypto/points.js";
 import { equalBytes } from "../../crypto/bytes.js";
+import { g1FromEip2537, packG1 } from "../../crypto/points.js";
 import type { LedgerEvent } from "../../ledger/events.js";
 import { Follower } from "../../ledger/follower.js";
+import type { MeshHistory } from "../../ledger/mesh-history.js";
 import { MeshReader } from "../../ledger/mesh-reader.js";
 import { Projection } from "../../ledger/projection.js";
 import { parseListen } from "../../net/endpoint.js";
-import { type RunningServer, startServer } from "../../net/server.js";
+import { type Route, type RunningServer, startServer } from "../../net/server.js";
 import { PATH, encodeStatus } from "../../protocol/api.js";
 import { type Clock, seconds, systemClock } from "../../runtime/clock.js";
 import type { DataFolder } from "../../runtime/data-folder.js";
 import { nativeSignatures } from "../../runtime/device-signatures.js";
 import type { Logger } from "../../runtime/log.js";
 import type { MeshFile } from "../../runtime/mesh-file.js";
-import { SwarmkeepError } from "../../statements/errors.js";
-import { knownAuthority } from "../issuing/authority.js";
-import { type CalledRoute, type ObservedLedger, routesWithCaller } from "../network/caller.js";
-import { custodyRoutes } from "../custody/custody-routes.js";
-import { openCustodian } from "../custody/open-custodian.js";
-import { WithoutLedger } from "../custody/without-ledger.js";
 import { HistoryMark } from "../chain/history-mark.js";
-import type { OpenedHolder } from "./holder-folder.js";
-import { Holding } from "./holding.js";
-import { holderRoutes } from "./holder-routes.js";
-import { meshContext } from "../mesh-context.js";
 import { openEndpoints, openFollowedMesh } from "../chain/mesh-source.js";
-import { openShardStore } from "./shard-store.js";
+import { openCustody } from "../custody/index.js";
+import { knownAuthority } from "../issuing/authority.js";
+import { meshContext } from "../mesh-context.js";
+import type { LedgerHost } from "../module.js";
+import { type CalledRoute, type ObservedLedger, routesWithCaller } from "../network/caller.js";
 import type { FinalisedBlock } from "../signing-status.js";
+import type { OpenedHolder } from "./holder-folder.js";
+import { openHolderShards } from "./index.js";
 
 export interface HolderOptions extends OpenedHolder {
   readonly folder: DataFolder;
@@ -65,51 +62,35 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
   const stop = (): Promise<void> => (stopped ??= end());
   try {
     const projection = new Projection();
-    const custody = {
-      folder,
-      identity,
-      settings,
-      clock,
-      log,
-      projection,
-      atEnd: (step: () => Promise<void>) => void cleanUp.push(step),
-    };
-    const custodian = custodySealer && (await openCustodian({ ...custody, sealer: custodySealer }));
-    const withoutLedger = new WithoutLedger({ custodian, identity, listen: settings.listen, log });
-    cleanUp.push(() => withoutLedger.close());
-    const endpoints = openEndpoints(mesh);
-    cleanUp.push(() => endpoints.forEach((endpoint) => endpoint.close()));
-    const mark = new HistoryMark(folder.file("finalised.json"));
-    const { source, history } = await openFollowedMesh(mesh, endpoints, mark, {
-      signal: abort.signal,
-      log,
-      onWait: () => withoutLedger.serve(),
-    });
-    const { places } = history;
-    const store = await openShardStore({
-      folder,
-      quota: settings.quotaBytes,
-      ipfs: settings.ipfs && ipfsKeys && { settings: settings.ipfs, keys: ipfsKeys },
-      meshId: mesh.meshId,
-      log,
-    });
-    cleanUp.push(() => store.close());
-
-    const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places);
     const ledger: ObservedLedger & { finalised: FinalisedBlock | undefined } = {
       projection,
       finalised: undefined,
       committee: undefined,
     };
     const nowSeconds = (): number => seconds(clock);
-    const pin = hexlify(identity.pin);
-    let hasCaughtUp = false;
-    const isOffered = (fleetId: number): boolean => {
-      if (!hasCaughtUp) throw catchingUp();
-      return projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
+    const atEnd = (step: () => Promise<void> | void): void => void cleanUp.push(step);
+    const mark = new HistoryMark(folder.file("finalised.json"));
+    atEnd(() => mark.close());
+    const reach = async (onWait: () => void): Promise<LedgerHost & { readonly history: MeshHistory }> => {
+      const endpoints = openEndpoints(mesh);
+      atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
+      const { source, history } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log, onWait });
+      const context = meshContext(mesh.meshId, mesh.chainId, history.places.first.addresses, history.places);
+      const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
+      const withCaller = (routes: readonly CalledRoute[]): Route[] => routesWithCaller(routes, calling);
+      return { context, source, history, calling, nowSeconds, withCaller };
     };
-    const holding = new Holding({ context, ledger, store, nowSeconds, isOffered });
-    const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
+    let reached: ReturnType<typeof reach> | undefined;
+    const connect = (onWait = (): void => undefined): ReturnType<typeof reach> => (reached ??= reach(onWait));
+    const host = { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd, connect };
+    const ipfs = settings.ipfs && ipfsKeys && { settings: settings.ipfs, keys: ipfsKeys };
+    let hasCaughtUp = false;
+    const modules = [
+      await openCustody(host, settings, custodySealer),
+      await openHolderShards(host, { quota: settings.quotaBytes, ipfs }, () => hasCaughtUp),
+    ];
+
+    const { source, history, withCaller } = await connect();
     const status: CalledRoute = {
       method: "GET",
       path: PATH.status,
@@ -126,19 +107,16 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
         }),
       }),
     };
-    await withoutLedger.close();
+    for (const module of modules) await module.beforeListening?.();
     const server = await startServer({
       ...parseListen(settings.listen),
       identity,
-      routes: [
-        ...routesWithCaller([status, ...holderRoutes(holding, calling)], calling),
-        ...(custodian === undefined ? [] : custodyRoutes(custodian, calling)),
-      ],
+      routes: [...withCaller([status]), ...modules.flatMap(({ routes }) => routes)],
       log,
     });
     cleanUp.push(() => server.close());
 
-    const reader = new MeshReader(source, places);
+    const reader = new MeshReader(source, history.places);
     let asked: Uint8Array | undefined;
     /** The authority of device certificates: the mesh certificate under the group keys in office. */
     const follow = async (finalised: FinalisedBlock): Promise<void> => {
@@ -171,8 +149,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
         try {
           await follow(batch.through);
           await mark.move(batch.through);
-          const deleted = await holding.deleteExpired();
-          if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");
+          for (const module of modules) await module.onFinalised?.(batch.through);
         } catch (error) {
           log.warn({ error }, "a step failed; trying again with the next block");
         }
@@ -187,13 +164,4 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     await stop();
     throw error;
   }
-}
-
-/** Until then the holder may not have read its offer, and a refusal would make the registrar give up. */
-function catchingUp(): SwarmkeepError {
-  return new SwarmkeepError("this holder is still reading the ledger after its start", {
-    kind: "network",
-    code: "ledger-away",
-    advice: "Try again in a moment.",
-  });
 }
