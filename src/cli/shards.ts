@@ -13,6 +13,7 @@ import { checkHolders, replaceHolders } from "../operator/shards/shard-keeping.j
 import { type VersionInForce, versionInForce } from "../operator/shards/shard-recovery.js";
 import { FIRST_ORDER, type OrderChanges, nextOrder } from "../operator/shards/shard-settings.js";
 import { createMaster, createTokenMaster, openMaster } from "../operator/shards/shard-master.js";
+import { noVersion } from "../operator/shards/shard-opening.js";
 import { type Generator, countOf, generateShards } from "../operator/shards/shard-runs.js";
 import { type GeneratorTurn, type ShardEvent, generatorTurns, keepShards } from "../operator/shards/shard-service.js";
 import {
@@ -25,9 +26,11 @@ import {
 import { systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { readPin } from "../runtime/passphrase.js";
+import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../shards/retention.js";
 import { SCHEME } from "../shards/splitting.js";
 import { when } from "../statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../runtime/option-values.js";
+import { parseRetention, registerOpeningCommands, warnOfEnding } from "./shards-opening.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "./shared/command.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "./shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "./shared/sessions.js";
@@ -43,6 +46,7 @@ interface OrderOptions {
   readonly oneTimeType?: string;
   readonly valid?: string;
   readonly grace?: string;
+  readonly retain?: string;
 }
 
 export function register(group: Command): void {
@@ -101,6 +105,7 @@ export function register(group: Command): void {
     .requiredOption("--device <index>", "index of the gateway")
     .action(action(withdraw));
   registerVerify(group);
+  registerOpeningCommands(group);
 }
 
 /** Without defaults of their own: an option that is not given keeps the value of the version in force. */
@@ -118,11 +123,12 @@ function orderOptions(command: Command): Command {
     .option("--one-time-keys <number>", `one-time keys for each device; ${kept(FIRST_ORDER.oneTimeKeys)}`)
     .option("--one-time-type <type>", `type of the one-time keys: ed25519 or p256; ${kept("ed25519")}`)
     .option("--valid <time>", `validity of the version; ${kept("24h")}`)
-    .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`);
+    .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`)
+    .option("--retain <time>", `time after the version's end for which its sealed data opens, or 0; ${kept("90d")}`);
 }
 
 function changesOf(options: OrderOptions): OrderChanges {
-  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, valid, grace } = options;
+  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, valid, grace, retain } = options;
   return {
     fleetId: parseCount(options.fleet, "--fleet"),
     ...(scheme !== undefined && { scheme: choose(SCHEME, scheme, "--scheme") }),
@@ -133,6 +139,7 @@ function changesOf(options: OrderOptions): OrderChanges {
     ...(oneTimeType !== undefined && { oneTimeType: parseKeyType(oneTimeType, "--one-time-type") }),
     ...(valid !== undefined && { validSeconds: parseDuration(valid, "--valid") }),
     ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace") }),
+    ...(retain !== undefined && { retainSeconds: parseRetention(retain) }),
   };
 }
 
@@ -193,15 +200,39 @@ async function init(context: CommandContext, options: TokenOptions): Promise<voi
 }
 
 function describeRun(run: Run): { readonly fields: Record<string, number | string>; readonly text: string } {
-  const { fleetId, version, threshold, shards, replicas, validFrom, validSeconds } = run;
+  const {
+    fleetId,
+    version,
+    threshold,
+    shards,
+    replicas,
+    validFrom,
+    validSeconds,
+    retainSeconds = DEFAULT_RETAIN_SECONDS,
+  } = run;
   const holders = decodeHolders(getBytes(run.holders)).length;
   const until = when(validFrom + validSeconds);
+  const retained =
+    retainSeconds === 0
+      ? "the next version"
+      : when(retainedUntil(validFrom + validSeconds + run.graceSeconds, retainSeconds));
   return {
-    fields: { fleetId, version, devices: countOf(run), threshold, shards, replicas, holders, validUntil: until },
+    fields: {
+      fleetId,
+      version,
+      devices: countOf(run),
+      threshold,
+      shards,
+      replicas,
+      holders,
+      validUntil: until,
+      retainSeconds,
+    },
     text: [
       `version      ${version} of fleet ${fleetId}: ${countOf(run)} devices`,
       `shards       ${threshold} of ${shards} rebuild a key, ${replicas} copies of each with ${holders} holders`,
       `valid until  ${until}`,
+      `sealed data  opens until ${retained}`,
     ].join("\n"),
   };
 }
@@ -213,7 +244,9 @@ async function generate(context: CommandContext, options: OrderOptions): Promise
     if (inForce !== undefined && inForce.run === undefined)
       process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
     const order = nextOrder(inForce?.order, changes);
-    const { fields, text } = describeRun(await generateShards(generator, order));
+    const { fields, text } = describeRun(
+      await generateShards(generator, order, (ending) => warnOfEnding(context, ending)),
+    );
     context.print(fields, text);
   });
 }
@@ -255,6 +288,8 @@ function tell(context: CommandContext, event: ShardEvent): void {
         `unknown      ${describeUnknown(event.inForce)}`,
       );
     }
+    case "retention-ending":
+      return warnOfEnding(context, event.ending);
     case "holder-failed":
       return context.print(
         { event: event.event, holder: event.holder.endpoint, problem: event.problem },
@@ -299,15 +334,6 @@ async function check(
     lines.unshift(`version      ${run.version} of fleet ${fleetId}`);
     if (replaced) lines.push(`replaced     ${failed.length}: copies of their shards are with other holders`);
     context.print({ fleetId, version: run.version, holders: rows, replaced }, lines.join("\n"));
-  });
-}
-
-function noVersion(fleetId: number): SwarmkeepError {
-  return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
-    kind: "usage",
-    code: "no-shard-version",
-    advice: "Run `swarmkeep shards generate` first, with this data folder.",
-    details: { fleetId },
   });
 }
 

@@ -23,6 +23,7 @@ export * from "./head-file.js";
 export * from "./identity.js";
 export * from "./keystore.js";
 export type { Nearby, NeighbourOptions } from "./nearby/nearby.js";
+export type { DeviceSealing, SealOptions, SealedVersion } from "./sealing.js";
 export { type Transport } from "./transport.js";
 export * from "./tls.js";
 export * from "./tls-folder.js";

@@ -7,6 +7,7 @@
  * shard-map.cbor    the newest map, signed by the swarm
  * shards.cbor       this device's entry and its sealed shards, as received from holders
  * shard-exclusion   why members exclude this device, while they do
+ * retained-keys.sealed  the keys of sealed data, by version of the map
  * one-time.json     the next one-time key, by version of the map
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
@@ -43,7 +44,7 @@ import { SwarmkeepError } from "../runtime/errors.js";
 import { wipe } from "../shards/bytes.js";
 import type { ShardContext } from "../shards/derivation.js";
 import { type MessageBudget, type MessageKeys, messageKeys } from "../shards/deterministic-aead.js";
-import { checkEntry, decodePlacedEntry } from "../shards/entry.js";
+import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../shards/entry.js";
 import { ShardError } from "../shards/errors.js";
 import { type OneTimeSignature, signOnce } from "../shards/one-time-keys.js";
 import { type FetchShard, type FetchedShards, checkMapTime, fetchShards, withSeed } from "../shards/reconstruct.js";
@@ -53,6 +54,8 @@ import type { DeviceKeystore } from "./keystore.js";
 import type { Mesh } from "./mesh.js";
 import type { Transport } from "./transport.js";
 import { judgeFailures, tooFewAnswers } from "./refusals.js";
+import { RETAINED_FILE, retainedKeys } from "./retained-keys.js";
+import { type DeviceSealing, type InForce, type UseOptions, createSealing } from "./sealing.js";
 import { durableBudget, takeNumbers } from "./shard-counters.js";
 import { findRoot, noShardRoot } from "./shard-root.js";
 import { exclusionIn, shardStanding } from "./shard-standing.js";
@@ -72,12 +75,6 @@ export interface DeviceShardsOptions {
   readonly credentials: () => Promise<ClientCredentials | undefined>;
 }
 
-export interface UseOptions {
-  /** Uses only stored data, without a connection. */
-  readonly offline?: boolean;
-  readonly signal?: AbortSignal;
-}
-
 /** Context of a rebuilt seed. */
 export interface Rebuilt {
   readonly terms: ShardMapTerms;
@@ -86,7 +83,7 @@ export interface Rebuilt {
   readonly placed: Uint8Array;
 }
 
-export interface DeviceShards {
+export interface DeviceShards extends DeviceSealing {
   /**
    * Returns the map that is currently in force. @throws ShardError `map-ended`, `map-pending`, `map-mismatch`;
    * SwarmkeepError `no-shard-map`; `revoked`, `on-hold` or `map-limited`, also offline once members have said so
@@ -140,12 +137,10 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     shards: store.folder.file("shards.cbor"),
     oneTime: store.folder.file("one-time.json"),
     messages: store.folder.file("messages.json"),
+    retained: store.folder.file(RETAINED_FILE),
   };
   // The counters stay, so that no key can be used twice.
-  const standing = shardStanding(store.folder.file("shard-exclusion"), index, [
-    file.shards,
-    store.folder.file("retained-keys.sealed"),
-  ]);
+  const standing = shardStanding(store.folder.file("shard-exclusion"), index, [file.shards, file.retained]);
   const clients = new Map<string, Client>();
   const own = index + 1;
   let shown: ClientCredentials | undefined;
@@ -290,6 +285,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     await showCertificate();
     const fetched = await fetchShards(root, context, terms, fetchWith(signal), nearest);
     const sealed = [...fetched.sealed].map(([at, shard]) => [at, shard] as const);
+    await retainStored(root);
     await writeAtomically(file.shards, encodeCbor([fetched.placed, sealed]));
     return fetched;
   };
@@ -305,12 +301,13 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     });
   };
 
-  const cachedShards = async (context: ShardContext, terms: ShardMapTerms): Promise<FetchedShards | undefined> => {
+  /** @param entryOf checks the entry */
+  const storedShards = async (entryOf: (placed: PlacedEntry) => ShardEntry): Promise<FetchedShards | undefined> => {
     const encoded = await readIfPresent(file.shards);
     if (encoded === undefined) return undefined;
     try {
       const { placed, sealed } = readCache(decodeCbor(encoded, "shards", CACHE_LIMITS), "shards");
-      const entry = checkEntry(decodePlacedEntry(placed), terms.root, context);
+      const entry = entryOf(decodePlacedEntry(placed));
       return { placed, entry, sealed: new Map(sealed.map((one) => [one.index, one.bytes])) };
     } catch (error) {
       // From another version, or damaged: the holders have them.
@@ -320,35 +317,55 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
   };
 
   const rebuild = async <T>(
-    use: (seed: Uint8Array, rebuilt: Rebuilt) => Promise<T> | T,
+    use: (rebuilt: InForce & Rebuilt) => Promise<T> | T,
     given: UseOptions = {},
   ): Promise<T> => {
+    const { offline = false, signal } = given;
     let root = await keystore.shardRoot?.();
     try {
-      if (root === undefined && given.offline === true) throw noShardRoot(undefined);
+      if (root === undefined && offline) throw noShardRoot(undefined);
       const terms = await currentMap(given);
       const context: ShardContext = { meshId, device: index, version: terms.version };
-      let fetched = root && (await cachedShards(context, terms));
+      let fetched = root && (await storedShards((placed) => checkEntry(placed, terms.root, context)));
       if (root === undefined) {
-        ({ root, fetched } = await firstShards(context, terms, given.signal));
+        ({ root, fetched } = await firstShards(context, terms, signal));
       } else if (fetched === undefined) {
-        if (given.offline === true) throw new ShardError("too-few-shards", "no shards of this version are stored");
-        fetched = await fromHolders(root, context, terms, given.signal);
+        if (offline) throw new ShardError("too-few-shards", "no shards of this version are stored");
+        fetched = await fromHolders(root, context, terms, signal);
       }
-      const { entry, placed } = fetched;
-      return await withSeed(root, context, fetched, (seed) => use(seed, { terms, entry, placed }));
+      const connect = offline ? undefined : () => showCertificate().then(() => fetchWith(signal));
+      const known = { root, terms, entry: fetched.entry, placed: fetched.placed, connect, signal };
+      return await withSeed(root, context, fetched, async (seed) => {
+        await retain({ ...known, seed });
+        return use({ ...known, seed });
+      });
     } finally {
       wipe(root);
     }
   };
 
   const budget = durableBudget(file.messages);
+  const { retain, retainStored, ...sealing } = createSealing({
+    own: { meshId, device: index, fleetId: enrolment.fleetId },
+    clock,
+    retained: retainedKeys(file.retained),
+    budget,
+    async root() {
+      const root = await keystore.shardRoot?.();
+      if (root === undefined) throw noShardRoot(undefined);
+      return root;
+    },
+    rebuild,
+    storedShards: () => storedShards(({ entry }) => decodeEntry(entry)),
+    expectGood: standing.expectGood,
+  });
 
   return {
+    ...sealing,
     map: currentMap,
-    withSeed: rebuild,
+    withSeed: (use, given) => rebuild(({ seed, terms, entry, placed }) => use(seed, { terms, entry, placed }), given),
     withMessageKeys: (use, given) =>
-      rebuild(async (seed, { terms }) => {
+      rebuild(async ({ seed, terms }) => {
         const keys = messageKeys(seed);
         try {
           return await use(keys, terms.version, budget);
@@ -357,7 +374,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
         }
       }, given),
     signOnce: (digest, given) =>
-      rebuild(async (seed, { terms, entry, placed }) => {
+      rebuild(async ({ seed, terms, entry, placed }) => {
         const { count, type, root } = entry.oneTime;
         const used = await takeNumbers(file.oneTime, terms.version, 1);
         if (used >= count) {

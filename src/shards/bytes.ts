@@ -52,6 +52,11 @@ export function hkdf(key: Uint8Array, salt: Uint8Array | undefined, info: Uint8A
   }
 }
 
+/** Returns the same memory as a plain array. The CBOR decoder copies from that, but returns views of a Buffer. */
+export function plainView({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
 export function wipe(...secrets: readonly (Uint8Array | undefined)[]): void {
   for (const secret of secrets) secret?.fill(0);
 }

@@ -4,8 +4,8 @@
  *
  * - the device root, which the device receives once, and which opens only its own shards;
  * - the key stream of a device and version, which is never sent to a device, and which also depends on the ratchet;
- * - the ratchet: chain p+1 is computed from chain p, which cannot be reversed. An attacker who steals master and chain cannot derive the
- *   streams of past versions.
+ * - the ratchet: the generator computes each chain from the previous one and random bytes, and overwrites the previous
+ *   one. An attacker who steals master and chain cannot derive the streams of past versions.
  */
 import { TAG } from "../statements/tags.js";
 import { hkdf, hkdfExpand, hkdfExtract, hmac, u16, u64, wipe } from "./bytes.js";

@@ -20,6 +20,7 @@ import { TAG } from "../statements/tags.js";
 import { hkdf, hmac, sha256, u64, wipe } from "./bytes.js";
 import { KEY_LENGTH } from "./derivation.js";
 import { ShardError } from "./errors.js";
+import { takeBytes } from "./pieces.js";
 
 /** Maximum number of messages under one key in one epoch: beyond it, equal IVs would become too likely. */
 export const MAXIMUM_MESSAGES = 2 ** 32;
@@ -313,12 +314,12 @@ export async function* openStream(
   context: MessageContext,
   sealed: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const { header, rest } = await splitHeader(sealed);
+  const { taken: header, rest } = await takeBytes(sealed, HEADER_LENGTH);
   const iv = header.subarray(1, 1 + IV_LENGTH);
   const { key, commitment } = messageKey(keys, context, iv);
   try {
     if (header[0] !== VERSION) throw notSealed(`its format is ${header[0]}, not ${VERSION}`);
-    if (!hmac(keys.encryption, commitment).equals(hmac(keys.encryption, header.subarray(1 + IV_LENGTH)))) {
+    if (!commitsTo(keys, commitment, header)) {
       throw notSealed("it was sealed under another key, epoch, domain or associated data, or modified");
     }
     let number = 0;
@@ -330,24 +331,24 @@ export async function* openStream(
   }
 }
 
-async function splitHeader(
-  sealed: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-): Promise<{ readonly header: Buffer; readonly rest: AsyncIterable<Uint8Array> }> {
-  const pieces =
-    Symbol.asyncIterator in sealed
-      ? sealed[Symbol.asyncIterator]()
-      : (sealed[Symbol.iterator]() as Iterator<Uint8Array>);
-  let start: Buffer = Buffer.alloc(0);
-  while (start.length < HEADER_LENGTH) {
-    const next = await pieces.next();
-    if (next.done === true) throw notSealed("it is truncated");
-    start = Buffer.concat([start, next.value as Uint8Array]);
-  }
-  async function* rest(): AsyncGenerator<Uint8Array> {
-    yield start.subarray(HEADER_LENGTH);
-    for (let next = await pieces.next(); next.done !== true; next = await pieces.next()) yield next.value as Uint8Array;
-  }
-  return { header: start.subarray(0, HEADER_LENGTH), rest: rest() };
+/**
+ * Returns whether the first `HEADER_LENGTH` bytes of a message commit to these keys and this context.
+ * @example
+ * ```ts
+ * const message = { domain: "log", epoch: 2, associatedData: new Uint8Array() };
+ * const sealed = await seal(messageKeys(seed), message, Buffer.from("open the gate"), memoryBudget());
+ * isSealedUnder(messageKeys(seed), { ...message, epoch: 3 }, sealed); // => false
+ * ```
+ */
+export function isSealedUnder(keys: MessageKeys, context: MessageContext, header: Uint8Array): boolean {
+  const { key, commitment } = messageKey(keys, context, header.subarray(1, 1 + IV_LENGTH));
+  wipe(key);
+  return commitsTo(keys, commitment, header);
+}
+
+/** Compares MACs of both values, so that the time reveals nothing about the commitment. */
+function commitsTo({ encryption }: MessageKeys, commitment: Uint8Array, header: Uint8Array): boolean {
+  return hmac(encryption, commitment).equals(hmac(encryption, header.subarray(1 + IV_LENGTH, HEADER_LENGTH)));
 }
 
 /**

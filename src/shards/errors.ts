@@ -7,6 +7,8 @@ import { SwarmkeepError } from "../statements/errors.js";
  * - `map-mismatch`: an entry is not under the map's root, or a map belongs to another mesh, fleet, device or version.
  * - `map-ended`, `map-pending`, `map-invalid`: the map is not valid at this time, or was invalidated.
  * - `not-sealed`: a message cannot be opened under this key, epoch and associated data.
+ * - `not-retained`: the keys of the version under which data was sealed are not here, or their time is over.
+ * - `other-origin`: data was sealed by another device or fleet than that of the keys.
  * - `budget-spent`: a key has reached its limit of messages or signatures.
  * - `key-used`: a one-time key was used before.
  * - `bad-scheme`: the numbers of shards and threshold are invalid for the scheme.
@@ -19,6 +21,8 @@ export type ShardErrorCode =
   | "map-pending"
   | "map-invalid"
   | "not-sealed"
+  | "not-retained"
+  | "other-origin"
   | "budget-spent"
   | "key-used"
   | "bad-scheme";
@@ -32,6 +36,9 @@ const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
   "map-invalid": "Fetch the newest map: its registrar withdrew this one.",
   "not-sealed":
     "Use the key, epoch, domain and associated data with which it was sealed. If they are correct, the message was modified.",
+  "not-retained":
+    "Open it with the registrar's folder or a key delegated earlier (`swarmkeep shards open`), if these still have the version.",
+  "other-origin": "Open it on the device that sealed it, or with the keys of its fleet (`swarmkeep shards open`).",
   "budget-spent": "Rotate the shards, or continue in the next epoch.",
   "key-used": "Sign with the next one-time key.",
   "bad-scheme":

@@ -18,7 +18,8 @@ import {
 } from "./derivation.js";
 import { encodeEntry } from "./entry.js";
 import { oneTimeRoot } from "./one-time-keys.js";
-import { sealShards } from "./shard.js";
+import { OPENING_INDEX, saltWithRetention } from "./retention.js";
+import { sealShard, sealShards } from "./shard.js";
 import { type Sharing, joinPieces, splitStream, streamLength } from "./splitting.js";
 
 export interface GeneratedDevice {
@@ -29,6 +30,8 @@ export interface GeneratedDevice {
   readonly entryId: Uint8Array;
   /** Sealed shards, by index. */
   readonly shards: readonly { readonly id: Uint8Array; readonly bytes: Uint8Array }[];
+  /** The sealed opening key, which holders store like a shard; missing without `retention`. */
+  readonly opening?: { readonly id: Uint8Array; readonly bytes: Uint8Array };
 }
 
 export interface GenerateOptions {
@@ -38,6 +41,8 @@ export interface GenerateOptions {
   readonly sharing: Sharing;
   /** Number and type of one-time keys in the entry; 0 for none. */
   readonly oneTime: { readonly count: number; readonly type: KeyType };
+  /** Seconds for which the device retains the keys of its sealed data, and the key with which its owner opens that. */
+  readonly retention?: { readonly seconds: number; readonly openingKey: Uint8Array } | undefined;
 }
 
 /**
@@ -50,8 +55,8 @@ export interface GenerateOptions {
  * ```
  */
 export async function generateDevice(context: ShardContext, options: GenerateOptions): Promise<GeneratedDevice> {
-  const { source, chain, sharing, oneTime } = options;
-  const salt = randomBytes(KEY_LENGTH);
+  const { source, chain, sharing, oneTime, retention } = options;
+  const salt = retention === undefined ? randomBytes(KEY_LENGTH) : saltWithRetention(retention.seconds);
   let root: Uint8Array | undefined;
   let stream: Uint8Array | undefined;
   let pieces: Uint8Array[] = [];
@@ -79,7 +84,12 @@ export async function generateDevice(context: ShardContext, options: GenerateOpt
         shards: shards.map(({ id, bytes }) => ({ id, hash: sha256(bytes) })),
         oneTime: { count: oneTime.count, type: oneTime.count > 0 ? oneTime.type : KEY_TYPE.ed25519, root: oneTimeTree },
       });
-      return { device: context.device, entry, entryId: shardId(keys.naming, context.version, ENTRY_INDEX), shards };
+      const opening = retention && {
+        id: shardId(keys.naming, context.version, OPENING_INDEX),
+        bytes: sealShard(keys.sealing, context, salt, OPENING_INDEX, retention.openingKey),
+      };
+      const entryId = shardId(keys.naming, context.version, ENTRY_INDEX);
+      return { device: context.device, entry, entryId, shards, ...(opening && { opening }) };
     } finally {
       keys.wipe();
     }

@@ -11,6 +11,7 @@ import { sha256, wipe } from "./bytes.js";
 import { ENTRY_INDEX, type ShardContext, deviceShardKeys, shardId } from "./derivation.js";
 import { type ShardEntry, checkEntry, decodePlacedEntry } from "./entry.js";
 import { ShardError } from "./errors.js";
+import { PATIENCE_MILLISECONDS, firstGood, reasonsOf } from "./first-good.js";
 import { holdersOf } from "./placement.js";
 import { openShard } from "./shard.js";
 import { joinPieces } from "./splitting.js";
@@ -48,9 +49,6 @@ export function checkMapTime({ version, validFrom, validUntil, graceSeconds }: S
     details,
   );
 }
-
-/** Time after which another holder is asked as well. */
-const PATIENCE_MILLISECONDS = 750;
 
 /**
  * Fetches a device's entry and as many shards as needed, in parallel and from few holders: the device knows all ids
@@ -182,36 +180,6 @@ export function refusalOfAll(problems: readonly unknown[], asked: number): Swarm
   const [first] = refusals;
   const isCommon = refusals.length === asked && refusals.every(({ code }) => code === first?.code);
   return isCommon ? first : undefined;
-}
-
-/** A holder does not have the requested object. Other errors have their own reasons. */
-const MISSING = new ShardError("too-few-shards", "no holder has it");
-
-/** Returns the first answer that `ask` accepts: it returns undefined or throws for others. @throws GatherError */
-async function firstGood<T>(
-  holders: readonly Holder[],
-  signal: AbortSignal,
-  ask: (holder: Holder) => Promise<T | undefined>,
-): Promise<T> {
-  const { parts } = await gather({
-    members: holders,
-    needed: 1,
-    spare: 0,
-    patienceMilliseconds: PATIENCE_MILLISECONDS,
-    signal,
-    async ask(holder) {
-      const answer = await ask(holder);
-      if (answer === undefined) throw MISSING;
-      return answer;
-    },
-  });
-  return (parts[0] as { part: T }).part;
-}
-
-/** Returns the errors of all holders, also of those asked for the parts of a part. */
-function reasonsOf(error: unknown): readonly unknown[] {
-  if (error instanceof GatherError) return error.failures.flatMap((failure) => reasonsOf(failure.error));
-  return error === MISSING ? [] : [error];
 }
 
 function noEntry(error: unknown, asked: number, { threshold }: ShardMapTerms): unknown {

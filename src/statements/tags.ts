@@ -50,6 +50,9 @@ export const TAG = {
   shardRequest: "swarmkeep/shard-request/v1",
   syntheticIv: "swarmkeep/synthetic-iv/v1",
   sealedMessage: "swarmkeep/sealed-message/v1",
+  openingKey: "swarmkeep/opening-key/v1",
+  openingChain: "swarmkeep/opening-chain/v1",
+  retainedKeys: "swarmkeep/retained-keys/v1",
   /** Custody (section 21): hashes of a plan, a transcript, a dealer's dealings and a record, and custodians' signatures. */
   custodyPlan: "swarmkeep/custody-plan/v1",
   custodyKeyId: "swarmkeep/custody-key-id/v1",

@@ -7,10 +7,13 @@ import * as verify from "../../src/certificate/index.js";
 import * as device from "../../src/device/index.js";
 import * as contracts from "../../src/ledger/index.js";
 import * as keys from "../../src/operator/custody/index.js";
+import * as sealing from "../../src/operator/shards/index.js";
 import * as shards from "../../src/shards/index.js";
 import { connection } from "../contracts/mesh.js";
 import { withFleet } from "../contracts/shard-map-fixture.js";
 import { DIGEST, postSigningDevice } from "../ledger/signing-device.js";
+import { PASSPHRASE } from "../cli/command-line.js";
+import { openSealingWorld } from "../device/sealing-world.js";
 import { scratchFolder } from "../runtime/scratch.js";
 import { examplesOf, runExample } from "./api-examples.js";
 import { deviceValues, keysValues, shardsValues, verifyValues } from "./api-values.js";
@@ -31,6 +34,15 @@ async function contractsValues(): Promise<Record<string, unknown>> {
   };
 }
 
+async function sealingValues(): Promise<Record<string, unknown>> {
+  const world = await openSealingWorld();
+  await world.generate();
+  const { data: sealedByDevice } = await world.seal("23.5 degrees");
+  const { content: delegated } = await world.withMaster((master) => master.delegate(1));
+  const context = { device: world.index };
+  return { registrar: world.registrar, passphrase: PASSPHRASE, context, delegated, sealedByDevice, stop: world.close };
+}
+
 async function keysOnChain(): Promise<Record<string, unknown>> {
   const [payer] = await connection.ethers.getSigners();
   return { ...(await keysValues()), payer };
@@ -40,6 +52,7 @@ for (const { name, index, module, valuesOf } of [
   { name: "./verify", index: "certificate", module: { ...verify, ...verify.read }, valuesOf: verifyValues },
   { name: "./device", index: "device", module: device, valuesOf: deviceValues },
   { name: "./shards", index: "shards", module: shards, valuesOf: shardsValues },
+  { name: "./sealing", index: "operator/shards", module: sealing, valuesOf: sealingValues },
   { name: "./keys", index: "operator/custody", module: keys, valuesOf: keysOnChain },
   { name: "./contracts", index: "ledger", module: contracts, valuesOf: contractsValues },
 ]) {

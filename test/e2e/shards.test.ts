@@ -71,8 +71,8 @@ describe("keys in shards in a swarm of processes", function () {
   }
 
   it("a run that was killed continues, and repeats no completed step", async () => {
-    // At its fourth file, the shards are delivered to their holders, and the entries are not.
-    const { signal } = await command(generate(), { SWARMKEEP_FAILPOINT: "atomic-file.before-rename:4" }).ended;
+    // At its fifth file, the shards are delivered to their holders, and the entries are not.
+    const { signal } = await command(generate(), { SWARMKEEP_FAILPOINT: "atomic-file.before-rename:5" }).ended;
     expect(signal).to.equal("SIGKILL");
     const entries = await readFile(join(run(1), "devices.bin"));
     const left = JSON.parse(await readFile(join(run(1), "run.json"), "utf8")) as object;
@@ -86,7 +86,7 @@ describe("keys in shards in a swarm of processes", function () {
     expect(await succeed(own("reconstruct"))).to.contain("3 of 5 shards of version 1");
   });
 
-  it("a device signs once with each key, and seals data that only it can open", async () => {
+  it("a device signs once with each key, and seals and opens data", async () => {
     await writeFile(file("firmware"), "release 7");
     const signed = await succeed(own("sign", file("firmware"), "--out", file("signature"), "--offline"));
     const root = /--root ([0-9a-f]{64})/.exec(signed)?.[1] ?? "";
@@ -137,7 +137,7 @@ describe("keys in shards in a swarm of processes", function () {
     }
   });
 
-  it("holders delete the old version, and data sealed under it can no longer be opened", async () => {
+  it("holders delete the old version, and data sealed under it still opens, also for the registrar", async () => {
     await succeed(ofFleet("invalidate", "--version", "1"));
     await read();
     const kept = async (): Promise<string[]> =>
@@ -146,7 +146,8 @@ describe("keys in shards in a swarm of processes", function () {
       (await kept()).includes(`${fleetId}-0-1.pack`) ? undefined : true,
     );
     expect(await succeed(own("reconstruct"))).to.contain(`of version ${newest}`);
-    await refused(own("open", file("sealed"), "--out", file("again"), "--offline"), "not-sealed");
+    expect(await succeed(own("open", file("sealed"), "--out", "-", "--offline"))).to.equal("release 7");
+    expect(await succeed(shards("open", file("sealed"), "--out", "-"))).to.equal("release 7");
   });
 
   it("a holder with corrupted shards is identified and replaced, and the device works without it", async () => {

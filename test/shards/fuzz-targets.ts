@@ -23,6 +23,7 @@ import {
   sampleContent,
 } from "../../src/protocol/shards.js";
 import { decodeEntry, decodePlacedEntry, encodeEntry, encodePlacedEntry } from "../../src/shards/entry.js";
+import { decodeFleetKey, decodeRetained, encodeFleetKey, encodeRetained } from "../../src/shards/fleet-key.js";
 import { decodeOneTimeSignature, encodeOneTimeSignature, signOnce } from "../../src/shards/one-time-keys.js";
 import { SCHEME } from "../../src/shards/splitting.js";
 import { KEY_TYPE } from "../../src/statements/cose.js";
@@ -62,6 +63,14 @@ const entry = encodeEntry({
   oneTime: { count: 4, type: KEY_TYPE.ed25519, root: bytes(8) },
 });
 
+const fleetKey = {
+  fleetId: 1,
+  key: bytes(1),
+  next: 3,
+  chain: bytes(2),
+  versions: [{ version: 2, until: 1_900_000_000, secret: bytes(3), envelopes: bytes(4, 80) }],
+};
+
 const place = { fleetId: 1, subject: 0, version: 2 };
 const delivery = { ...place, shards: [{ id: bytes(1), device: 7, bytes: bytes(2, 48) }] };
 
@@ -100,6 +109,8 @@ export const shardTargets: readonly FuzzTarget[] = [
     decodeShardMap,
     ({ payload, signature }) => encodeShardMap(payload, signature),
   ),
+  fuzzTarget("decodeRetained", [encodeRetained(fleetKey)], decodeRetained, encodeRetained),
+  fuzzTarget("decodeFleetKey", [encodeFleetKey(fleetKey)], decodeFleetKey, encodeFleetKey),
   fuzzTarget("decodeEntry", [entry], decodeEntry, encodeEntry),
   fuzzTarget(
     "decodePlacedEntry",

@@ -10,14 +10,15 @@
  * All records of a version have the same length, so that each can be read alone:
  * u32 length | entry | zeros up to the record's length.
  */
+import { randomBytes } from "node:crypto";
 import { type FileHandle, open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { makeFolder, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
+import { makeFolder, readIfPresent, replaceErasing, writeAtomically } from "../../runtime/atomic-file.js";
+import { SwarmkeepError, fileError } from "../../runtime/errors.js";
 import type { Sealer } from "../../runtime/sealed-file.js";
 import { collectionName, mapOfCollection, type MapName } from "../../protocol/shards.js";
-import { wipe } from "../../shards/bytes.js";
+import { hmac, u64, wipe } from "../../shards/bytes.js";
 import { KEY_LENGTH, type KeySource, nextChain } from "../../shards/derivation.js";
 import type { Scheme } from "../../shards/splitting.js";
 import { KEY_TYPE, type KeyType } from "../../statements/cose.js";
@@ -25,6 +26,23 @@ import { KEY_TYPE, type KeyType } from "../../statements/cose.js";
 const CHAIN_PURPOSE = "shard chain";
 const RUN_FILE = "run.json";
 const ENTRIES_FILE = "devices.bin";
+const READ_AT_ONCE = 1_024;
+
+const chainPath = (folder: string, { fleetId, subject }: MapName): string =>
+  join(folder, `chain-${fleetId}-${subject}.sealed`);
+
+/** Returns the newest chain of a map, which the caller erases; that of version 0 before the first. */
+export async function storedChain(
+  sealer: Sealer,
+  folder: string,
+  name: MapName,
+): Promise<{ readonly version: number; readonly chain: Uint8Array }> {
+  const stored = await sealer.readIfPresent(chainPath(folder, name), CHAIN_PURPOSE);
+  if (stored === undefined) return { version: 0, chain: new Uint8Array(KEY_LENGTH) };
+  const found = { version: Number(Buffer.from(stored.subarray(0, 8)).readBigUInt64BE()), chain: stored.slice(8) };
+  wipe(stored);
+  return found;
+}
 
 /**
  * Returns the chain of a version: advances the ratchet and overwrites its previous state. The caller must erase it.
@@ -35,15 +53,15 @@ export async function chainFor(
   folder: string,
   source: KeySource,
   meshId: Uint8Array,
-  { fleetId, subject, version: wanted }: MapName,
+  name: MapName,
 ): Promise<Uint8Array> {
-  const path = join(folder, `chain-${fleetId}-${subject}.sealed`);
-  const stored = await sealer.readIfPresent(path, CHAIN_PURPOSE);
-  let version = stored === undefined ? 0 : Number(Buffer.from(stored).readBigUInt64BE(0));
-  let chain: Uint8Array = stored === undefined ? new Uint8Array(KEY_LENGTH) : stored.slice(8);
-  wipe(stored);
+  const wanted = name.version;
+  const { version, chain: previous } = await storedChain(sealer, folder, name);
+  if (version === wanted) return previous;
+  // Without random bytes the master alone would give every chain again, and with a salt the keys of past versions.
+  const mixed = hmac(previous, randomBytes(KEY_LENGTH));
+  wipe(previous);
   if (version > wanted) {
-    wipe(chain);
     throw new SwarmkeepError(
       `the ratchet has advanced to version ${version}, so version ${wanted} cannot be generated again`,
       {
@@ -54,16 +72,10 @@ export async function chainFor(
       },
     );
   }
-  while (version < wanted) {
-    const next = await nextChain(source, meshId, ++version, chain);
-    wipe(chain);
-    chain = next;
-  }
-  const content = Buffer.alloc(8 + KEY_LENGTH);
-  content.writeBigUInt64BE(BigInt(version));
-  content.set(chain, 8);
-  await sealer.write(path, CHAIN_PURPOSE, content);
-  wipe(content);
+  const chain = await nextChain(source, meshId, wanted, mixed);
+  const content = Buffer.concat([u64(wanted), chain]);
+  await replaceErasing(chainPath(folder, name), sealer.seal(CHAIN_PURPOSE, content));
+  wipe(content, mixed);
   return chain;
 }
 
@@ -78,6 +90,11 @@ export interface ShardOrder {
   readonly oneTimeType: KeyType;
   readonly validSeconds: number;
   readonly graceSeconds: number;
+  /**
+   * Time after the version's end for which its sealed data opens. Missing in an order for the default, and in a run that
+   * was generated without opening keys.
+   */
+  readonly retainSeconds?: number | undefined;
 }
 
 /** A version in progress or completed. */
@@ -124,7 +141,9 @@ function isRun(run: Run): boolean {
   const { fleetId, subject, version, threshold, shards, replicas, oneTimeKeys, validSeconds, graceSeconds } = run;
   const numbers = [fleetId, subject, version, threshold, shards, replicas, oneTimeKeys, validSeconds, graceSeconds];
   return (
-    [...numbers, run.validFrom, run.generated, run.placed, ...run.devices.flat()].every(isCount) &&
+    [...numbers, run.validFrom, run.generated, run.placed, run.retainSeconds ?? 0, ...run.devices.flat()].every(
+      isCount,
+    ) &&
     (run.scheme === 1 || run.scheme === 2) &&
     (run.oneTimeType === KEY_TYPE.ed25519 || run.oneTimeType === KEY_TYPE.p256) &&
     typeof run.isOnLedger === "boolean" &&
@@ -142,11 +161,12 @@ export async function saveRun(path: string, run: Run): Promise<Run> {
   return run;
 }
 
-/** Returns all stored versions, of all fleets. */
-export async function keptRuns(folder: string): Promise<readonly Run[]> {
+/** Returns the stored versions of one fleet, or of all. */
+export async function keptRuns(folder: string, fleetId?: number): Promise<readonly Run[]> {
   const names = await readdir(folder).catch(() => [] as string[]);
+  const isWanted = (map: MapName | undefined): boolean => map !== undefined && map.fleetId === (fleetId ?? map.fleetId);
   const runs = await Promise.all(
-    names.filter((name) => mapOfCollection(name) !== undefined).map((name) => readRun(join(folder, name))),
+    names.filter((name) => isWanted(mapOfCollection(name))).map((name) => readRun(join(folder, name))),
   );
   return runs.filter((run) => run !== undefined).sort((a, b) => a.fleetId - b.fleetId || a.version - b.version);
 }
@@ -188,14 +208,31 @@ export async function openEntryFile(
       await file.appendFile(Buffer.concat(records));
       await file.datasync();
     },
-    async read(position, count) {
-      const records = Buffer.alloc(count * length);
-      const { bytesRead } = await file.read(records, 0, records.length, position * length);
-      return Array.from({ length: Math.floor(bytesRead / length) }, (_, i) => {
-        const record = records.subarray(i * length, (i + 1) * length);
-        return Uint8Array.from(record.subarray(4, 4 + record.readUInt32BE()));
-      });
-    },
+    read: (position, count) => readRecords(file, length, position, count),
     close: () => file.close(),
   };
+}
+
+/** Returns all entries of a complete version, and changes no file. @throws SwarmkeepError those of files */
+export async function* readEntries(path: string, { shards, generated }: Run): AsyncGenerator<Uint8Array> {
+  const name = join(path, ENTRIES_FILE);
+  const file = await open(name, "r").catch((error: unknown) => {
+    throw fileError(name, error);
+  });
+  try {
+    for (let at = 0; at < generated; at += READ_AT_ONCE) {
+      yield* await readRecords(file, recordLength(shards), at, Math.min(READ_AT_ONCE, generated - at));
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+async function readRecords(file: FileHandle, length: number, position: number, count: number): Promise<Uint8Array[]> {
+  const records = Buffer.alloc(count * length);
+  const { bytesRead } = await file.read(records, 0, records.length, position * length);
+  return Array.from({ length: Math.floor(bytesRead / length) }, (_, i) => {
+    const record = records.subarray(i * length, (i + 1) * length);
+    return Uint8Array.from(record.subarray(4, 4 + record.readUInt32BE()));
+  });
 }

@@ -10,10 +10,13 @@ import { type Holder, decodeHolders, encodeHolders } from "../../certificate/sha
 import { equalBytes } from "../../crypto/bytes.js";
 import { MAXIMUM_IDS } from "../../protocol/shards.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
-import { sha256 } from "../../shards/bytes.js";
-import { checkEntry, decodeEntry, decodePlacedEntry } from "../../shards/entry.js";
+import { sha256, wipe } from "../../shards/bytes.js";
+import { deviceRoot, deviceShardKeys, shardId } from "../../shards/derivation.js";
+import { type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../shards/entry.js";
 import { holdersOf } from "../../shards/placement.js";
+import { OPENING_INDEX, retentionOf } from "../../shards/retention.js";
 import { sealedRootId } from "../../shards/sealed-root.js";
+import { openShard } from "../../shards/shard.js";
 import { type EntryFile, type Run, openEntryFile, runFolder, saveRun } from "./shard-folder.js";
 import { type OpenHolders, type ShardRow, openHolders, reachableHolders, registeredHolders } from "./shard-holders.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
@@ -195,7 +198,8 @@ function newHoldersOf({ run, before, after }: Copying, id: Uint8Array): readonly
 async function movingOf(copying: Copying, encoded: Uint8Array): Promise<Moving[]> {
   const { generator, run, before, isFailed } = copying;
   const { meshId } = generator.ledger.mesh;
-  const { device, shards } = decodeEntry(encoded);
+  const entry = decodeEntry(encoded);
+  const { device, shards } = entry;
   const isOwnEntry = (shown: Uint8Array): boolean => {
     checkEntry(decodePlacedEntry(shown), getBytes(run.root), { meshId, device, version: run.version });
     return true;
@@ -203,12 +207,31 @@ async function movingOf(copying: Copying, encoded: Uint8Array): Promise<Moving[]
   const wanted = [
     ...shards.map(({ id, hash }) => ({ id, isGood: (shown: Uint8Array) => equalBytes(sha256(shown), hash) })),
     { id: await entryIdOf(generator.source, meshId, device, run.version), isGood: isOwnEntry },
+    ...(await openingRows(generator, entry)),
   ];
   return wanted.flatMap(({ id, isGood }) => {
     const to = newHoldersOf(copying, id);
     const from = holdersOf(id, before, run.replicas).filter((holder) => !isFailed(holder));
     return to.length === 0 ? [] : [{ id, device, isGood, from, to }];
   });
+}
+
+/** Returns the device's opening key, if its version has them. A copy is valid if it opens under the device's root. */
+async function openingRows(
+  { source, ledger }: Generator,
+  { device, version, salt }: ShardEntry,
+): Promise<Pick<Wanted, "id" | "isGood">[]> {
+  if (retentionOf(salt) === undefined) return [];
+  const context = { meshId: ledger.mesh.meshId, device, version };
+  const root = await deviceRoot(source, context.meshId, device);
+  const { naming, sealing } = deviceShardKeys(root);
+  const id = shardId(naming, version, OPENING_INDEX);
+  wipe(root, naming);
+  const isGood = (shown: Uint8Array): boolean => {
+    wipe(openShard(sealing, context, salt, OPENING_INDEX, shown));
+    return true;
+  };
+  return [{ id, isGood }];
 }
 
 /** Returns a valid copy of each, in order, from the first holder that has one. @throws SwarmkeepError `shards-lost` */

@@ -11,6 +11,7 @@ import { type MapName, MAXIMUM_IDS } from "../../protocol/shards.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { type PlacedEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../shards/entry.js";
 import { holdersOf } from "../../shards/placement.js";
+import { retentionOf } from "../../shards/retention.js";
 import type { Scheme } from "../../shards/splitting.js";
 import { type MeshLedger, overPlaces } from "../ledger.js";
 import {
@@ -137,11 +138,11 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
   let run = posted;
   try {
     const [first] = (await fetchEntries(generator, run, 0, 1)) as [PlacedEntry];
-    const { count: oneTimeKeys, type: oneTimeType } = decodeEntry(first.entry).oneTime;
+    const { oneTime, salt } = decodeEntry(first.entry);
     // A batch that was registered while the version was generated is not in it.
     let before = 0;
     const devices = run.devices.filter(([, count]) => (before += count) <= first.count);
-    run = { ...run, oneTimeKeys, oneTimeType, devices };
+    run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, retainSeconds: retentionOf(salt), devices };
     await storeEntries(generator, run);
   } catch (error) {
     if (error instanceof SwarmkeepError && error.code === "shards-lost") return run;

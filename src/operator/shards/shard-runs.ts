@@ -22,8 +22,10 @@ import {
   shardId,
 } from "../../shards/derivation.js";
 import { EntryTree, encodePlacedEntry, entryLeaf } from "../../shards/entry.js";
+import { type FleetKey, openingKey, wipeFleetKey } from "../../shards/fleet-key.js";
 import { type GeneratedDevice, generateDevice } from "../../shards/generate.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../../shards/one-time-keys.js";
+import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../shards/retention.js";
 import { sealRoot, sealedRootId } from "../../shards/sealed-root.js";
 import { checkSharing } from "../../shards/splitting.js";
 import { type MeshLedger, blockTime, expectSettled } from "../ledger.js";
@@ -47,6 +49,7 @@ import {
   reachableHolders,
   registeredHolders,
 } from "./shard-holders.js";
+import { type RetentionEnding, beginVersion, eraseVersions, secretOf } from "./shard-retention.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
 
 /** Devices in one chunk. */
@@ -83,10 +86,15 @@ export async function devicesOf({ contracts, mesh }: MeshLedger, fleetId: number
 
 /**
  * Creates the next version of a fleet's map, or continues an interrupted one. The caller holds the fleet's lock.
+ * @param onEnding called before any shard is created, if this rotation or the next erases retained versions
  * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, those of the ledger;
  * ShardError `bad-scheme`
  */
-export async function generateShards(generator: Generator, order: ShardOrder): Promise<Run> {
+export async function generateShards(
+  generator: Generator,
+  order: ShardOrder,
+  onEnding?: (ending: RetentionEnding) => void,
+): Promise<Run> {
   const { ledger, folder, sealer, source } = generator;
   checkOrder(order);
   const version = Number(await ledger.contracts.shards.latestVersion(order.fleetId, 0)) + 1;
@@ -94,18 +102,24 @@ export async function generateShards(generator: Generator, order: ShardOrder): P
   const path = runFolder(folder, name);
   let run = await resumable(path, order);
   run ??= await newRun(generator, order, version);
+  const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
+  // Before the ratchet moves and entries are removed: versions without opening keys need both to be retained.
+  const { key, ending } = await beginVersion(access, run, await blockTime(ledger.endpoint));
+  if (ending.erasedNow.length + ending.erasedNext.length > 0) onEnding?.(ending);
   const entries = await openEntryFile(path, run);
   const holders = openHolders(generator, decodeHolders(getBytes(run.holders)));
   let chain: Uint8Array | undefined;
   try {
     await saveRun(path, run);
     chain = await chainFor(sealer, folder, source, ledger.mesh.meshId, name);
-    run = await generateAll({ generator, path, entries, holders, chain }, run);
+    run = await generateAll({ generator, path, entries, holders, chain, key }, run);
     run = await placeAll({ generator, path, entries, holders }, run);
     run = await saveRun(path, { ...run, validFrom: await blockTime(ledger.endpoint) });
     await putOnLedger(generator, run);
     run = await saveRun(path, { ...run, isOnLedger: true });
+    await eraseVersions(access, key, ending.erasedNow);
   } finally {
+    wipeFleetKey(key);
     wipe(chain);
     holders.close();
     await entries.close();
@@ -122,6 +136,7 @@ function checkOrder(order: ShardOrder): void {
     ["replicas", replicas, 1, MAXIMUM_REPLICAS],
     ["one-time keys", oneTimeKeys, 0, MAXIMUM_ONE_TIME_KEYS],
     ["seconds of validity", validSeconds, 1, 366 * 86_400],
+    ["seconds of retention", order.retainSeconds ?? 0, 0, MAXIMUM_RETAIN_SECONDS],
   ] as const) {
     if (Number.isInteger(value) && value >= minimum && value <= maximum) continue;
     throw new SwarmkeepError(`a version has ${minimum} to ${maximum} ${what}, not ${value}`, {
@@ -158,7 +173,8 @@ async function newRun({ ledger }: Generator, order: ShardOrder, version: number)
     });
   }
   const begun = { subject: 0, version, validFrom: 0, root: "", generated: 0, placed: 0, isOnLedger: false };
-  return { ...order, ...begun, holders: hexlify(encodeHolders(holders)), devices };
+  const { retainSeconds = DEFAULT_RETAIN_SECONDS } = order;
+  return { ...order, ...begun, retainSeconds, holders: hexlify(encodeHolders(holders)), devices };
 }
 
 interface Work {
@@ -182,11 +198,13 @@ export function countOf(run: Run): number {
 }
 
 async function generateAll(
-  { generator, path, entries, holders, chain }: Work & { readonly chain: Uint8Array },
+  { generator, path, entries, holders, chain, key }: Work & { readonly chain: Uint8Array; readonly key: FleetKey },
   begun: Run,
 ): Promise<Run> {
   const { ledger, source, onProgress } = generator;
-  const { version, scheme, threshold, shards, oneTimeKeys, oneTimeType } = begun;
+  const { version, scheme, threshold, shards, oneTimeKeys, oneTimeType, retainSeconds } = begun;
+  const sharing = { scheme, threshold, shards };
+  const retained = secretOf(key, version);
   const oneTime = { count: oneTimeKeys, type: oneTimeType };
   const total = countOf(begun);
   const recipient = await rootRecipients(generator.batches, ledger, begun.fleetId);
@@ -197,7 +215,11 @@ async function generateAll(
     const rows: ShardRow[] = [];
     for (let i = 0; i < size; i++) {
       const context = { meshId: ledger.mesh.meshId, device: deviceAt(run, run.generated + i), version };
-      const one = await generateDevice(context, { source, chain, sharing: { scheme, threshold, shards }, oneTime });
+      const opening = openingKey(key.key, retained, context.device);
+      const retention = retainSeconds === undefined ? undefined : { seconds: retainSeconds, openingKey: opening };
+      const one = await generateDevice(context, { source, chain, sharing, oneTime, retention });
+      wipe(opening);
+      if (one.opening !== undefined) rows.push({ ...one.opening, device: one.device });
       made.push(one);
       rows.push(...one.shards.map(({ id, bytes }) => ({ id, device: one.device, bytes })));
       rows.push(...(await sealedRootRows(source, recipient, context)));

@@ -14,6 +14,7 @@ import { withFleetLock } from "./fleet-lock.js";
 import type { Run } from "./shard-folder.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
 import { type VersionInForce, versionInForce } from "./shard-recovery.js";
+import type { RetentionEnding } from "./shard-retention.js";
 import { type Generator, ROTATE_AT, devicesOf, generateShards } from "./shard-runs.js";
 import { type OrderChanges, nextOrder } from "./shard-settings.js";
 
@@ -21,6 +22,7 @@ export type ShardEvent =
   | { readonly event: "rotated"; readonly run: Run }
   | { readonly event: "version-recovered"; readonly run: Run }
   | { readonly event: "version-unknown"; readonly inForce: VersionInForce }
+  | { readonly event: "retention-ending"; readonly ending: RetentionEnding }
   | { readonly event: "holder-failed"; readonly holder: Holder; readonly problem: string }
   | { readonly event: "holders-replaced"; readonly holders: readonly Holder[] }
   | { readonly event: "failed"; readonly error: unknown };
@@ -94,7 +96,11 @@ async function look(generator: Generator, { changes, clock, onEvent }: ServiceOp
     (await isDue(generator, fleetId, seconds(clock))) ||
     (await hasGrown(generator, inForce))
   ) {
-    return onEvent({ event: "rotated", run: await generateShards(generator, nextOrder(inForce?.order, changes)) });
+    const warn = (ending: RetentionEnding): void => onEvent({ event: "retention-ending", ending });
+    return onEvent({
+      event: "rotated",
+      run: await generateShards(generator, nextOrder(inForce?.order, changes), warn),
+    });
   }
   const { run } = inForce;
   if (run === undefined) return;

@@ -21,7 +21,12 @@ export type OrderChanges = Pick<ShardOrder, "fleetId"> & Partial<ShardOrder>;
 /** Returns the settings with which a version was created. */
 export function orderOfRun(run: Run): ShardOrder {
   const { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, validSeconds, graceSeconds } = run;
-  return { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, validSeconds, graceSeconds };
+  const times = {
+    validSeconds,
+    graceSeconds,
+    ...(run.retainSeconds !== undefined && { retainSeconds: run.retainSeconds }),
+  };
+  return { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, ...times };
 }
 
 /** @param inForce undefined before the first version */

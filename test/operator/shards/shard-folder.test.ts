@@ -57,10 +57,11 @@ describe("the folder of the shard generator", () => {
   it("advances the ratchet, keeps the newest chain sealed, and never returns to an earlier one", async () => {
     const sealer = await openSealer(join(folder, "seal.json"), "passphrase", LIGHT_KDF);
     const first = await chainFor(sealer, folder, source, meshId, name(1));
-    expect(first).to.deep.equal(await nextChain(source, meshId, 1));
+    expect(first, "the master alone does not give it").to.not.deep.equal(await nextChain(source, meshId, 1));
+    expect(await chainFor(sealer, await scratchFolder(), source, meshId, name(1))).to.not.deep.equal(first);
     const third = await chainFor(sealer, folder, source, meshId, name(3));
-    expect(third).to.deep.equal(await nextChain(source, meshId, 3, await nextChain(source, meshId, 2, first)));
-    expect(await chainFor(sealer, folder, source, meshId, name(3))).to.deep.equal(third);
+    expect(third).to.not.deep.equal(first);
+    expect([...(await chainFor(sealer, folder, source, meshId, name(3)))]).to.deep.equal([...third]);
     expect(await codeOf(chainFor(sealer, folder, source, meshId, name(2)))).to.equal("chain-moved");
     const content = await readFile(join(folder, "chain-3-0.sealed"));
     for (const chain of [first, third]) {

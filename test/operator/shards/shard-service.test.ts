@@ -32,6 +32,7 @@ const YEAR = {
   oneTimeType: KEY_TYPE.p256,
   validSeconds: 365 * 86_400,
   graceSeconds: 7_200,
+  retainSeconds: 400 * 86_400,
 };
 const SMALL = { fleetId: 1, oneTimeKeys: 1, replicas: 2 };
 
@@ -91,7 +92,7 @@ describe("the daemon of a fleet's shards", function () {
     await addDevice();
     const turn = await world.turns(1, old);
     const events = await serve(turn);
-    expect(namesOf(events)).to.deep.equal(["version-recovered", "rotated"]);
+    expect(namesOf(events)).to.deep.equal(["version-recovered", "retention-ending", "rotated"]);
     expect(events[0]).to.have.deep.property("run", inForce);
     expect(orderOfRun(lastRun(events))).to.deep.equal(YEAR);
 
@@ -125,6 +126,7 @@ describe("the daemon of a fleet's shards", function () {
       ...YEAR,
       oneTimeKeys: 1,
       oneTimeType: KEY_TYPE.ed25519,
+      retainSeconds: 90 * 86_400,
     });
   });
 

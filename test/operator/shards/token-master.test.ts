@@ -13,6 +13,10 @@ import {
   createRegistrarFolder,
   openRegistrarFolder,
 } from "../../../src/operator/fleets/registrar-folder.js";
+import type { Run } from "../../../src/operator/shards/shard-folder.js";
+import { openSealingMaster } from "../../../src/operator/shards/shard-opening.js";
+import { beginVersion, secretOf } from "../../../src/operator/shards/shard-retention.js";
+import { FIRST_ORDER } from "../../../src/operator/shards/shard-settings.js";
 import { SwarmkeepError } from "../../../src/runtime/errors.js";
 import { formatMeshFile } from "../../../src/runtime/mesh-file.js";
 import { readPin } from "../../../src/runtime/passphrase.js";
@@ -20,12 +24,16 @@ import { createTokenSigner, openTokenKey } from "../../../src/runtime/pkcs11.js"
 import { LIGHT_KDF } from "../../../src/runtime/sealed-file.js";
 import { openTokenAccount } from "../../../src/runtime/token-account.js";
 import { type KeySource, deviceRoot, deviceShardKeys, nextChain } from "../../../src/shards/derivation.js";
+import { inMemory, memoryBudget, messageKeys } from "../../../src/shards/deterministic-aead.js";
 import { decodeEntry } from "../../../src/shards/entry.js";
+import { openingKey } from "../../../src/shards/fleet-key.js";
 import { generateDevice } from "../../../src/shards/generate.js";
 import { withSeed } from "../../../src/shards/reconstruct.js";
+import { sealLabelled, wrapKeys } from "../../../src/shards/sealed-data.js";
 import { SCHEME } from "../../../src/shards/splitting.js";
 import { KEY_TYPE } from "../../../src/statements/cose.js";
 import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { collect, textOf } from "../../device/sealing-world.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { TEST_MESH } from "../../runtime/test-mesh-file.js";
 
@@ -127,6 +135,23 @@ describe("keys in a PKCS#11 token", () => {
     await build(await openMaster(own, pin));
     // Each has a separate salt, so the seeds differ. The root is the same, since the shards can be opened.
     expect(new Set(seeds).size).to.equal(2);
+  });
+
+  it("open sealed data together with the folder's secret of its version, and not without the PIN", async () => {
+    const own = await registrar("opening");
+    await createTokenMaster(own, place, PIN);
+    const source = await openMaster(own, pin);
+    const access = { sealer: own.sealer, folder: own.folder.file("shards"), source, meshId };
+    const run = { ...FIRST_ORDER, fleetId: 1, subject: 0, version: 1, retainSeconds: 60 } as Run;
+    const { key } = await beginVersion(access, run, 0);
+    await source.close();
+    const keys = messageKeys(new Uint8Array(32).fill(1));
+    const envelope = wrapKeys(openingKey(key.key, secretOf(key, 1), 3), keys);
+    const label = { fleetId: 1, device: 3, version: 1, envelope };
+    const sealed = await collect(sealLabelled(keys, label, {}, inMemory(Buffer.from("data")), memoryBudget()));
+    await failure(openSealingMaster(own.folder.path, PASSPHRASE, { pin: async () => "0000" }));
+    const master = await openSealingMaster(own.folder.path, PASSPHRASE, { pin });
+    expect(await textOf(master.open([sealed])).finally(() => master.close())).to.equal("data");
   });
 
   it("cannot be exported, also with the PIN", async () => {

@@ -1,0 +1,10 @@
+/**
+ * Opens the sealed data of devices on a backend: the package export `swarmkeep/sealing`. Needs no connection.
+ *
+ * In the examples, `registrar` is a registrar's folder with its `passphrase`, `delegated` the content of a file from
+ * `swarmkeep shards delegate`, and `sealedByDevice` that of one from `swarmkeep device seal` on `context.device`.
+ */
+export { ShardError } from "../../shards/errors.js";
+export { type FleetKey, type OpenOptions, decodeFleetKey, openWithFleetKey } from "../../shards/fleet-key.js";
+export type { OpenedData } from "../../shards/sealed-data.js";
+export { type Delegation, type SealingMaster, type SealingMasterOptions, openSealingMaster } from "./shard-opening.js";

@@ -1,0 +1,37 @@
+/**
+ * The time for which data sealed under a version can be opened (docs/protocol.md, section 20.10). It is stated in the
+ * salt of each entry: the map's root authenticates it there, and devices that do not know it still read the entry.
+ *
+ *     salt = random (20) | u32 seconds | "retained"
+ */
+import { randomBytes } from "node:crypto";
+
+import { KEY_LENGTH } from "./derivation.js";
+
+const DAY = 86_400;
+export const DEFAULT_RETAIN_SECONDS = 90 * DAY;
+export const MAXIMUM_RETAIN_SECONDS = 36_500 * DAY;
+/** End of retention for a version that opens only while it is in force. */
+export const WHILE_IN_FORCE = 0;
+/** Index under which holders store a device's opening key, sealed like a shard. */
+export const OPENING_INDEX = 0xfffe;
+
+const MARK = Buffer.from("retained");
+const SECONDS_AT = KEY_LENGTH - MARK.length - 4;
+
+export function saltWithRetention(seconds: number): Uint8Array {
+  const salt = randomBytes(KEY_LENGTH);
+  salt.writeUInt32BE(seconds, SECONDS_AT);
+  salt.set(MARK, SECONDS_AT + 4);
+  return salt;
+}
+
+/** Returns the seconds; undefined if the version was generated without opening keys. */
+export function retentionOf(salt: Uint8Array): number | undefined {
+  return MARK.equals(salt.subarray(SECONDS_AT + 4)) ? Buffer.from(salt).readUInt32BE(SECONDS_AT) : undefined;
+}
+
+/** Returns the end of retention, in seconds since 1970. @param end the end of the version's grace period */
+export function retainedUntil(end: number, retainSeconds = DEFAULT_RETAIN_SECONDS): number {
+  return retainSeconds === 0 ? WHILE_IN_FORCE : end + retainSeconds;
+}
