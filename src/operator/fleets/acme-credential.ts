@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import type { BaseWallet } from "ethers";
 
+import type { Randomness } from "../../crypto/bytes.js";
 import { g1FromEip2537 } from "../../crypto/points.js";
 import { g1Bytes } from "../../ledger/points.js";
 import { CREDENTIAL_FORM, bind, encapsulate, encodeAcmeKeyId, publicKeyOf } from "../../protocol/acme-credential.js";
@@ -45,7 +46,7 @@ export async function makeAcmeCredential(
     });
   }
   const groupKey = g1FromEip2537(g1Bytes(office.blsKey)).toBytes();
-  const { secret, capsule } = encapsulate(groupKey, (length) => new Uint8Array(randomBytes(length)));
+  const { secret, capsule } = drawSecret(groupKey);
   // No characters and no key have these hashes, so it is not a code for EST.
   const code = { codeHash: publicKeyOf(secret), keyHash: new Uint8Array(32) };
   const codes: readonly EnrolmentCode[] = [{ index: order.index, ...code, deviceClass: CREDENTIAL_FORM.bound, scope }];
@@ -53,6 +54,20 @@ export async function makeAcmeCredential(
   const signature = signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const credential = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
   const keyId = encodeAcmeKeyId({ credential, capsule, signature: bind(secret, { capsule }) });
-  const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
   return { keyId: base64url(keyId), hmacKey: base64url(secret), scope, expiry };
+}
+
+/** Draws a secret whose base64url does not begin with a hyphen: certbot would read it as an option. */
+export function drawSecret(
+  groupKey: Uint8Array,
+  random: Randomness = (length) => new Uint8Array(randomBytes(length)),
+): ReturnType<typeof encapsulate> {
+  for (;;) {
+    const drawn = encapsulate(groupKey, random);
+    if (!base64url(drawn.secret).startsWith("-")) return drawn;
+  }
+}
+
+function base64url(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("base64url");
 }
