@@ -1,5 +1,5 @@
 /** The folder of a custody client with its connections to custodians and, if it has a mesh, to the ledger. */
-import { currentVersion } from "./catching-up.js";
+import { currentVersion, precedesListed } from "./catching-up.js";
 import { CustodianClient } from "./custodian-client.js";
 import type { KeyAccess } from "./custody-keys.js";
 import { DirectoryClient } from "./directory-client.js";
@@ -44,5 +44,6 @@ export function connected<T extends KeyAccess>(access: T): T {
     return next?.record;
   };
   folder.expectListed = directory && ((record) => directory.reader.expectListed(record));
+  folder.isStillHeld = directory && ((record) => precedesListed(access, record));
   return access;
 }

@@ -66,6 +66,15 @@ export async function versionToFollow(
   return ifLost && !(await isHeld(access, known)) ? next : undefined;
 }
 
+/**
+ * Whether the ledger has gone beyond a record whose shares custodians still have. They learn of a listed version only once its block is
+ * final, and never if the client that listed it is lost before. @throws LedgerError
+ */
+export async function precedesListed(access: Access, record: KeyRecord): Promise<boolean> {
+  const listed = await access.directory?.reader.entryOf(record);
+  return (listed?.version ?? 0) >= record.plan.version && isHeld(access, record);
+}
+
 /** Whether custodians with a threshold of its shares still have a version. */
 async function isHeld({ custodians }: Access, record: KeyRecord): Promise<boolean> {
   const { plan } = record;

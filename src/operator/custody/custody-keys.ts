@@ -36,7 +36,7 @@ import { isToList, noteUnlisted, versionToFollow } from "./catching-up.js";
 import { pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
-import { storeSuccessor } from "./following.js";
+import { isOutdated, storeSuccessor } from "./following.js";
 import { deleteGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
 import { type RecoveryFile, withRecovery, writeRecoveryFile } from "./recovery-files.js";
@@ -326,7 +326,7 @@ export async function keepUp(access: KeyAccess): Promise<void> {
   const { folder, custodians, directory } = access;
   for (const { name, record, pending, unfinished } of await folder.all()) {
     // Nobody else can write to the folder meanwhile, so only if there is something to do.
-    if (unfinished !== undefined) await folder.alone(() => settle(access, name));
+    if (unfinished !== undefined || pending?.receipts !== undefined) await folder.alone(() => settle(access, name));
     if (record?.plan.mandate === undefined || !isCustomerOf(access, record)) continue;
     // A key that got its mandate before the client had a mesh is listed too.
     if (!record.plan.mandate.isListed && directory === undefined) continue;
@@ -357,10 +357,13 @@ export async function usableRecord(folder: KeyFolder, name: string): Promise<Key
     await folder.expectListed?.(record);
     return record;
   } catch (error) {
-    const isOutdated = error instanceof SwarmkeepError && error.code === "record-outdated";
-    const next = isOutdated ? await folder.successorOf?.(record) : undefined;
-    if (next === undefined) throw error;
-    await folder.expectListed?.(next);
+    if (!(error instanceof SwarmkeepError) || error.code !== "record-outdated") throw error;
+    const next = await folder.successorOf?.(record);
+    if (next === undefined) {
+      if (await folder.isStillHeld?.(record)) return record;
+      throw error;
+    }
+    if ((await isOutdated(folder, next)) && !(await folder.isStillHeld?.(next))) throw error;
     return next;
   }
 }

@@ -118,7 +118,8 @@ export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next:
   });
 }
 
-async function isOutdated(folder: KeyFolder, record: KeyRecord): Promise<boolean> {
+/** Whether the ledger contradicts a record. @throws LedgerError */
+export async function isOutdated(folder: KeyFolder, record: KeyRecord): Promise<boolean> {
   try {
     await folder.expectListed?.(record);
     return false;

@@ -227,6 +227,8 @@ export class KeyFolder {
   expectListed: ((record: KeyRecord) => Promise<void>) | undefined;
   /** Asks custodians for the version after a record, and stores it. */
   successorOf: ((record: KeyRecord) => Promise<KeyRecord | undefined>) | undefined;
+  /** Whether a record still works because the listed version has not replaced its shares yet; set if there is a mesh. */
+  isStillHeld: ((record: KeyRecord) => Promise<boolean>) | undefined;
   /** The last change of this process. */
   #changes: Promise<unknown> = Promise.resolve();
 

@@ -234,13 +234,13 @@ describe("an owner whose key has parted from the ledger", function () {
   });
 
   describe("because of another copy of its folder", () => {
-    it("comes back after that one has listed versions and finished none", async () => {
+    it("signs and comes back after that one has listed versions and finished none", async () => {
       const first = await create(access);
       const second = await byCustomer(first);
       const third = await byCustomer(second.record);
       for (const one of [second, third]) await access.directory.list(one);
       forgetListedRecords();
-      expect(await codeOf(usableRecord(client.folder, name))).to.equal("record-outdated");
+      await expectSigning();
       await expectBack();
     });
 
@@ -251,6 +251,18 @@ describe("an owner whose key has parted from the ledger", function () {
       await expectSigning();
       await expectBack();
     });
+  });
+
+  it("signs after a rotation was killed once it was listed, which its agent then completes", async () => {
+    const first = await create(access);
+    const pending = await byCustomer(first);
+    await client.folder.write(name, { record: first, pending, unfinished: undefined });
+    await access.directory.list(pending);
+    await expectSigning();
+    await world.mine();
+    await keepUp(access);
+    expect(await storedRecord(client.folder, name)).to.deep.equal(pending.record);
+    expect(await client.folder.isStillHeld?.(first)).to.equal(false);
   });
 
   it("takes no later record with other terms from custodians, however many versions it skips", async () => {
