@@ -56,16 +56,16 @@ export class TransitKeys {
     const main = (await folder.find(name))?.record;
     if (main === undefined) return undefined;
     const names = await folder.names();
-    let latest = { version: 1, record: main };
+    let latest = { version: 1, name };
     for (const slot of namedSlots(names, name).toReversed()) {
       const isFirst = slot.name === slotName(name, { ...slot, isMac: false });
       const record = isFirst ? (await folder.find(slot.name))?.record : undefined;
       if (record === undefined || !isSubkeyOf({ name, record: main }, { ...slot, record }, names)) continue;
-      latest = { version: slot.version, record };
+      latest = slot;
       break;
     }
-    await folder.expectListed?.(latest.record);
-    return { name, type: TYPE[main.plan.kind], latest: latest.version, record: latest.record, main };
+    const record = await usableRecord(folder, latest.name);
+    return { name, type: TYPE[main.plan.kind], latest: latest.version, record, main };
   }
 
   /** As `find`, once the key has left the folder if it is known to be deleted. */
