@@ -12,6 +12,7 @@ import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
 import { LedgerError } from "./errors.js";
+import { PACKAGE_FOLDER } from "../runtime/package-folder.js";
 
 export const LOCAL_CHAIN_ID = 31337n;
 /** Mnemonic of the funded accounts of both nodes. It is public: never use these accounts for real funds. */
@@ -53,10 +54,8 @@ const KEPT_STATES = 1_500;
 const KEPT_LINES = 30;
 const READY = /(?:Listening on|JSON-RPC server at (?:http:\/\/)?)\s*(?:127\.0\.0\.1):(\d+)/;
 
-/** Folder of `hardhat.config.ts`, which an installed package does not have. `dist` is one level deeper than `src`. */
-const CHECKOUT = ["../../", "../../../"]
-  .map((path) => fileURLToPath(new URL(path, import.meta.url)))
-  .find((folder) => existsSync(join(folder, "hardhat.config.ts")));
+/** Folder of `hardhat.config.ts`, which an installed package does not have. */
+const CHECKOUT = existsSync(new URL("hardhat.config.ts", PACKAGE_FOLDER)) ? fileURLToPath(PACKAGE_FOLDER) : undefined;
 
 /** The nodes that are installed. */
 export function availableKinds(): readonly LocalNodeKind[] {

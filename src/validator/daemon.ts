@@ -36,7 +36,8 @@ import { validatorAt } from "./network/caller.js";
 import { Listening } from "./network/listening.js";
 import type { ReachWatch } from "./network/reach-watch.js";
 import type { HeadStore } from "./revocation/head-store.js";
-import type { ValidatorKeys, ValidatorSettings } from "./settings.js";
+import type { ValidatorSettings } from "./settings.js";
+import type { ValidatorKeys } from "./validator-keys.js";
 import { type FinalisedBlock, SigningStatus } from "./signing-status.js";
 
 export interface ValidatorOptions {

@@ -18,7 +18,7 @@ import type { IssuingOptions } from "./issuing/issuing.js";
 import type { MeshContext } from "./mesh-context.js";
 import type { CalledRoute, CallerOptions } from "./network/caller.js";
 import type { MemberChannel } from "./network/peers.js";
-import type { ValidatorKeys } from "./settings.js";
+import type { ValidatorKeys } from "./validator-keys.js";
 import type { FinalisedBlock, SigningStatus } from "./signing-status.js";
 
 export interface DaemonModule {

@@ -21,17 +21,13 @@ import { SwarmkeepError } from "../statements/errors.js";
 import { parseJsonObject, withNumbers } from "../statements/json.js";
 import { isScope } from "../statements/scope.js";
 import { decodeText } from "../statements/text.js";
+import type { ValidatorKeys } from "./validator-keys.js";
+import type { EntrySettings } from "./committee/membership.js";
 
 /** Settings of one validator, chosen by its operator. */
-export interface ValidatorSettings extends CustodySettings, AcmeSettings {
+export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeSettings {
   /** `host:port` to listen on. */
   readonly listen: string;
-  /** `host:port` at which others reach it; in the registry. */
-  readonly endpoint: string;
-  /** Its location; in the registry. */
-  readonly scope: string;
-  /** Wei that it stakes on registration, in decimal digits; by default the mesh's minimum. */
-  readonly stakeWei?: string;
   /** Loopback port of health and metrics; 0 for any free one; none by default. */
   readonly sidePort?: number;
   /** `host:port` of the certificate revocation lists over plain HTTP; none by default. */
@@ -64,15 +60,6 @@ const IDENTITY_FILE = "identity.json";
 const TLS_FILE = "tls.sealed";
 const KDF_FILE = "kdf.json";
 const TLS_PURPOSE = "TLS key";
-
-/** The unlocked keys of a validator. */
-export interface ValidatorKeys {
-  readonly wallet: Wallet;
-  /** BLS identity key, 32 bytes; erase it after use. */
-  readonly blsSecret: Uint8Array;
-  readonly tls: TlsIdentity;
-  readonly sealer: Sealer;
-}
 
 export interface InitialiseOptions {
   readonly settings: ValidatorSettings;

@@ -315,11 +315,11 @@ describe("commands of a device", function () {
     await fail(["device", "enroll"], 3, "passphrase-exposed");
   }).timeout(120_000);
 
-  const source = fileURLToPath(new URL("../../src/device", import.meta.url));
+  const source = fileURLToPath(new URL("../../src", import.meta.url));
   const failpoints = readdirSync(source, { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".ts"))
     .map((name) => readFileSync(join(source, name), "utf8"))
-    .flatMap((text) => [...text.matchAll(/failpoint\("([^"]+)"\)/g)].map((match) => match[1] as string))
+    .flatMap((text) => [...text.matchAll(/failpoint\("(device\.[^"]+)"\)/g)].map((match) => match[1] as string))
     .filter((name) => name !== "device.before-provisioning");
 
   // The first and the third response of the committee, to one request for each member.

@@ -29,9 +29,10 @@ describe("validators that are killed at any point", function () {
   it("every failpoint of the sources is used by a test that kills the process there", () => {
     const rotating = [...ISSUING_FAILPOINTS, ...ROTATION_FAILPOINTS];
     const killed = new Set<string>([...FOUNDING_FAILPOINTS.flat(), ...rotating, ...NOT_IN_A_VALIDATOR]);
-    const left = [...failpointsInSources()].filter(([name, folder]) => folder !== "device" && !killed.has(name));
+    // The test of a device's commands kills them at each failpoint of theirs.
+    const left = failpointsInSources().filter((name) => !name.startsWith("device.") && !killed.has(name));
     expect(left).to.deep.equal([]);
-    for (const name of killed) expect([...failpointsInSources().keys()], "it is in the sources").to.include(name);
+    for (const name of killed) expect(failpointsInSources(), "it is in the sources").to.include(name);
   });
 
   it("seven validators, killed at 20 points while they found their mesh, generate one key and keep their shares", async () => {

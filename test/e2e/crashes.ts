@@ -75,14 +75,11 @@ async function dieAt(validator: ValidatorProcess, failpoints: readonly string[])
 
 const SOURCES = fileURLToPath(new URL("../../src/", import.meta.url));
 
-/** Returns all failpoints of the sources, each with its folder in `src`. */
-export function failpointsInSources(): Map<string, string> {
+/** Returns all failpoints of the sources. */
+export function failpointsInSources(): string[] {
   const files = readdirSync(SOURCES, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".ts"));
-  return new Map(
-    files.flatMap((file) =>
-      [...readFileSync(`${SOURCES}${file}`, "utf8").matchAll(/^(?!\s*\*).*failpoint\("([^"]+)"\)/gm)].map(
-        (match) => [match[1] as string, file.split("/")[0] as string] as const,
-      ),
-    ),
-  );
+  const found = files.flatMap((file) => [
+    ...readFileSync(`${SOURCES}${file}`, "utf8").matchAll(/^(?!\s*\*).*failpoint\("([^"]+)"\)/gm),
+  ]);
+  return [...new Set(found.map((match) => match[1] as string))];
 }

@@ -1,6 +1,5 @@
 /** Compiles native/dtls.c on this machine. Node has no DTLS, and the system's mbed TLS gets the system's security updates. */
 import { type ExecFileException, execFile } from "node:child_process";
-import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -10,6 +9,7 @@ import { promisify } from "node:util";
 import { PUBLIC_FOLDER, makeFolder, readLimited } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { writeOutput } from "../../runtime/output.js";
+import { PACKAGE_FOLDER } from "../../runtime/package-folder.js";
 
 const FLAGS = ["-O2", "-fstack-protector-strong", "-D_FORTIFY_SOURCE=2"];
 const LIBRARIES = ["-lmbedtls", "-lmbedx509", "-lmbedcrypto"];
@@ -20,11 +20,7 @@ const TIMEOUT_MILLISECONDS = 120_000;
 /** Messages of GCC, Clang and their linkers about a missing header or library. */
 const LIBRARY_MISSING = /mbedtls\/\w+\.h'?:? (No such file|file not found)|(cannot find|not found for) -lmbed/;
 
-/** The source is three folders above this file, and four above the built one. */
-function sourcePath(): string {
-  const candidates = ["../../../", "../../../../"].map((up) => new URL(`${up}native/dtls.c`, import.meta.url));
-  return fileURLToPath(candidates.find((candidate) => existsSync(candidate)) as URL);
-}
+const SOURCE = fileURLToPath(new URL("native/dtls.c", PACKAGE_FOLDER));
 
 /**
  * Builds the program and writes it to `path` (`writeOutput`).
@@ -37,7 +33,7 @@ export async function buildDtlsProgram(path: string, environment: NodeJS.Process
   await makeFolder(dirname(path), PUBLIC_FOLDER);
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-dtls-"));
   const unfinished = join(folder, "dtls");
-  const args = [...given, ...FLAGS, ...words("CFLAGS"), sourcePath(), "-o", unfinished, ...words("LDFLAGS")];
+  const args = [...given, ...FLAGS, ...words("CFLAGS"), SOURCE, "-o", unfinished, ...words("LDFLAGS")];
   // Swarmkeep's own settings include the passphrase. The messages are compared in English.
   const inherited = Object.entries(environment).filter(([name]) => !name.startsWith("SWARMKEEP_"));
   const env = { ...Object.fromEntries(inherited), LC_ALL: "C" };

@@ -2,7 +2,6 @@
  * Deploys the contracts of a mesh from `deploy/compiled`. Hardhat Ignition's engine keeps a journal, so that an
  * interrupted deployment can be continued. Hardhat itself is not needed.
  */
-import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -13,6 +12,7 @@ import { CONTRACT_NAMES, type MeshAddresses } from "../../ledger/contracts.js";
 import { Endpoint } from "../../ledger/endpoint.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { ConfirmationWatch, minesOnDemand } from "./deployment-blocks.js";
+import { PACKAGE_FOLDER } from "../../runtime/package-folder.js";
 
 export interface DeploymentRequest {
   readonly rpc: string;
@@ -32,11 +32,6 @@ export interface DeploymentRequest {
   /** Called with the event that the deployment waits for. */
   readonly onWait?: ((what: string) => void) | undefined;
 }
-
-/** Relative to `src` and, one folder deeper, to `dist`. */
-const COMPILED = ["../../../deploy/compiled/", "../../../../deploy/compiled/"].map(
-  (path) => new URL(path, import.meta.url),
-);
 
 /** @throws SwarmkeepError `deployment-failed` */
 export async function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
@@ -90,7 +85,7 @@ export async function deployContracts(request: DeploymentRequest): Promise<MeshA
 
 /** Reads an artifact in the repository's format; the engine uses no other fields. */
 async function loadArtifact(name: string): Promise<Artifact> {
-  const folder = COMPILED.find((path) => existsSync(path)) as URL;
+  const folder = new URL("deploy/compiled/", PACKAGE_FOLDER);
   const compiled = JSON.parse(await readFile(new URL(`${name}.json`, folder), "utf8")) as Artifact;
   return { ...compiled, _format: "hh3-artifact-1", deployedBytecode: "0x", deployedLinkReferences: {} };
 }

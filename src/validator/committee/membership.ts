@@ -15,7 +15,17 @@ import { statementDigest } from "../../statements/eip712.js";
 import { SwarmkeepError } from "../../statements/errors.js";
 import { OPEN_ADMISSION } from "../../statements/quorum.js";
 import type { MeshContext } from "../mesh-context.js";
-import type { ValidatorKeys, ValidatorSettings } from "../settings.js";
+import type { ValidatorKeys } from "../validator-keys.js";
+
+/** The settings of a validator that go into the registry. */
+export interface EntrySettings {
+  /** `host:port` at which others reach it. */
+  readonly endpoint: string;
+  /** Its location. */
+  readonly scope: string;
+  /** Wei that it stakes on registration, in decimal digits; by default the mesh's minimum. */
+  readonly stakeWei?: string;
+}
 
 export interface MembershipOptions {
   readonly context: MeshContext;
@@ -27,7 +37,7 @@ export interface MembershipOptions {
   readonly registry: Pick<MeshContracts["registry"], "validator">;
   readonly sender: TransactionSender;
   readonly keys: ValidatorKeys;
-  readonly settings: ValidatorSettings;
+  readonly settings: EntrySettings;
   readonly bls: Bls;
   readonly log: Logger;
 }
@@ -114,7 +124,7 @@ export class EntryWatch {
 export function foreignEntry(
   projection: Pick<Projection, "member">,
   account: string,
-  { endpoint, scope }: Pick<ValidatorSettings, "endpoint" | "scope">,
+  { endpoint, scope }: EntrySettings,
   tlsPin: string,
 ): string | undefined {
   const member = projection.member(account);

@@ -2,11 +2,11 @@
 import { FROST_KIND } from "../../protocol/member-messages.js";
 import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
 import { AcmeService } from "../acme/service.js";
+import type { AcmeSettings } from "../acme/settings.js";
 import type { Inheritance } from "../committee/inheritance.js";
 import type { InOfficeParts } from "../committee/office.js";
 import { EstService } from "../est/service.js";
 import type { DaemonHost, DaemonModule, MemberHost } from "../module.js";
-import type { ValidatorSettings } from "../settings.js";
 import type { FrostTopics } from "../signing/frost-signing.js";
 import type { Stores } from "../stores.js";
 import { deviceRoutes } from "./device-routes.js";
@@ -14,7 +14,7 @@ import { type MemberCertificates, memberTopic } from "./member-certificates.js";
 
 export interface CaParts {
   readonly stores: Stores;
-  readonly settings: ValidatorSettings;
+  readonly settings: AcmeSettings;
   /** This validator's own certificate, which the module renews. */
   readonly own: MemberCertificates;
   readonly inheritance: Inheritance;

@@ -70,7 +70,6 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const nowSeconds = (): number => seconds(clock);
     const atEnd = (step: () => Promise<void> | void): void => void cleanUp.push(step);
     const mark = new HistoryMark(folder.file("finalised.json"));
-    atEnd(() => mark.close());
     const reach = async (onWait: () => void): Promise<LedgerHost & { readonly history: MeshHistory }> => {
       const endpoints = openEndpoints(mesh);
       atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));

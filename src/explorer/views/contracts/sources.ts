@@ -10,6 +10,7 @@ import { posix } from "node:path";
 
 import type { AnyContractName } from "../../../ledger/contracts.js";
 import type { SourceFile } from "./view.js";
+import { PACKAGE_FOLDER } from "../../../runtime/package-folder.js";
 
 /** Names of the contracts in Solidity. */
 const TITLES: Readonly<Record<AnyContractName, string>> = {
@@ -33,10 +34,8 @@ const TITLES: Readonly<Record<AnyContractName, string>> = {
 /** The constructor of the ceremony creates them, from code that was compiled with the settings of the ceremony. */
 const COMPILED_IN: Partial<Record<AnyContractName, string>> = { generations: "KeyCeremony", recovery: "KeyCeremony" };
 
-/** Folder of the program with `contracts` and `deploy/compiled`, above `src` or `dist`. */
-const ROOT = ["../../../../", "../../../../../"]
-  .map((path) => new URL(path, import.meta.url))
-  .find((folder) => existsSync(new URL("deploy/compiled/sources.json", folder)));
+/** Undefined if the package was installed without its contracts. */
+const ROOT = existsSync(new URL("deploy/compiled/sources.json", PACKAGE_FOLDER)) ? PACKAGE_FOLDER : undefined;
 
 interface Artifact {
   readonly sourceName: string;
