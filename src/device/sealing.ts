@@ -20,11 +20,12 @@ import {
   type DataContext,
   type Label,
   type OpenedData,
+  type SealedData,
   joinKeys,
   notRetained,
+  openSealed,
   openWith,
   otherOrigin,
-  readSealed,
   sealLabelled,
   splitKeys,
   unwrapKeys,
@@ -178,14 +179,15 @@ export function createSealing(options: SealingOptions): DeviceSealing & Retainin
     }
   };
 
-  const open: DeviceSealing["open"] = async (sealed, given = {}) => {
+  const open: DeviceSealing["open"] = (sealed, given = {}) => openSealed(sealed, (data) => openData(data, given));
+
+  const openData = async (data: SealedData, given: SealOptions): Promise<OpenedData> => {
     const inForce = await refresh(given);
     const root = await options.root();
     let versions: readonly VersionKeys[] = [];
     try {
       if (inForce === undefined) await retainStored(root);
       versions = await retained.read(root);
-      const data = await readSealed(sealed);
       const { label } = data;
       const usable = versions.filter(({ version, until }) => version === inForce || seconds(clock) < until);
       if (label !== undefined) expectRetained(label, versions, usable);

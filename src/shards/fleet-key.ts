@@ -20,9 +20,9 @@ import {
   type OpenedData,
   type SealedData,
   notRetained,
+  openSealed,
   openWith,
   otherOrigin,
-  readSealed,
   unwrapKeys,
 } from "./sealed-data.js";
 
@@ -157,7 +157,7 @@ export function wipeFleetKey({ key, chain, versions }: FleetKey): void {
  * ```
  */
 export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: OpenOptions = {}): Promise<OpenedData> {
-  return openWithKeys([key], await readSealed(sealed), options);
+  return openSealed(sealed, (data) => openWithKeys([key], data, options));
 }
 
 /** Opens data with the key of its fleet, or with any key if it names none. @throws as `openWithFleetKey` */

@@ -3,14 +3,16 @@ import { ShardError } from "./errors.js";
 
 export type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
+export async function* iterate(pieces: Pieces): AsyncGenerator<Uint8Array> {
+  yield* pieces;
+}
+
 /** Returns the first `length` bytes and all others. @throws ShardError `not-sealed` if there are fewer */
 export async function takeBytes(
   sealed: Pieces,
   length: number,
 ): Promise<{ readonly taken: Buffer; readonly rest: AsyncIterable<Uint8Array> }> {
-  const pieces = (async function* (): AsyncGenerator<Uint8Array> {
-    yield* sealed;
-  })();
+  const pieces = iterate(sealed);
   const held: Uint8Array[] = [];
   let [count, last]: [number, Uint8Array] = [0, new Uint8Array()];
   while (count < length) {

@@ -20,7 +20,7 @@ import {
   sealStream,
 } from "./deterministic-aead.js";
 import { ShardError } from "./errors.js";
-import { type Pieces, takeBytes } from "./pieces.js";
+import { type Pieces, iterate, takeBytes } from "./pieces.js";
 
 const FORMAT = { bare: 1, labelled: 2 } as const;
 const LABEL_LENGTH = 21;
@@ -127,8 +127,25 @@ export async function* sealLabelled(
   yield* rest;
 }
 
-/** Reads header and label, of which nothing is authenticated yet. @throws ShardError `not-sealed` */
-export async function readSealed(sealed: Pieces): Promise<SealedData> {
+/**
+ * Reads header and label, of which nothing is authenticated yet, and passes them to `open`. Closes `sealed` if the data
+ * is refused, so that a backend does not run out of file descriptors.
+ * @throws ShardError `not-sealed`, and the errors of `open`
+ */
+export async function openSealed(
+  sealed: Pieces,
+  open: (data: SealedData) => Promise<OpenedData> | OpenedData,
+): Promise<OpenedData> {
+  const pieces = iterate(sealed);
+  try {
+    return await open(await readSealed(pieces));
+  } catch (error) {
+    await pieces.return(undefined);
+    throw error;
+  }
+}
+
+async function readSealed(sealed: Pieces): Promise<SealedData> {
   const { taken: start, rest } = await takeBytes(sealed, HEADER_LENGTH);
   if (start[0] === FORMAT.bare) return { label: undefined, header: start, chunks: rest };
   if (start[0] !== FORMAT.labelled) throw unreadable(`its format is ${start[0]}, not 1 or 2`);

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { cp, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
@@ -237,6 +238,11 @@ describe("sealed data", function () {
     const { data } = await world.seal("hi");
     const key = await delegate();
     const codeOf = (opening: Promise<string>) => opening.catch((error: { code: string }) => error.code);
+    for (const refused of [Buffer.alloc(200), Buffer.concat([data.subarray(0, 60), Buffer.alloc(200)])]) {
+      const stream = Readable.from([refused, refused]);
+      await codeOf(textOf(openWithFleetKey(key, stream)));
+      expect(stream.destroyed, "the source is closed").to.equal(true);
+    }
     const refusals = ["not-sealed", "not-retained", "other-origin"];
     for (let at = 0; at < data.length; at++) {
       const changed = Buffer.from(data);

@@ -15,7 +15,7 @@ import {
   wipeFleetKey,
 } from "../../shards/fleet-key.js";
 import type { Pieces } from "../../shards/pieces.js";
-import { type OpenedData, joinKeys, readSealed } from "../../shards/sealed-data.js";
+import { type OpenedData, type SealedData, joinKeys, openSealed } from "../../shards/sealed-data.js";
 import { openSharedRegistrar } from "../fleets/registrar-folder.js";
 import { withFleetLock } from "./fleet-lock.js";
 import { openMaster } from "./shard-master.js";
@@ -93,27 +93,27 @@ export async function openSealingMaster(
     }
   };
 
-  return {
-    async open(sealed, options = {}) {
-      const data = await readSealed(sealed);
-      const { label } = data;
-      const fleets = await fleetsIn(folder);
-      const keys: FleetKey[] = [];
-      try {
-        for (const fleetId of fleets.filter((one) => one === (label?.fleetId ?? one))) {
-          const { key, runs } = await readRetention(access, fleetId, seconds(clock));
-          const isNamed = ({ version }: { readonly version: number }): boolean =>
-            version === (label?.version ?? version);
-          const named = { ...key, versions: key.versions.filter(isNamed) };
-          const device = label?.device ?? options.device;
-          keys.push(label?.envelope === undefined ? await withRows(access, named, runs, device) : named);
-          for (const { secret } of key.versions.filter((one) => !isNamed(one))) wipe(secret);
-        }
-        return openWithKeys(keys, data, options);
-      } finally {
-        for (const key of keys) wipeFleetKey(key);
+  const openData = async (data: SealedData, options: OpenOptions): Promise<OpenedData> => {
+    const { label } = data;
+    const fleets = await fleetsIn(folder);
+    const keys: FleetKey[] = [];
+    try {
+      for (const fleetId of fleets.filter((one) => one === (label?.fleetId ?? one))) {
+        const { key, runs } = await readRetention(access, fleetId, seconds(clock));
+        const isNamed = ({ version }: { readonly version: number }): boolean => version === (label?.version ?? version);
+        const named = { ...key, versions: key.versions.filter(isNamed) };
+        const device = label?.device ?? options.device;
+        keys.push(label?.envelope === undefined ? await withRows(access, named, runs, device) : named);
+        for (const { secret } of key.versions.filter((one) => !isNamed(one))) wipe(secret);
       }
-    },
+      return openWithKeys(keys, data, options);
+    } finally {
+      for (const key of keys) wipeFleetKey(key);
+    }
+  };
+
+  return {
+    open: (sealed, options = {}) => openSealed(sealed, (data) => openData(data, options)),
     delegate: (fleetId, { replace = false } = {}) =>
       withFleetLock(folder, fleetId, () =>
         withRetention(fleetId, async (retention) => {
