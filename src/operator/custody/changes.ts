@@ -50,11 +50,15 @@ export async function pendingChanges({ custodians }: Asking, record: KeyRecord):
 }
 
 /**
- * Requests or approves a change. Custodians that lose all their shares are not asked, since they may be lost.
+ * Requests or approves a change. Custodians that lose all their shares need not answer, since they may be lost.
  * @returns when all accept it at the earliest, in seconds since 1970; 0 if they do now
  * @throws SwarmkeepError `custody-approver`, `custody-silent`
  */
-export function requestChange({ custodians }: Asking, plan: KeyPlan, before: KeyRecord): Promise<number> {
+export async function requestChange({ custodians }: Asking, plan: KeyPlan, before: KeyRecord): Promise<number> {
+  // They accept the record of another customer only if they have seen its approvals.
+  const isHandover = !equalBytes(plan.customer, before.plan.customer);
+  const leaving = before.plan.custodians.filter(({ pin }) => isHandover && positionOf(plan, pin) === undefined);
+  await Promise.allSettled(leaving.map((target) => custodians.change(target, plan.keyId, plan)));
   const staying = plan.custodians.filter(({ pin }) => positionOf(before.plan, pin) !== undefined);
   return requestFromAll(staying, (target) => custodians.change(target, plan.keyId, plan));
 }

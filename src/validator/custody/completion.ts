@@ -1,12 +1,13 @@
 /** The end of a run at a custodian (docs/protocol.md, section 21.3): what a complete record erases, and who may send it. */
 import type { DeviceSignatures } from "../../certificate/signatures.js";
 import { equalBytes } from "../../crypto/bytes.js";
+import { missingApprovals, requestedChange } from "../../custody/approval.js";
 import { checkReceipts } from "../../custody/ceremony.js";
-import { needsApproval, positionOf, supersedes } from "../../custody/plan.js";
+import { needsApproval, positionOf, shareCount, supersedes } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import type { HeldKey } from "../../custody/run.js";
 import { type CompleteRecord, descendsByMandate, isSuccessor } from "../../custody/succession.js";
-import { type KeptKey, isComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
+import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
 import type { ShareOperations } from "./share-operations.js";
@@ -59,7 +60,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     }
     const isKnown = isOwn
       ? own !== undefined
-      : kept.versions.some(
+      : (isOfCustomer && endsFormerCustomer(kept, record)) ||
+        kept.versions.some(
           (one) =>
             // Otherwise a threshold of dishonest custodians could have the others erase their shares, and destroy the key.
             (isOfCustomer || descendsByMandate(plan, one.record.plan)) && isSuccessor(next, one.record, signatures),
@@ -97,6 +99,28 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);
     }
   });
+}
+
+/**
+ * Whether a handover ends the shares of a custodian that has no place in it. They would otherwise serve the former customer, and complete a
+ * threshold of dishonest custodians. Receipts alone do not end a version in force, since a threshold of liars could destroy the key by them.
+ */
+function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
+  const { plan } = next;
+  const isReplaced = ({ record }: HeldKey): boolean => {
+    const staying = record.plan.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+    return (
+      !equalBytes(record.plan.customer, plan.customer) &&
+      isSameKey(record, next) &&
+      supersedes(plan, record.plan) &&
+      shareCount({ custodians: staying }) >= record.plan.threshold
+    );
+  };
+  const inForce = newestComplete(kept);
+  // It came from standby for a repair that was withheld, or lost against a rival.
+  if (inForce === undefined) return kept.versions.every((one) => one.record.plan.previous !== null && isReplaced(one));
+  const change = requestedChange(kept.changes ?? [], plan);
+  return change !== undefined && missingApprovals(change, inForce.record.plan) === 0 && kept.versions.some(isReplaced);
 }
 
 /**

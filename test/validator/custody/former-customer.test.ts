@@ -13,7 +13,7 @@ import { createKey, rotateKey } from "../../../src/operator/custody/custody-keys
 import type { KeptKey } from "../../../src/validator/custody/kept-key.js";
 import type { ShareOperations } from "../../../src/validator/custody/share-operations.js";
 import { hex } from "../../../src/validator/custody/share-vault.js";
-import { codeOf } from "../../operator/custody/custodian-servers.js";
+import { codeOf, revokedPins } from "../../operator/custody/custodian-servers.js";
 import { HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
 describe("a client that approvers replace as the customer of a key", function () {
@@ -122,5 +122,35 @@ describe("a client that approvers replace as the customer of a key", function ()
     expect(await codeOf(other.custodians.sign(second, MESSAGE))).to.equal("it worked");
     expect(await world.foldersWith(3, first)).to.deep.equal(["keys"]);
     expect((await other.custodians.newest(target(4), first.plan.keyId))?.record).to.deep.equal(second);
+  });
+
+  it("has no share left at a custodian that the handover leaves out", async () => {
+    const { owner, other, target } = world;
+    const first = await createKey(owner, "left-out", world.key());
+    const replacing = { without: [target(2).pin], custodians: [{ ...target(3), shares: 1 }] };
+    await rotateKey(other, "left-out", await world.approveHandover("left-out", replacing));
+    expect(await world.foldersWith(2, first)).to.deep.equal([]);
+  });
+
+  it("keeps it at one that has not seen the approvals, since a threshold of liars could sign the same record", async () => {
+    const { owner, other, target, server } = world;
+    const first = await createKey(owner, "unseen", world.key());
+    const replacing = { without: [target(2).pin], custodians: [{ ...target(3), shares: 1 }] };
+    await server(2).stop();
+    const handover = await world.approveHandover("unseen", replacing).finally(() => server(2).start());
+    await rotateKey(other, "unseen", handover);
+    expect(await world.foldersWith(2, first)).to.include("keys");
+  });
+
+  it("has no share left at a custodian from standby, for which a repair was withheld", async () => {
+    const { owner, other, target } = world;
+    const mandate = { standby: [target(3)], silence: 30 * 86_400, refresh: 0 };
+    const first = await createKey(owner, "repair", { ...world.key(), mandate });
+    revokedPins.add(hex(target(2).pin));
+    const plan = mandatedPlan(first, new Map([[2, target(3)]]), custodianNonce(randomBytes));
+    await withhold(world.as(0), plan, first).finally(() => revokedPins.clear());
+    expect(await world.foldersWith(3, first)).to.include("keys");
+    await rotateKey(other, "repair", await world.approveHandover("repair"));
+    expect(await world.foldersWith(3, first)).to.deep.equal(["standby"]);
   });
 });
