@@ -63,7 +63,7 @@ const ALL_SECONDS = 60;
 /** Temporary refusals of `takeOver`, which end when others have acted. */
 const WAITING: ReadonlySet<unknown> = new Set(["PredecessorBusy", "TooFewStaked"]);
 
-/** @throws SwarmkeepError `nothing-to-migrate`, `migration-waits`, `too-few-members`, `root-signature-needed`; LedgerError */
+/** @throws SwarmkeepError `nothing-to-migrate`, `migration-waits`, `committee-cannot-move`, `root-signature-needed`; LedgerError */
 export async function migrateMesh(operator: OperatorFolder, options: MigrationOptions): Promise<Migrated> {
   const ledger = await openMeshLedger(await operator.meshFile());
   try {
@@ -161,7 +161,7 @@ async function expectUsable({ contracts, addresses }: MeshLedger, next: MeshCont
 /**
  * Checks that enough members in office will count at the next contracts: a naming cannot be withdrawn, and stops
  * registrations until the move.
- * @throws SwarmkeepError `too-few-members`
+ * @throws SwarmkeepError `committee-cannot-move`
  */
 export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contracts">): Promise<void> {
   const committee = await contracts.groupKeys.committee();
@@ -182,7 +182,7 @@ export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contr
     `the move requires ${t} of the ${committee.length} members in office, but ${found.join(", ")}`,
     {
       kind: "refused",
-      code: "too-few-members",
+      code: "committee-cannot-move",
       advice: "Run the command again after the next handover, or after `swarmkeep validator unjail` of these members.",
       details: { needed: t, obstacles: found },
     },

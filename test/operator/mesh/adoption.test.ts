@@ -185,7 +185,7 @@ describe("mesh migrate", () => {
     await expectEnoughMembers(ledger);
     await reportTwoHeads(from, 2, 2n);
     const error = await expectEnoughMembers(ledger).catch((cause: unknown) => cause);
-    expect(error).to.have.property("code", "too-few-members");
+    expect(error).to.have.property("code", "committee-cannot-move");
     expect(String(error))
       .to.contain("requires 3 of the 4")
       .and.to.contain(`${walletOf(2).address} is jailed`);
