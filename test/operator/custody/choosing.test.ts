@@ -156,6 +156,8 @@ describe("the choice among running custodians", function () {
     const key = newKey([first, second, third], 2, client.folder.identity.pin);
     const mandate = { standby: [], silence: 86_400, refresh: 0, isListed: false };
     await createKey(client, "mandated", { ...key, mandate });
+    // A failure counts only at an address at which the custodian has answered.
+    first.mandates?.contacts.answered(client.pin, { pin: third.identity.pin, endpoint: third.endpoint }, 0);
     await third.stop();
     await first.caretaker?.look();
     await third.start();

@@ -49,6 +49,7 @@ export class CustodianServer {
   custodian: Custodian | undefined;
   /** Looks after its keys when a test calls it. */
   caretaker: Caretaker | undefined;
+  mandates: Mandates | undefined;
   /** Verifies certificates of devices from its next start on. */
   calling: CallerOptions | undefined;
   /** Called when it has the proof of a lie; a process looks after its keys then. */
@@ -98,6 +99,7 @@ export class CustodianServer {
       nowSeconds: () => Math.floor(this.#clock.now() / 1_000),
       isExcluded: (pin, device) => revokedPins.has(Buffer.from(pin).toString("hex")) || device === REVOKED_DEVICE,
     });
+    this.mandates = mandates;
     const trust = new TrustBook(folder.file("trust.cbor"), this.identity.pin);
     this.custodian = await Custodian.open({
       about: { observations: () => trust.observations() },

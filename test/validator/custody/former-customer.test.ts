@@ -113,6 +113,25 @@ describe("a client that approvers replace as the customer of a key", function ()
     await expectLost(third, current);
   });
 
+  it("loses a version with the nonce of a custodian, which release 566d5392 has accepted from it", async () => {
+    const { owner, other } = world;
+    const first = await createKey(owner, "accepted", world.key());
+    const id = hex(first.plan.keyId);
+    const second = await withhold(owner.custodians, refreshOf(first), first);
+    const { record } = await withhold(owner.custodians, refreshOf(second.record), second.record);
+    const unmarked = { ...record, plan: { ...record.plan, nonce: custodianNonce(randomBytes) } };
+    await world.withFiles(0, async (vault) => {
+      const kept = (await vault.key(id)) as KeptKey;
+      const last = { ...(kept.versions.at(-1) as HeldKey), record: unmarked };
+      await vault.keep(id, { ...kept, versions: [...kept.versions.slice(0, -1), last] });
+    });
+    const held = async () => (await other.custodians.status(world.target(0), first.plan.keyId)).records;
+    const handover = await world.approveHandover("accepted");
+    expect(await held()).to.deep.include(recordDigest(unmarked));
+    const current = await rotateKey(other, "accepted", handover);
+    expect(await held()).to.deep.equal([recordDigest(current)]);
+  });
+
   it("is replaced together with a lost custodian, by one on standby, and the others stay on standby", async () => {
     const { owner, other, target } = world;
     const mandate = { standby: [target(3), target(4)], silence: 30 * 86_400, refresh: 0 };
