@@ -195,15 +195,20 @@ describe("the daemon of a fleet's shards", function () {
     let begin = (): void => undefined;
     const ready = new Promise<void>((resolve) => (begin = resolve));
     let waiting = turns.length;
+    // Ends the other senders after a failure: they would wait for a block forever.
+    const over = new AbortController();
     const receipts = await Promise.all(
       turns.map((turn, i) =>
         turn(async ({ sender }) => {
           if (--waiting === 0) begin();
           await ready;
-          return sender.send({ to: REGISTRAR.address, data: `0x0${i}`, action: "send" });
+          return sender.send({ to: REGISTRAR.address, data: `0x0${i}`, action: "send", signal: over.signal });
         }),
       ),
-    ).finally(() => provider.request({ method: "evm_setIntervalMining", params: [0] }));
+    ).finally(() => {
+      over.abort();
+      return provider.request({ method: "evm_setIntervalMining", params: [0] });
+    });
     expect(new Set(receipts.map(({ transactionHash }) => transactionHash)).size).to.equal(4);
   });
 
