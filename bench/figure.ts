@@ -7,6 +7,8 @@ export interface Figure {
   readonly operation: string;
   /** Undefined if there is none. */
   readonly goal: number | undefined;
+  /** Whether the goal is a lower limit; by default it is an upper one. */
+  readonly atLeast?: boolean;
   /** Best published value elsewhere, in the same unit; undefined if there is none. */
   readonly best: number | undefined;
   /** Source of `best`, or how others solve it. */
@@ -31,8 +33,11 @@ export interface GasRow {
   readonly operation: string;
   readonly gas: number;
   readonly goal: number | null;
+  readonly atLeast: boolean;
   readonly best: number | null;
   readonly source: string | null;
+  /** The commit that was checked out during the measurement. */
+  readonly commit: string;
 }
 
 /** A row of bench/results/offchain.json. */
@@ -41,15 +46,15 @@ export interface OffchainRow extends Omit<GasRow, "gas"> {
   readonly unit: string;
 }
 
-/** Figures for which a higher value is better. */
-const AT_LEAST: ReadonlySet<string> = new Set(["issuedPerSecondOverBareSign", "renewedPerSecondOverBareSign"]);
+type Goal = Pick<Figure | GasRow, "goal" | "atLeast">;
 
-export function isAtLeast(operation: string): boolean {
-  return AT_LEAST.has(operation);
+/** Returns whether a measured value meets a goal, or there is none. */
+export function meetsGoal({ goal, atLeast }: Goal, value: number): boolean {
+  if (goal === null || goal === undefined) return true;
+  return atLeast === true ? value >= goal : value <= goal;
 }
 
-/** Returns whether a measured value meets a goal. */
-export function meetsGoal(operation: string, value: number, goal: number | null): boolean {
-  if (goal === null) return true;
-  return isAtLeast(operation) ? value >= goal : value <= goal;
+/** Returns a goal with its direction; nothing if there is none. */
+export function goalText({ goal, atLeast }: Goal): string {
+  return goal === null || goal === undefined ? "" : `${atLeast === true ? "≥" : "≤"} ${goal.toLocaleString("en-US")}`;
 }

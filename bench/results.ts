@@ -1,4 +1,5 @@
 /** The committed results in bench/results/*.json, one row for each figure in the order of gas.ts and offchain.ts. */
+import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 
 import type { Figure, GasRow, OffchainFigure, OffchainRow } from "./figure.js";
@@ -13,10 +14,12 @@ export function readRows<Row>(file: URL): readonly Row[] {
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Row[]) : [];
 }
 
-const common = ({ goal, best, source }: Figure) => ({
+const common = ({ goal, atLeast = false, best, source }: Figure) => ({
   goal: goal ?? null,
+  atLeast,
   best: best ?? null,
   source: source ?? null,
+  commit: execFileSync("git", ["rev-parse", "--short=8", "HEAD"], { encoding: "utf8" }).trim(),
 });
 
 export function storeGas(figure: Figure, gas: number): void {

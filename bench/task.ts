@@ -9,8 +9,9 @@ import { promisify } from "node:util";
 import { writeCosts } from "./costs.js";
 import { writeGrowth } from "./growth.js";
 import { writeFigures } from "./figures-page.js";
-import { type Figure, type GasRow, type OffchainFigure, isAtLeast, meetsGoal } from "./figure.js";
+import { type Figure, type GasRow, type OffchainFigure, goalText, meetsGoal } from "./figure.js";
 import { GAS } from "./gas.js";
+import { reasonForMiss } from "./misses.js";
 import { OFFCHAIN } from "./offchain.js";
 import { GAS_FILE, readRows, storeGas, storeOffchain } from "./results.js";
 
@@ -60,12 +61,11 @@ async function inItsOwnProcess({ operation }: Figure): ReturnType<OffchainFigure
   return JSON.parse(stdout) as number | Record<string, number>;
 }
 
-function show({ operation, goal }: Figure, value: number, unit: string): void {
+function show(figure: Figure, value: number, unit: string): void {
+  const { operation, goal } = figure;
   const shown = value.toLocaleString("en-US", { maximumSignificantDigits: Number.isInteger(value) ? 21 : 4 });
-  const aim = goal === undefined ? "" : ` (goal: ${isAtLeast(operation) ? "≥" : "≤"} ${goal.toLocaleString("en-US")})`;
-  console.log(`${operation.padEnd(32)} ${shown} ${unit}${aim}`);
-  if (!meetsGoal(operation, value, goal ?? null)) {
-    console.error(`${operation} does not meet its goal`);
-    process.exitCode = 1;
-  }
+  console.log(`${operation.padEnd(32)} ${shown} ${unit}${goal === undefined ? "" : ` (goal: ${goalText(figure)})`}`);
+  if (meetsGoal(figure, value)) return;
+  console.error(`${operation} misses its goal: ${reasonForMiss(operation) ?? "bench/misses.ts has no reason for it"}`);
+  process.exitCode = 1;
 }

@@ -17,7 +17,7 @@ const HANDSHAKES = 5;
 export const enrolOverHandshake: OffchainFigure = {
   operation: "enrolOverHandshake",
   unit: "x one TLS 1.3 handshake: a certificate in both forms, that of X.509 by FROST",
-  goal: undefined,
+  goal: 15,
   best: undefined,
   source: undefined,
 
@@ -58,5 +58,6 @@ export const enrolOverHandshake: OffchainFigure = {
 export const enrolWorkOverHandshake: OffchainFigure = {
   ...enrolOverHandshake,
   operation: "enrolWorkOverHandshake",
+  goal: undefined,
   unit: "x the same handshake: the processor time of the device and all validators for it",
 };

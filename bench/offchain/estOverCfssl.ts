@@ -102,8 +102,9 @@ export const estOverCfssl: readonly OffchainFigure[] = VALIDATORS.flatMap((valid
   LOADS.map(({ clients }) => ({
     operation: operationOf(validators, clients),
     requires: "cfssl",
-    unit: `X.509 certificates by EST for each one of \`cfssl serve\` in the same processor time: ${validators} validators, ${clients} at a time, over TLS`,
-    goal: undefined,
+    unit: `X.509 certificates by EST for each one of \`cfssl serve\` in the same processor time of servers and clients: ${validators} validators, ${clients} at a time, over TLS, consecutive device indexes`,
+    goal: 1,
+    atLeast: true,
     best: undefined,
     source: "golang-cfssl of Debian: one machine holds the key",
     measure: () => measure(validators),

@@ -73,6 +73,7 @@ const common = { goal: undefined, best: undefined, source: undefined, measure };
 export const explorerIndexOverGetLogs: OffchainFigure = {
   ...common,
   operation: "explorerIndexOverGetLogs",
+  goal: 5,
   unit: "x one eth_getLogs of the same blocks",
 };
 

@@ -7,7 +7,7 @@ const COUNT = 20;
 export const frostSignMilliseconds5of7: OffchainFigure = {
   operation: "frostSignMilliseconds5of7",
   unit: "ms for one signature, on one thread",
-  goal: undefined,
+  goal: 6,
   best: undefined,
   source: undefined,
 

@@ -69,11 +69,20 @@ function measurePublic(): Promise<Record<string, number>> {
   });
 }
 
+const GOALS: Readonly<Record<string, number>> = {
+  validatorResidentMegabytes: 100,
+  idleValidatorCpuPercent: 1,
+  idleValidatorCpuPercentPublic: 0.1,
+};
 const BARE = "% of a core for a Node process that does only what the protocol requires, with the same settings";
 
 export const idleValidator: readonly OffchainFigure[] = (
   [
-    ["validatorResidentMegabytes", "MB of a member in office; Node alone takes 43", measureLocal],
+    [
+      "validatorResidentMegabytes",
+      "MB of a member in office, with `MALLOC_ARENA_MAX=1` as in `deploy`; Node alone takes 43",
+      measureLocal,
+    ],
     ["validatorPrivateMegabytes", "MB of these, without the programs' files that all processes share", measureLocal],
     ["idleValidatorCpuPercent", "% of a core, local settings: a block a second, a head every 10 s", measureLocal],
     ["idleBareCpuPercent", BARE, measureLocal],
@@ -88,7 +97,7 @@ export const idleValidator: readonly OffchainFigure[] = (
   operation,
   unit,
   measure,
-  goal: undefined,
+  goal: GOALS[operation],
   best: undefined,
   source: undefined,
 }));

@@ -112,8 +112,9 @@ export const issuedOverCfssl: readonly OffchainFigure[] = (["x509", "compact"] a
     LOADS.map(({ clients }) => ({
       operation: operationOf(form, clients, validators),
       requires: "cfssl",
-      unit: `${WHAT[form]} for each certificate of \`cfssl serve\` in the same processor time: ${validators} validators, ${clients} at a time, over TLS`,
-      goal: undefined,
+      unit: `${WHAT[form]} for each certificate of \`cfssl serve\` in the same processor time of servers and clients: ${validators} validators, ${clients} at a time, over TLS, consecutive device indexes`,
+      goal: 1,
+      atLeast: true,
       best: undefined,
       source: "golang-cfssl of Debian: one machine holds the key",
       measure: () => measure(validators),

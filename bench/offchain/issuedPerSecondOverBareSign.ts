@@ -8,8 +8,9 @@ import { issuedOverBareSign } from "./issuing-rate.js";
 
 export const issuedPerSecondOverBareSign: OffchainFigure = {
   operation: "issuedPerSecondOverBareSign",
-  unit: "certificates for each bare native BLS signature",
+  unit: "partial signatures of one validator for each bare native BLS signature: the compact form, without TLS and with the ledger in memory",
   goal: 0.5,
+  atLeast: true,
   best: undefined,
   source: "SPIRE: 500 signings/s for each address",
 

@@ -79,7 +79,8 @@ async function handshakes({ port }: Listening, options: () => ConnectionOptions,
 export const mutualTlsHandshakesOverPlain: OffchainFigure = {
   operation: "mutualTlsHandshakesOverPlain",
   unit: "mutual handshakes for each handshake of the same server with an ordinary certificate",
-  goal: undefined,
+  goal: 0.9,
+  atLeast: true,
   best: undefined,
   source: undefined,
 

@@ -29,7 +29,8 @@ const MESH: MeshFile = {
 export const provisionedPerSecond: OffchainFigure = {
   operation: "provisionedPerSecond",
   unit: "devices/s, a batch of 10,000 with keys generated here and all files on the disk, not counting waits for a processor",
-  goal: undefined,
+  goal: 1_000,
+  atLeast: true,
   best: undefined,
   source: undefined,
   async measure() {

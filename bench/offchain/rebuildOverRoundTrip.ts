@@ -34,7 +34,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 export const rebuildOverRoundTrip: OffchainFigure = {
   operation: "rebuildOverRoundTrip",
   unit: "x one bare request over TLS: a key reconstructed from five holders",
-  goal: undefined,
+  goal: 2,
   best: undefined,
   source: undefined,
   measure,

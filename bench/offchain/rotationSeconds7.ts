@@ -15,7 +15,7 @@ const MAXIMUM_SECONDS = 300;
 export const rotationSeconds7: OffchainFigure = {
   operation: "rotationSeconds7",
   unit: "s of processor time of all seven members for one rotation",
-  goal: undefined,
+  goal: 4.35,
   best: undefined,
   source: undefined,
   measure: () =>

@@ -25,7 +25,7 @@ async function processorTimeOf(work: () => Promise<void>): Promise<number> {
 export const sealOverTwoPasses1MiB: OffchainFigure = {
   operation: "sealOverTwoPasses1MiB",
   unit: "x the processor time of one pass of HMAC-SHA-256 and one of AES-256-GCM of node:crypto, 1 MiB",
-  goal: undefined,
+  goal: 1.2,
   best: undefined,
   source: undefined,
   async measure() {

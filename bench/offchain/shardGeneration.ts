@@ -60,6 +60,8 @@ export const shardGenerationOverBareCalls: OffchainFigure = {
 export const shardDevicesPerSecond: OffchainFigure = {
   ...common,
   operation: "shardDevicesPerSecond",
+  goal: 6_000,
+  atLeast: true,
   unit: "devices for each second of processor time, three of five shards each",
   async measure() {
     await generate(2_000);

@@ -58,8 +58,10 @@ export const x509IssuedPerSecond: OffchainFigure = {
 export const x509IssuedOverCfssl: OffchainFigure = {
   ...common,
   operation: "x509IssuedOverCfssl",
+  goal: 0.5,
+  atLeast: true,
   requires: "cfssl",
-  unit: "x certificates/s of `cfssl serve` with one P-256 key, requested one after another in the same run",
+  unit: "x certificates/s of `cfssl serve`, one after another; unequal work: only the signing of the swarm, but the whole HTTP exchange of cfssl",
   source: "golang-cfssl of Debian: one machine holds the key",
   measure: () => overCfssl(x509Issuer(), COUNT),
 };
@@ -67,6 +69,7 @@ export const x509IssuedOverCfssl: OffchainFigure = {
 export const x509IssuedOverCfsslAllCores: OffchainFigure = {
   ...x509IssuedOverCfssl,
   operation: "x509IssuedOverCfsslAllCores",
+  goal: 1,
   unit: "x the same, with a thread of the swarm on each core",
   measure: onAllCores,
 };

@@ -1,0 +1,42 @@
+/** The reason for each missed goal. A test fails for a miss without one, and for a reason that no miss needs. */
+
+export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
+  [
+    /^enrolOverHandshake$/,
+    "besides t handshakes, a device verifies the certificate and evidence of each validator and waits for its disk; on a shared machine the floor is `enrolWorkOverHandshake` divided by the cores",
+  ],
+  [
+    /^x509IssuedOverCfssl/,
+    "libsodium takes four fifths of the time, for 24 multiplications and the 30 subgroup checks that RFC 9591 requires, and cannot multiply several points at once",
+  ],
+  [
+    /^(issued|renewed)OverCfssl/,
+    "a device makes t handshakes and gets t partial signatures, where a client of cfssl makes one and gets one",
+  ],
+  [/^estOverCfssl/, "t validators each judge the request, store a record and sign, where cfssl only signs"],
+  [
+    /^mutualTlsHandshakesOverPlain$/,
+    "OpenSSL verifies the revocation list in each handshake: Node alone reaches 0.74 with 1,000 entries and 0.91 without a list; resumed sessions would accept expired certificates",
+  ],
+  [
+    /^rebuildOverRoundTrip$/,
+    "on loopback the verification and opening of shards count fully, and so does a second holder on the same thread; the floor is 1",
+  ],
+  [/^explorerIndexOverGetLogs$/, "the index needs the blocks' transactions too, and writing it alone exceeds the goal"],
+  [
+    /^validatorResidentMegabytes$/,
+    "Node 22 and the parts of it that a validator uses take 63 MB; one minified bundle would save 7, and running without V8's compilers costs 15 % more processor time",
+  ],
+  [
+    /^idleValidatorCpuPercent$/,
+    "a member sends and answers some 40 requests and synchronises nine files for each head; the floor is `idleBareCpuPercent`",
+  ],
+  [
+    /^idleValidatorCpuPercentPublic$/,
+    "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later",
+  ],
+];
+
+export function reasonForMiss(operation: string): string | undefined {
+  return MISSES.find(([operations]) => operations.test(operation))?.[1];
+}
