@@ -31,7 +31,9 @@ const MAXIMUM_TITLES = 1_000;
 const ROUNDED = /^[0-9]+([.,][0-9]+)?E\+[0-9]+$/i;
 const BASE64_KEY = /^[A-Za-z0-9+/_-]{43,}={0,2}$/;
 const KEY_DIGITS = /[0-9a-f]{64}/i;
-const NAMES_KEY = /key|pub|ed25519|p-?256|schl(ü|ue)ssel|clé|clave|chiave|chave|sleutel|ключ|鍵|钥/iu;
+const NAMES_KEY = /key|pub|ed25519|p-?256|schl(ü|ue)ssel|clé|clave|chiave|chave|sleutel|\bcsr\b|\bpem\b|ключ|鍵|钥/iu;
+/** A name that is no remark, so that its row is the heading even beside names with digits, such as `eui64`. */
+const ONLY_NAMES_KEY = /^((device|identity|public|pub)[ _-]?){0,2}key([ _-]?hex)?$/i;
 /** Stand-ins for a missing key: only punctuation, an error of a spreadsheet, or a remark such as `no key yet`. */
 const STANDS_IN = /^[^\p{L}]*$|^#\S|\b(n\/?a|no|not|none|null|missing|unknown|pending|lost|later|todo|tb[ad]|kein)\b/iu;
 
@@ -75,6 +77,13 @@ export function readKeyTable(text: string, reader: KeyTableReader): void {
   if (damaged !== undefined) throw refuse(damaged, problemOf(damaged));
 }
 
+/** Returns the first line, from 1, of which a cell is a key. */
+export function lineWithKey(text: string): number | undefined {
+  const hasKey = (line: string): boolean => line.split(/[;\t,"]/).some((cell) => keyOf(cell.trim()) !== undefined);
+  const position = text.split(/\r\n?|\n/).findIndex(hasKey);
+  return position === -1 ? undefined : position + 1;
+}
+
 /** Calls `visit` for each row that has a value. */
 function forEachRow(text: string, reader: KeyTableReader, visit: (row: Row) => void): void {
   let line = 1;
@@ -107,7 +116,7 @@ function delimiterOf(text: string): string {
   if (key === null) return /[;\t,]/.exec(text)?.[0] ?? ",";
   const before = /([;\t,])[ ="]*(0x)?$/.exec(text.slice(Math.max(0, key.index - 16), key.index));
   const end = key.index + key[0].length;
-  return (before ?? /^[ "]*([;\t,])/.exec(text.slice(end, end + 16)))?.[1] ?? ",";
+  return (before ?? /^(?:\s*")?[ "]*([;\t,])/.exec(text.slice(end, end + 256)))?.[1] ?? ",";
 }
 
 /** Returns whether a row without a key is a comment. `#17` may be a serial number, and `#N/A` a spreadsheet's error. */
@@ -128,7 +137,10 @@ function deviceAbove(above: readonly Row[], first: Row & { readonly column: numb
   // A serial number or address has digits, and the name of its column has none.
   const numbered = first.cells.flatMap((cell, i) => (i !== column && /\d/.test(cell) ? [i] : []));
   const namesNumbers = ({ cells }: Row): boolean => numbered.every((i) => !/\d/.test(cells[i] ?? ""));
-  const isHeading = (row: Row): boolean => isName(row) && NAMES_KEY.test(row.cells[column] ?? "") && namesNumbers(row);
+  const isHeading = (row: Row): boolean => {
+    const name = row.cells[column] ?? "";
+    return ONLY_NAMES_KEY.test(name) || (isName(row) && NAMES_KEY.test(name) && namesNumbers(row));
+  };
   const heading = rows.findIndex((row) => !isTitle(row) && isHeading(row));
   if (heading !== -1) return rows[heading + 1];
   const last = rows.at(-1);

@@ -127,6 +127,40 @@ describe("public keys of devices", () => {
     expectProblem(`1,${first}\n${"x".repeat(70_000)}`, "line 2 has more than 65536 characters");
   });
 
+  it("are read below a heading with digits, if the column is named key", () => {
+    const rows = DIGITS.map((key, i) => `02:00:00:ff:fe:00:00:0${i},${key}`);
+    for (const name of ["key", "Public Key", "public_key_hex", "pubkey"]) {
+      expect(read([`eui64,${name}`, ...rows].join("\n")), name).to.deep.equal(KEYS);
+      expectProblem([`eui64,${name}`, "02:01,pending", ...rows].join("\n"), "line 2 has no key");
+    }
+  });
+
+  it("are read from a table with PEM in its cells, or refused by the line of a row without one", () => {
+    const cells = REQUESTS.map((request) => `"${request}"`);
+    const secondRow = 2 + (cells[0] as string).split("\n").length;
+    for (const rowOf of [
+      (name: string, cell: string) => `${name},${cell}`,
+      (name: string, cell: string) => `${cell};${name}`,
+    ]) {
+      const table = (all: readonly string[]) =>
+        [rowOf("serial", "csr"), ...all.map((cell, i) => rowOf(`SN-${i}`, cell))].join("\r\n");
+      expect(read(table(cells))).to.deep.equal(KEYS);
+      expect(read(table(cells.with(1, DIGITS[1])))).to.deep.equal(KEYS);
+      for (const remark of ["", "pending"]) {
+        expectProblem(table(cells.with(0, remark)), "line 2 has no key");
+        expectProblem(table(cells.with(1, remark)), `line ${secondRow} has no key`);
+      }
+    }
+  });
+
+  it("are refused in digits between PEM blocks, where other text is ignored", () => {
+    const [first, , third] = REQUESTS as [string, string, string];
+    const line = first.split("\n").length;
+    for (const row of [DIGITS[1], `SN-2;0x${DIGITS[1]}`])
+      expectProblem(`${first}${row}\n${third}`, `line ${line} has a key in hexadecimal digits between PEM blocks`);
+    expect(read(`${first}Fingerprint: ${DIGITS[1]}\n\t${third}`)).to.deep.equal([KEYS[0], KEYS[2]]);
+  });
+
   it("are refused if one stands twice, also in another file of the batch", () => {
     const places = new Map<string, string>();
     expect(() => read([...DIGITS, DIGITS[0].toUpperCase()].join("\n")))
