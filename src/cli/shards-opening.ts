@@ -18,7 +18,7 @@ import { MAXIMUM_RETAIN_SECONDS, WHILE_IN_FORCE } from "../shards/retention.js";
 import type { Origin } from "../shards/sealed-data.js";
 import { when } from "../statements/time.js";
 import { type CommandContext, action, readInput } from "./shared/command.js";
-import { type ContextOptions, contextOptions, dataContextOf, readPieces, writeOpened } from "./shared/sealed-files.js";
+import { type ContextOptions, contextOptions, dataContextOf, writeOpened } from "./shared/sealed-files.js";
 
 interface OpenOptions extends ContextOptions {
   readonly out: string;
@@ -96,10 +96,10 @@ async function open(context: CommandContext, options: OpenOptions, file = ""): P
   const given = { ...dataContextOf(options), device };
   let origin: Origin;
   if (options.key === undefined) {
-    origin = await withMaster(context, (master) => writeOpened(out, () => master.open(readPieces(file), given)));
+    origin = await withMaster(context, (master) => writeOpened(file, out, (sealed) => master.open(sealed, given)));
   } else {
     const key = await readFleetKey(options.key);
-    origin = await writeOpened(out, () => openWithFleetKey(key, readPieces(file), given)).finally(() =>
+    origin = await writeOpened(file, out, (sealed) => openWithFleetKey(key, sealed, given)).finally(() =>
       wipeFleetKey(key),
     );
   }

@@ -72,7 +72,7 @@ export function registerSealingCommands(group: Command, withShards: WithShards):
   ).action(
     action<MessageOptions & { out: string }>((context, { out, ...options }, file = "") =>
       withShards(context, async (shards, signal) => {
-        const { version } = await writeOpened(out, () => shards.open(readPieces(file), sealOptions(options, signal)));
+        const { version } = await writeOpened(file, out, (sealed) => shards.open(sealed, sealOptions(options, signal)));
         context.print({ file: out, version }, `opened in ${out}`);
       }),
     ),

@@ -1,9 +1,10 @@
 /** Shared parts of the commands that open sealed data, on a device and on a backend. */
 import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
 
 import type { Command } from "commander";
 
-import { fileError } from "../../runtime/errors.js";
+import { SwarmkeepError, fileError } from "../../runtime/errors.js";
 import { writeCheckedOutput } from "../../runtime/output.js";
 import { DEFAULT_DOMAIN, type DataContext, type OpenedData, type Origin } from "../../shards/sealed-data.js";
 import { parseHex } from "./command.js";
@@ -32,14 +33,35 @@ export async function* readPieces(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Writes the content of sealed data to `out` if all of it is authentic. @param open may be called twice */
-export async function writeOpened(out: string, open: () => Promise<OpenedData>): Promise<Origin> {
-  let unread: OpenedData | undefined = await open();
+/**
+ * Writes the content of a sealed file to `out` if all of it is authentic.
+ * @param open called twice if `out` is not a file
+ * @throws SwarmkeepError `not-a-file` if `file` then cannot be read again; those of files and of `open`
+ */
+export async function writeOpened(
+  file: string,
+  out: string,
+  open: (sealed: AsyncIterable<Uint8Array>) => Promise<OpenedData>,
+): Promise<Origin> {
+  let unread: OpenedData | undefined = await open(readPieces(file));
   const { fleetId, device, version } = unread;
   await writeCheckedOutput(out, async function* () {
-    const { pieces } = unread ?? (await open());
+    if (unread === undefined) await expectRereadable(file);
+    const { pieces } = unread ?? (await open(readPieces(file)));
     unread = undefined;
     yield* pieces;
   });
   return { fleetId, device, version };
+}
+
+/** Opening a pipe again would wait for another writer, or find no data. */
+async function expectRereadable(path: string): Promise<void> {
+  const found = await stat(path).catch((error: unknown) => Promise.reject(fileError(path, error)));
+  if (found.isFile() || found.isBlockDevice()) return;
+  throw new SwarmkeepError(`${path} can be read only once, but has to be verified before a stream gets any of it`, {
+    kind: "usage",
+    code: "not-a-file",
+    advice: "Store the sealed data in a file first, or give a file as --out.",
+    details: { path },
+  });
 }
