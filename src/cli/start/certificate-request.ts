@@ -1,13 +1,12 @@
-/** Creates a key and a PKCS#10 request with third-party software: OpenSSL, or Node if that is not installed. */
-import "reflect-metadata";
-
+/** Creates a key and a PKCS#10 request with OpenSSL, or without it if that is not installed. */
 import { execFile } from "node:child_process";
-import { createPrivateKey, type KeyObject, webcrypto } from "node:crypto";
+import { createPrivateKey, type KeyObject } from "node:crypto";
 import { promisify } from "node:util";
 
-import { Pkcs10CertificateRequestGenerator } from "@peculiar/x509";
-
+import { makeCertificateRequest } from "../../certificate/csr-proofs.js";
+import { generateDeviceKey, softwareIdentity } from "../../device/identity.js";
 import { readLimited } from "../../runtime/atomic-file.js";
+import { KEY_TYPE } from "../../statements/cose.js";
 
 const run = promisify(execFile);
 const SUBJECT = "sensor-3";
@@ -20,7 +19,7 @@ export interface CertificateRequest {
 }
 
 /** `openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256`, in `folder`. */
-export async function makeCertificateRequest(folder: string): Promise<CertificateRequest> {
+export async function makeKeyAndRequest(folder: string): Promise<CertificateRequest> {
   const [keyPath, requestPath] = [`${folder}/key.pem`, `${folder}/request.der`];
   const command = "req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -outform DER";
   const files = ["-keyout", keyPath, "-out", requestPath];
@@ -37,17 +36,8 @@ export async function makeCertificateRequest(folder: string): Promise<Certificat
 }
 
 async function byNode(): Promise<CertificateRequest> {
-  const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-  const request = await Pkcs10CertificateRequestGenerator.create({
-    name: `CN=${SUBJECT}`,
-    keys,
-    signingAlgorithm: algorithm,
-  });
-  const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", keys.privateKey));
-  return {
-    privateKey: createPrivateKey({ key: der, format: "der", type: "pkcs8" }),
-    request: new Uint8Array(request.rawData),
-    madeBy: "Node (openssl is not installed)",
-  };
+  const privateKey = generateDeviceKey(KEY_TYPE.p256);
+  const { key, sign } = softwareIdentity(privateKey);
+  const request = await makeCertificateRequest({ commonName: SUBJECT, key }, sign);
+  return { privateKey, request, madeBy: "Node (openssl is not installed)" };
 }

@@ -23,7 +23,7 @@ import { SwarmkeepError, systemCode } from "../../runtime/errors.js";
 import { LIGHT_KDF } from "../../runtime/sealed-file.js";
 import { KEY_TYPE } from "../../statements/cose.js";
 import type { Progress } from "../shared/progress.js";
-import { type CertificateRequest, makeCertificateRequest } from "./certificate-request.js";
+import { type CertificateRequest, makeKeyAndRequest } from "./certificate-request.js";
 import { type LocalMesh, patiently, together } from "./local-mesh.js";
 import { grantRegistrar } from "./registrar.js";
 
@@ -80,7 +80,7 @@ export async function bringFleet(local: LocalMesh, progress: Progress): Promise<
 
 /** Creates the gate's key first, since its public part is in the manifest. */
 async function requestOfGate({ workspace }: LocalMesh): Promise<CertificateRequest> {
-  return makeCertificateRequest(await workspace.folder.folder("gate-key"));
+  return makeKeyAndRequest(await workspace.folder.folder("gate-key"));
 }
 
 async function registerBatch(
