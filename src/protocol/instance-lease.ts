@@ -22,7 +22,7 @@ export interface Lease {
   /** Random, 16 bytes: distinguishes two processes with the same number. */
   readonly nonce: Uint8Array;
   /** Whether the lease claims its number. Otherwise it is a query with the last claimed number. */
-  readonly isTaken: boolean;
+  readonly isClaim: boolean;
 }
 
 export interface SignedLease extends Lease {
@@ -38,7 +38,7 @@ const readLease = tuple<Lease>({
   account: bytes(20),
   number: uint(),
   nonce: bytes(NONCE_LENGTH),
-  isTaken: boolean,
+  isClaim: boolean,
 });
 
 /**
@@ -47,11 +47,11 @@ const readLease = tuple<Lease>({
  * @param sign signs with the registered TLS key
  */
 export function encodeLease(
-  { account, number, nonce, isTaken }: Lease,
+  { account, number, nonce, isClaim }: Lease,
   separator: Uint8Array,
   sign: (message: Uint8Array) => Uint8Array,
 ): Uint8Array {
-  const payload = encodeCbor([account, number, nonce, isTaken]);
+  const payload = encodeCbor([account, number, nonce, isClaim]);
   return encodeSignedObject({ ...KIND, payload, signature: sign(bytesToSign(KIND, separator, payload)) });
 }
 

@@ -37,7 +37,7 @@ const commitment = { seat: 1, session: new Uint8Array(16), hiding: key32, bindin
 const order: repair.RepairOrder = { ceremony: 3, late: 2, helpers: [1, 3, 4], nonce: new Uint8Array(16) };
 const parts = { g1: [new Uint8Array(48), new Uint8Array(48).fill(1)], ed25519: [key32, word] };
 const lease = encodeLease(
-  { account: new Uint8Array(20), number: 5, nonce: new Uint8Array(16), isTaken: true },
+  { account: new Uint8Array(20), number: 5, nonce: new Uint8Array(16), isClaim: true },
   word,
   () => evidence,
 );
@@ -365,8 +365,8 @@ export const protocolTargets: readonly FuzzTarget[] = [
     "decodeLease",
     [lease],
     (bytes) => decodeLease(bytes, word),
-    ({ account, number, nonce, isTaken, signature }: SignedLease) =>
-      encodeLease({ account, number, nonce, isTaken }, word, () => signature),
+    ({ account, number, nonce, isClaim, signature }: SignedLease) =>
+      encodeLease({ account, number, nonce, isClaim }, word, () => signature),
   ),
   target<ShownLease | null>(
     "decodeLeaseAnswer",

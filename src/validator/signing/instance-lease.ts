@@ -37,6 +37,7 @@ import { HaltWatch } from "./halt-watch.js";
 import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
 import { pollMembers } from "../network/polling.js";
 import type { LeaseBook } from "./lease-book.js";
+import { QUERYING, stateAfter } from "./lease-state.js";
 import type { SigningStatus } from "../signing-status.js";
 
 /** Milliseconds between two numbers; the age from which a folder is detected as old. */
@@ -74,9 +75,9 @@ export interface InstanceLeaseOptions {
 }
 
 /** A lease of this process. */
-interface Told {
+interface OwnLease {
   readonly number: number;
-  readonly isTaken: boolean;
+  readonly isClaim: boolean;
   readonly nonce: Uint8Array;
   readonly encoded: Uint8Array;
 }
@@ -100,15 +101,12 @@ const COPIED =
 export class InstanceLease {
   readonly #options: InstanceLeaseOptions;
   readonly #account: Uint8Array;
-  #current: Told;
+  #current: OwnLease;
   /** Leases sent by this process, by number and nonce; the oldest first. */
   readonly #own = new Set<string>();
   /** Whether no other process answers at this validator's endpoint. */
   #isAlone = false;
-  /** Until when it may sign, since enough members accepted a number; milliseconds. */
-  #leased = -Infinity;
-  /** The highest number seen from another process, and when it last rose. */
-  #dispute: { number: number; since: number } | undefined;
+  #state = QUERYING;
   #seated: Seated | undefined;
   /** The last query of each other validator, and its time. */
   readonly #asking = new Map<string, { readonly shown: ShownLease; readonly at: number }>();
@@ -118,8 +116,8 @@ export class InstanceLease {
   constructor(options: InstanceLeaseOptions) {
     this.#options = options;
     this.#account = getBytes(options.account);
-    this.#current = this.#made(options.book.number, false);
-    options.signingStatus.doubts = () => this.#doubt();
+    this.#current = this.#signed(options.book.number, false);
+    options.signingStatus.doubts = () => this.#reasonNotToSign();
   }
 
   /** The current lease of this process, for any client. */
@@ -154,7 +152,7 @@ export class InstanceLease {
   begin(office: Office, committee: Committee, holdsSeat: boolean): void {
     this.close();
     const { signingStatus, book, channel, account, clock, log } = this.#options;
-    this.#dispute = undefined;
+    this.#state = stateAfter(this.#state, "termBegan", {});
     signingStatus.isDisputed = false;
     if (!holdsSeat) return;
     const own = seatOf(committee.accounts, account);
@@ -168,9 +166,7 @@ export class InstanceLease {
     const seated = { office: officeName(office), peers, needed, halt, stop: new AbortController() };
     this.#seated = seated;
     // A restart does not end the dispute.
-    if (book.isDisputed(seated.office)) this.#dispute = { number: book.number, since: clock.now() };
-    signingStatus.isDisputed = this.#dispute !== undefined;
-    if (signingStatus.isDisputed) signingStatus.copyWarning = DISPUTED;
+    if (book.isDisputed(seated.office)) this.#contest(book.number);
     this.#run(seated).catch((error: unknown) => {
       if (!seated.stop.signal.aborted) log.error({ error }, "this process has stopped claiming leases");
     });
@@ -183,9 +179,9 @@ export class InstanceLease {
   async receive(body: Uint8Array, caller: Caller): Promise<Uint8Array> {
     const { book, signingStatus, signatures, separator } = this.#options;
     const { account, tlsKey } = expectValidator(caller);
-    const told = decodeLease(body, separator);
-    const isOwn = equalBytes(told.account, getBytes(account));
-    if (!isOwn || !verifyEvidence(tlsKey, told.message, told.signature, signatures)) {
+    const lease = decodeLease(body, separator);
+    const isOwn = equalBytes(lease.account, getBytes(account));
+    if (!isOwn || !verifyEvidence(tlsKey, lease.message, lease.signature, signatures)) {
       throw new SwarmkeepError(`the instance lease does not belong to its sender ${account}`, {
         kind: "refused",
         code: "bad-presence",
@@ -202,14 +198,14 @@ export class InstanceLease {
       });
     }
     const known = book.known(account);
-    const isSame = known !== undefined && known.number === told.number && equalBytes(known.nonce, told.nonce);
+    const isSame = known !== undefined && known.number === lease.number && equalBytes(known.nonce, lease.nonce);
     // A query has the last number that its process, or a previous one, claimed.
     const isNewer =
-      known === undefined || told.number > known.number || (!told.isTaken && told.number === known.number);
-    if (!told.isTaken) this.#remember(account, { encoded: body, tlsKey });
+      known === undefined || lease.number > known.number || (!lease.isClaim && lease.number === known.number);
+    if (!lease.isClaim) this.#remember(account, { encoded: body, tlsKey });
     if (!isNewer && !isSame) return encodeLeaseAnswer(known);
-    if (!told.isTaken) return encodeLeaseAnswer(null);
-    if (!isSame) await book.keep(account, { number: told.number, nonce: told.nonce, encoded: body, tlsKey });
+    if (!lease.isClaim) return encodeLeaseAnswer(null);
+    if (!isSame) await book.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
     // Informs the signing process of a silent one: a query alone disputes nothing.
     return encodeLeaseAnswer(this.#lastAsking(account) ?? null);
   }
@@ -232,16 +228,18 @@ export class InstanceLease {
   }
 
   /** Returns why another instance may be the active signer; undefined if this one is. */
-  #doubt(): string | undefined {
+  #reasonNotToSign(): string | undefined {
     if (!this.#isAlone) return "it has not checked yet whether another process runs for this validator";
-    if (this.#dispute !== undefined) return DISPUTED;
-    if (this.#seated === undefined || this.#options.clock.now() <= this.#leased) return undefined;
+    const state = this.#state;
+    if (state.name === "disputed") return DISPUTED;
+    const isLeased = state.name === "leased" && this.#options.clock.now() <= state.until;
+    if (this.#seated === undefined || isLeased) return undefined;
     const { warning } = this.#seated.halt;
-    const doubt =
-      this.#leased === -Infinity
+    const reason =
+      state.name === "querying"
         ? "it is asking the other members whether another process has signed for this validator"
         : "too few other members have accepted its instance lease for a minute";
-    return warning === undefined ? doubt : `${doubt}; ${warning}`;
+    return warning === undefined ? reason : `${reason}; ${warning}`;
   }
 
   /** Queries, claims a number, and then repeatedly another one until another committee takes office. */
@@ -250,7 +248,7 @@ export class InstanceLease {
     const { signal } = seated.stop;
     while (!signal.aborted) {
       try {
-        await (this.#dispute === undefined ? this.#hold(seated) : this.#waitOut(seated));
+        await (this.#state.name === "disputed" ? this.#waitOut(seated) : this.#hold(seated));
       } catch (error) {
         signal.throwIfAborted();
         log.warn({ error }, "no instance lease was claimed; trying again");
@@ -261,17 +259,19 @@ export class InstanceLease {
 
   async #hold(seated: Seated): Promise<void> {
     const { clock, log } = this.#options;
-    const isFirst = this.#leased === -Infinity;
-    if (isFirst && this.#options.book.isSilenced && !(await this.#outlasts(seated))) return;
+    const isFirst = this.#state.name === "querying";
+    if (isFirst && this.#options.book.isSilenced && !(await this.#hasRivalStopped(seated))) return;
     // Later no query is needed: a process that signed in the meantime has claimed a number.
-    if (isFirst && !(await this.#gather(seated, this.#ask()))) return;
+    if (isFirst && !(await this.#gather(seated, this.#query()))) return;
     // The members that accept the number have seen this process, and no other one since.
     const begun = clock.now();
-    if (!(await this.#gather(seated, await this.#take()))) return;
-    await this.#options.book.speak();
-    if (isFirst) this.#options.signingStatus.copyWarning = undefined;
-    if (isFirst) log.info({ number: this.#current.number }, "no other process signs for this validator");
-    this.#leased = begun + LEASE;
+    if (!(await this.#gather(seated, await this.#claim()))) return;
+    await this.#options.book.endSilence();
+    this.#state = stateAfter(this.#state, "accepted", { until: begun + LEASE });
+    if (isFirst && this.#state.name === "leased") {
+      this.#options.signingStatus.copyWarning = undefined;
+      log.info({ number: this.#current.number }, "no other process signs for this validator");
+    }
     this.#lookForCopy();
     // All members claim at the same times, so that each stores the leases of the others together.
     await clock.sleep(INTERVAL - (clock.now() % INTERVAL), seated.stop.signal);
@@ -281,17 +281,17 @@ export class InstanceLease {
    * Returns whether the process that silenced this one has stopped. Without this check, two processes that run side by
    * side would alternately silence each other, each at the beginning of another committee term.
    */
-  async #outlasts(seated: Seated): Promise<boolean> {
+  async #hasRivalStopped(seated: Seated): Promise<boolean> {
     const { clock } = this.#options;
     for (const end = clock.now() + randomInt(WATCH, 2 * WATCH); clock.now() < end;) {
-      if (!(await this.#gather(seated, this.#ask()))) return false;
+      if (!(await this.#gather(seated, this.#query()))) return false;
       await clock.sleep(INTERVAL, seated.stop.signal);
     }
     return true;
   }
 
   /** Processes a member's report that another process sent a query for this validator. */
-  #heardAsking({ nonce }: SignedLease): void {
+  #noteCopy({ nonce }: SignedLease): void {
     const now = this.#options.clock.now();
     const name = hexlify(nonce);
     this.#copy ??= { nonces: new Set(), first: now, last: now };
@@ -319,44 +319,49 @@ export class InstanceLease {
   }
 
   /** Sends a lease to enough members. @returns whether none of them knows of another process */
-  async #gather(seated: Seated, told: Told): Promise<boolean> {
+  async #gather(seated: Seated, lease: OwnLease): Promise<boolean> {
     const { clock } = this.#options;
-    this.#current = told;
+    this.#current = lease;
     const { peers, needed, halt, stop } = seated;
-    const ask = (seat: number, signal: AbortSignal): Promise<void> => this.#tell(seated, told, seat, signal);
+    const ask = (seat: number, signal: AbortSignal): Promise<void> => this.#send(seated, lease, seat, signal);
     await halt.over(
       () => pollMembers({ seats: peers.seats, ask, needed, graceMilliseconds: GRACE, clock, signal: stop.signal }),
       stop.signal,
     );
-    return this.#dispute === undefined;
+    return this.#state.name !== "disputed";
   }
 
   /** Sends a lease to one member, and processes its response. */
-  async #tell(seated: Seated, told: Told, seat: number, signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#options;
-    const answer = decodeLeaseAnswer(await seated.peers.post(seat, PATH.instanceLease, told.encoded, signal));
+  async #send(seated: Seated, lease: OwnLease, seat: number, signal: AbortSignal): Promise<void> {
+    const { log } = this.#options;
+    const answer = decodeLeaseAnswer(await seated.peers.post(seat, PATH.instanceLease, lease.encoded, signal));
     seated.halt.answered(seat);
     if (answer === null || this.#seated !== seated) return;
-    const other = this.#inOwnName(answer);
+    const other = this.#verifiedOwn(answer);
     // A restart queries with the number that a previous process of this folder claimed: honest members never return
     // that one.
-    if (told.isTaken && !other.isTaken && !this.#isOwn(other)) return this.#heardAsking(other);
-    const isPast = told.isTaken ? other.number < told.number : other.number <= told.number;
-    if (isPast || !other.isTaken || this.#isOwn(other)) return;
-    if (this.#dispute === undefined) {
+    if (lease.isClaim && !other.isClaim && !this.#isOwn(other)) return this.#noteCopy(other);
+    const isPast = lease.isClaim ? other.number < lease.number : other.number <= lease.number;
+    if (isPast || !other.isClaim || this.#isOwn(other)) return;
+    if (this.#state.name !== "disputed") {
       log.fatal(
-        { toldBy: seat, own: told.number, other: other.number },
+        { toldBy: seat, own: lease.number, other: other.number },
         `this validator does not sign at the moment: ${DISPUTED}`,
       );
-      this.#leased = -Infinity;
     }
-    if (this.#dispute === undefined || other.number > this.#dispute.number) {
-      this.#dispute = { number: other.number, since: clock.now() };
-      this.#options.signingStatus.isDisputed = true;
-      this.#options.signingStatus.copyWarning = DISPUTED;
-      this.#copy = undefined;
-      await this.#options.book.dispute(seated.office, other.number);
-    }
+    if (this.#contest(other.number)) await this.#options.book.dispute(seated.office, other.number);
+  }
+
+  /** Stops signing because another process has claimed `number`. @returns whether that was not known yet */
+  #contest(number: number): boolean {
+    const { signingStatus, clock } = this.#options;
+    const before = this.#state;
+    this.#state = stateAfter(before, "contested", { number, since: clock.now() });
+    if (this.#state === before) return false;
+    signingStatus.isDisputed = true;
+    signingStatus.copyWarning = DISPUTED;
+    this.#copy = undefined;
+    return true;
   }
 
   /**
@@ -366,16 +371,16 @@ export class InstanceLease {
   async #waitOut(seated: Seated): Promise<void> {
     const { clock, signingStatus, book, log } = this.#options;
     await clock.sleep(INTERVAL, seated.stop.signal);
-    await this.#gather(seated, this.#ask());
+    await this.#gather(seated, this.#query());
     const period = Number(signingStatus.projection.genesis?.parameters.certificatePeriodSeconds ?? 0n);
-    const dispute = this.#dispute;
-    if (dispute === undefined) return;
+    const dispute = this.#state;
+    if (dispute.name !== "disputed") return;
     // It may have signed as long as its lease lasted, for the period that a block's time and the skew permit, as this
     // one may.
     const over = (dispute.since + LEASE) / 1000 + period + 2 * CLOCK_SKEW_SECONDS;
     if ((signingStatus.finalised?.timestamp ?? 0) <= over) return;
     await book.settle(seated.office);
-    this.#dispute = undefined;
+    this.#state = stateAfter(this.#state, "settled", {});
     signingStatus.isDisputed = false;
     signingStatus.copyWarning = undefined;
     log.warn(
@@ -385,26 +390,26 @@ export class InstanceLease {
   }
 
   /** Returns a query with the last number, so that repeated queries do not make a folder newer. */
-  #ask(): Told {
-    return this.#made(this.#options.book.number, false);
+  #query(): OwnLease {
+    return this.#signed(this.#options.book.number, false);
   }
 
-  async #take(): Promise<Told> {
+  async #claim(): Promise<OwnLease> {
     failpoint("presence.before-write");
-    const told = this.#made(await this.#options.book.next(), true);
+    const lease = this.#signed(await this.#options.book.next(), true);
     failpoint("presence.after-write");
-    return told;
+    return lease;
   }
 
-  #made(number: number, isTaken: boolean): Told {
+  #signed(number: number, isClaim: boolean): OwnLease {
     const { identity, separator } = this.#options;
     const nonce = Uint8Array.from(randomBytes(NONCE_LENGTH));
     this.#own.add(keyOf({ number, nonce }));
     const [oldest] = this.#own;
     if (this.#own.size > REMEMBERED && oldest !== undefined) this.#own.delete(oldest);
-    const lease = { account: this.#account, number, nonce, isTaken };
-    const encoded = encodeLease(lease, separator, (message) => signWithTlsKey(identity, message));
-    return { number, isTaken, nonce, encoded };
+    const fields = { account: this.#account, number, nonce, isClaim };
+    const encoded = encodeLease(fields, separator, (message) => signWithTlsKey(identity, message));
+    return { number, isClaim, nonce, encoded };
   }
 
   #isOwn(lease: Pick<SignedLease, "number" | "nonce">): boolean {
@@ -412,7 +417,7 @@ export class InstanceLease {
   }
 
   /** @throws SwarmkeepError `bad-presence` if no key of this validator signed it */
-  #inOwnName({ encoded, tlsKey }: ShownLease): SignedLease {
+  #verifiedOwn({ encoded, tlsKey }: ShownLease): SignedLease {
     const { separator, signingStatus, account, identity, signatures } = this.#options;
     const lease = decodeLease(encoded, separator);
     const pin = createHash("sha256").update(tlsKey).digest();

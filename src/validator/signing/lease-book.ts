@@ -143,7 +143,7 @@ export class LeaseBook {
   }
 
   /** Called when this process signs. */
-  async speak(): Promise<void> {
+  async endSilence(): Promise<void> {
     if (!this.#isSilenced) return;
     this.#isSilenced = false;
     await this.#write();

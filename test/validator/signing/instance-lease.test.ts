@@ -135,9 +135,9 @@ describe("instance leases", function () {
     account: string,
     number: number,
     nonce: number,
-    { isTaken = true, signer = account, mesh = separator } = {},
+    { isClaim = true, signer = account, mesh = separator } = {},
   ): Uint8Array {
-    const lease = { account: getBytes(account), number, nonce: new Uint8Array(16).fill(nonce), isTaken };
+    const lease = { account: getBytes(account), number, nonce: new Uint8Array(16).fill(nonce), isClaim };
     return encodeLease(lease, mesh, (message) => signWithTlsKey(identityOf(signer), message));
   }
 
@@ -217,9 +217,9 @@ describe("instance leases", function () {
     expect(await told(leaseOf(SECOND, 5, 1)), "again").to.equal(null);
     expect(await told(leaseOf(SECOND, 5, 2)), "another nonce").to.equal(5);
     expect(await told(leaseOf(SECOND, 4, 1)), "older").to.equal(5);
-    expect(await told(leaseOf(SECOND, 5, 3, { isTaken: false })), "a restart asks").to.equal(null);
-    expect(await told(leaseOf(SECOND, 4, 3, { isTaken: false })), "an old folder asks").to.equal(5);
-    expect(await told(leaseOf(SECOND, 9, 3, { isTaken: false })), "asking takes nothing").to.equal(null);
+    expect(await told(leaseOf(SECOND, 5, 3, { isClaim: false })), "a restart asks").to.equal(null);
+    expect(await told(leaseOf(SECOND, 4, 3, { isClaim: false })), "an old folder asks").to.equal(5);
+    expect(await told(leaseOf(SECOND, 9, 3, { isClaim: false })), "asking takes nothing").to.equal(null);
     expect(await told(leaseOf(SECOND, 6, 3)), "who signs is shown the process that asked").to.equal(9);
 
     signingStatus.committee = undefined;
@@ -410,9 +410,9 @@ describe("instance leases", function () {
     first.instanceLease.close();
     const { number } = first.book;
     const { current } = first.instanceLease;
-    expect(decodeLease(current, separator)).to.include({ number, isTaken: true });
+    expect(decodeLease(current, separator)).to.include({ number, isClaim: true });
     // The number with which a restart asks, and a higher one with which another process only asked.
-    const shown = [current, leaseOf(OWN, number + 7, 7, { isTaken: false })];
+    const shown = [current, leaseOf(OWN, number + 7, 7, { isClaim: false })];
     lies.set(SECOND, () => {
       const encoded = shown.shift();
       return encodeLeaseAnswer(encoded === undefined ? null : { encoded, tlsKey: identityOf(OWN).spki });
