@@ -16,9 +16,9 @@ import { RemoteError } from "../net/error-body.js";
 import { PATH, type PartialAnswer } from "../protocol/api.js";
 import { GatherError, gather } from "../protocol/gather.js";
 import { blstBls } from "../runtime/blst.js";
-import { systemClock } from "../runtime/clock.js";
 import { nativeSignatures } from "../runtime/device-signatures.js";
 import { SwarmkeepError } from "../runtime/errors.js";
+import { retry } from "../runtime/retry.js";
 import { type Quorum, quorumOf } from "../statements/quorum.js";
 import type { MeshLedger } from "./ledger.js";
 
@@ -178,17 +178,17 @@ function tooFewParts(error: GatherError<unknown> | CryptoError): SwarmkeepError 
   });
 }
 
+/** Ten minutes at the slowest rate limit of a validator, one request in 5 s. */
+const PATIENT_ATTEMPTS = 120;
+
 /**
  * Repeats a request after the time that the validator asks for: long lists need more requests than its limit permits at
  * once.
  */
-export async function askPatiently<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
-  for (;;) {
-    try {
-      return await ask();
-    } catch (error) {
-      if (!(error instanceof RemoteError) || error.status !== 429 || error.retryAfter === undefined) throw error;
-      await systemClock.sleep(1000 * error.retryAfter, signal);
-    }
-  }
+export function askPatiently<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof RemoteError && error.status === 429 && error.retryAfter !== undefined
+      ? 1_000 * error.retryAfter
+      : undefined;
+  return retry(ask, { attempts: PATIENT_ATTEMPTS, delayAfter, signal });
 }

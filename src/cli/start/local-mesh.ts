@@ -16,6 +16,7 @@ import { hasDataFolder, openDataFolder } from "../../runtime/data-folder.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { type MeshFile, fingerprintOf } from "../../runtime/mesh-file.js";
 import { LIGHT_KDF } from "../../runtime/sealed-file.js";
+import { retry } from "../../runtime/retry.js";
 import { quorumOf } from "../../statements/quorum.js";
 import {
   SETTINGS_FILE,
@@ -389,15 +390,8 @@ export async function until(
  * Repeats `work`, since members see a new block at slightly different times and may refuse a request that they accept a
  * second later.
  */
-export async function patiently<T>(work: () => Promise<T>): Promise<T> {
-  for (let tries = 0; ; tries++) {
-    try {
-      return await work();
-    } catch (error) {
-      if (tries === 5 || !(error instanceof SwarmkeepError)) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 1_000));
-    }
-  }
+export function patiently<T>(work: () => Promise<T>): Promise<T> {
+  return retry(work, { attempts: 6, delayAfter: (error) => (error instanceof SwarmkeepError ? 1_000 : undefined) });
 }
 
 function stopped(): SwarmkeepError {

@@ -16,8 +16,8 @@ import {
   encodeSignedContent,
   sampleContent,
 } from "../../protocol/shards.js";
-import { systemClock } from "../../runtime/clock.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
+import { retry } from "../../runtime/retry.js";
 import { holdersOf } from "../../shards/placement.js";
 import { statementDigest } from "../../statements/eip712.js";
 import type { MeshLedger } from "../ledger.js";
@@ -143,16 +143,12 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
 }
 
 /** Repeats a request after the time that an overloaded holder asks for. */
-async function patiently<T>(ask: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await ask();
-    } catch (error) {
-      const wait = error instanceof RemoteError ? error.retryAfter : undefined;
-      if (wait === undefined || attempt === ATTEMPTS) throw error;
-      await systemClock.sleep(1_000 * Math.min(wait, MAXIMUM_WAIT_SECONDS));
-    }
-  }
+function patiently<T>(ask: () => Promise<T>): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof RemoteError && error.retryAfter !== undefined
+      ? 1_000 * Math.min(error.retryAfter, MAXIMUM_WAIT_SECONDS)
+      : undefined;
+  return retry(ask, { attempts: ATTEMPTS, delayAfter });
 }
 
 function* portions(rows: readonly ShardRow[]): Generator<ShardRow[]> {
