@@ -20,7 +20,7 @@ export type Deployer = (connection: Connection) => Connection["ethers"]["deployC
 const LINK = /__\$\w{34}\$__/g;
 
 function deployerOf(release: number): Deployer {
-  const file = new URL(`fixtures/release-${release}.json.br`, import.meta.url);
+  const file = new URL(`../../deploy/released/release-${release}.json.br`, import.meta.url);
   // Bytecode by contract name. Places of linked libraries have the compiler's mark.
   const { bytecode } = JSON.parse(brotliDecompressSync(readFileSync(file)).toString()) as {
     readonly commit: string;

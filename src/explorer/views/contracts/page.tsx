@@ -24,11 +24,13 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
 /** @param compared undefined until the node has answered */
 function columnsWith(compared: ComparedContracts | undefined): readonly Column<ContractLine>[] {
   const source = ({ name }: ContractLine): JSX.Element => {
-    const isSame = compared?.items.find((one) => one.name === name)?.isSame;
+    const { isSame, earlierRelease } = compared?.items.find((one) => one.name === name) ?? {};
     return (
       <a href={`/contracts/${name}?tab=source`}>
         {isSame === undefined ? (
           "compare"
+        ) : earlierRelease !== undefined ? (
+          <Badge tone="good">release {earlierRelease}</Badge>
         ) : (
           <Badge tone={isSame ? "good" : "warning"}>{isSame ? "matches" : "differs"}</Badge>
         )}
@@ -52,7 +54,8 @@ function All(): JSX.Element {
       <Title>Contracts</Title>
       <p class="lead">
         These contracts contain the mesh's state. They have no owner and cannot be changed. The source matches if the
-        deployed code is compiled from the sources of this explorer.
+        deployed code is compiled from the sources of this explorer. Code of an earlier release has that release's
+        number.
       </p>
       <Loaded of={list} what="the contracts">
         {({ items }) => (
@@ -136,7 +139,7 @@ function Source({ name }: { name: string }): JSX.Element {
   return (
     <Card title="Source">
       <Loaded of={source} what="the sources">
-        {({ isSame, files }) =>
+        {({ isSame, earlierRelease, files }) =>
           isSame ? (
             <>
               <p class="answer">
@@ -158,11 +161,16 @@ function Source({ name }: { name: string }): JSX.Element {
                 </details>
               ))}
             </>
+          ) : earlierRelease !== undefined ? (
+            <p class="answer">
+              <Badge tone="good">release {earlierRelease}</Badge> The deployed code is that of an earlier release of
+              Swarmkeep's contracts. To see its sources, run the explorer of the version that deployed it.
+            </p>
           ) : (
             <p class="answer">
               <Badge tone="warning">does not match</Badge> The deployed code is not compiled from the sources of this
-              explorer: it belongs to another version of Swarmkeep, or to another program. To see its sources, run the
-              explorer of the version that deployed it.
+              explorer, nor is it that of an earlier release: it belongs to another version of Swarmkeep, or to another
+              program.
             </p>
           )
         }

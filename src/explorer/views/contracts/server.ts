@@ -15,9 +15,10 @@ import { words } from "../../purposes.js";
 import { type Parameter as Definition, oneOf } from "../../parameters.js";
 import { type Query, badParameter, notFound } from "../../query.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { isCompiledHere, sourcesOf } from "./sources.js";
+import { earlierReleaseOf, isCompiledHere, sourcesOf } from "./sources.js";
 import { expectationOf } from "./types.js";
 import {
+  type ComparedCode,
   type ComparedContracts,
   type ContractDetail,
   type ContractLine,
@@ -166,15 +167,18 @@ async function read(context: ViewContext, query: Query): Promise<ReadAnswer> {
   }
 }
 
-async function isSameCode({ endpoint, addresses }: ViewContext, name: AnyContractName): Promise<boolean> {
+async function compared({ endpoint, addresses }: ViewContext, name: AnyContractName): Promise<ComparedCode> {
   const codeAt = async (place: string): Promise<string> =>
     String(await endpoint.send("eth_getCode", [place, "latest"]));
-  return isCompiledHere(name, addresses[name] as string, codeAt);
+  const address = addresses[name] as string;
+  if (await isCompiledHere(name, address, codeAt)) return { isSame: true };
+  const earlierRelease = await earlierReleaseOf(name, address, codeAt);
+  return earlierRelease === undefined ? { isSame: false } : { isSame: false, earlierRelease };
 }
 
 async function sourceOf(context: ViewContext, name: AnyContractName): Promise<ContractSource> {
-  const isSame = await isSameCode(context, name);
-  return { address: context.addresses[name] as string, isSame, files: isSame ? await sourcesOf(name) : [] };
+  const code = await compared(context, name);
+  return { address: context.addresses[name] as string, ...code, files: code.isSame ? await sourcesOf(name) : [] };
 }
 
 export const view: ViewServer = {
@@ -194,7 +198,7 @@ export const view: ViewServer = {
       answer: async (context): Promise<ComparedContracts> => ({
         items: await inParallel(presentIn(context), PARALLEL, async (name) => ({
           name,
-          isSame: await isSameCode(context, name),
+          ...(await compared(context, name)),
         })),
       }),
     },

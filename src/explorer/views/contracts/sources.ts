@@ -7,8 +7,10 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { posix } from "node:path";
+import { brotliDecompressSync } from "node:zlib";
 
 import type { AnyContractName } from "../../../ledger/contracts.js";
+import { NEWEST_RELEASE } from "../../../ledger/release.js";
 import type { SourceFile } from "./view.js";
 import { PACKAGE_FOLDER } from "../../../runtime/package-folder.js";
 
@@ -33,6 +35,15 @@ const TITLES: Readonly<Record<AnyContractName, string>> = {
 
 /** The constructor of the ceremony creates them, from code that was compiled with the settings of the ceremony. */
 const COMPILED_IN: Partial<Record<AnyContractName, string>> = { generations: "KeyCeremony", recovery: "KeyCeremony" };
+
+/** The code of earlier releases has these only within that of the contract which creates them. */
+const CREATED_BY: Partial<Record<AnyContractName, string>> = {
+  ...COMPILED_IN,
+  shards: "FleetRegistry",
+  measurement: "Rotation",
+  reputation: "Rotation",
+  rewards: "Rotation",
+};
 
 /** Undefined if the package was installed without its contracts. */
 const ROOT = existsSync(new URL("deploy/compiled/sources.json", PACKAGE_FOLDER)) ? PACKAGE_FOLDER : undefined;
@@ -88,23 +99,48 @@ export function compareCode(compiled: string, code: string): ReadonlyMap<number,
   return libraries;
 }
 
-/** Whether a contract and its libraries have the compiled code. @param codeAt reads the code at an address */
-export async function isCompiledHere(
+/** Reads the code at an address. */
+type CodeAt = (address: string) => Promise<string>;
+
+/** Whether a contract and its libraries have the compiled code. */
+export async function isCompiledHere(name: AnyContractName, address: string, codeAt: CodeAt): Promise<boolean> {
+  return ROOT !== undefined && hasCode(COMPILED_IN[name] ?? TITLES[name], address, codeAt);
+}
+
+/** Returns the earlier release whose code a contract and its libraries have, if there is one. */
+export async function earlierReleaseOf(
   name: AnyContractName,
   address: string,
-  codeAt: (address: string) => Promise<string>,
+  codeAt: CodeAt,
+): Promise<number | undefined> {
+  if (ROOT === undefined) return undefined;
+  for (let release = NEWEST_RELEASE - 1; release > 0; release--) {
+    const packed = await readFile(new URL(`deploy/released/release-${release}.json.br`, ROOT));
+    const { bytecode } = JSON.parse(brotliDecompressSync(packed).toString()) as { bytecode: Record<string, string> };
+    if (await hasCode(CREATED_BY[name] ?? TITLES[name], address, codeAt, bytecode)) return release;
+  }
+  return undefined;
+}
+
+/** @param released the code of an earlier release by title, in place of the compiled one. It links the same libraries */
+async function hasCode(
+  title: string,
+  address: string,
+  codeAt: CodeAt,
+  released?: Readonly<Record<string, string>>,
 ): Promise<boolean> {
-  const isSame = async (title: string, place: string): Promise<boolean> => {
-    const { bytecode, linkReferences } = await readJson<Artifact>(`deploy/compiled/${title}.json`);
-    const linked = compareCode(bytecode, await codeAt(place));
-    if (linked === undefined) return false;
-    for (const [library, references] of Object.values(linkReferences).flatMap((one) => Object.entries(one))) {
-      const addresses = new Set(references.flatMap(({ start }) => linked.get(start) ?? []));
-      for (const one of addresses) if (!(await isSame(library, one))) return false;
-    }
-    return true;
-  };
-  return ROOT !== undefined && isSame(COMPILED_IN[name] ?? TITLES[name], address);
+  const { bytecode, linkReferences } = await readJson<Artifact>(`deploy/compiled/${title}.json`);
+  const made = released === undefined ? bytecode : released[title];
+  const linked = made === undefined ? undefined : compareCode(made, await codeAt(address));
+  if (made === undefined || linked === undefined) return false;
+  const markAt = (code: string, start: number): string => code.slice(2 + BYTE * start).slice(0, ADDRESS.length);
+  for (const [library, [first]] of Object.values(linkReferences).flatMap((one) => Object.entries(one))) {
+    // The compiler's mark for a library is a hash of its name, and so the same in all releases.
+    const mark = markAt(bytecode, first?.start ?? 0);
+    const addresses = new Set([...linked].flatMap(([start, one]) => (markAt(made, start) === mark ? one : [])));
+    for (const one of addresses) if (!(await hasCode(library, one, codeAt, released))) return false;
+  }
+  return true;
 }
 
 /** The file of a contract, and all that it imports. Files that were changed since the compilation have no text. */

@@ -18,9 +18,16 @@ export interface ContractLine {
   readonly events: number;
 }
 
+export interface ComparedCode {
+  /** Whether the deployed code is compiled from the sources of this explorer. */
+  readonly isSame: boolean;
+  /** Otherwise the earlier release of the contracts that has this code, if there is one. */
+  readonly earlierRelease?: number;
+}
+
 /** Whether the code of each contract is compiled from the sources of this explorer. */
 export interface ComparedContracts {
-  readonly items: readonly { readonly name: string; readonly isSame: boolean }[];
+  readonly items: readonly (ComparedCode & { readonly name: string })[];
 }
 
 export interface Parameter {
@@ -52,10 +59,8 @@ export interface SourceFile {
   readonly problem?: "changed" | "not installed";
 }
 
-export interface ContractSource {
+export interface ContractSource extends ComparedCode {
   readonly address: string;
-  /** Whether the deployed code is that of these sources. */
-  readonly isSame: boolean;
   /** The contract's own file first; empty if the code differs. */
   readonly files: readonly SourceFile[];
 }
