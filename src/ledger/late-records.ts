@@ -136,7 +136,9 @@ export class LateRecords {
 
   async #wordCalls(look: Look): Promise<readonly LateCall[]> {
     const [former, next] = [this.#former.revocations, this.#next.revocations];
-    if (look.isMoved && !(await this.#hasSameKeys())) this.#words.clear();
+    const isClosed = look.isMoved && !(await this.#hasSameKeys());
+    // Holds that are lost are still reported: only their registrar can have made them.
+    if (isClosed && look.copiesLate) this.#words.clear();
     const { end } = await next.adoption();
     const stale = await keepStale(this.#words, async (word) => {
       // Later words are of devices that are not copied.
@@ -149,11 +151,12 @@ export class LateRecords {
       ]);
       const holds = held & ~heldHere;
       if (!look.isMoved || look.copiesLate) return ((revoked & ~revokedHere) | holds) !== 0n;
-      const devices = devicesOf(word, holds & ~(revoked | revokedHere | (this.#released.get(word) ?? 0n)));
+      const missing = isClosed ? 0n : revoked & ~revokedHere;
+      const devices = devicesOf(word, holds & ~(missing | revokedHere | (this.#released.get(word) ?? 0n)));
       if (devices.length > 0) {
         look.lost.push(`holds were not copied: their registrar runs \`revoke --hold --index ${devices.join(" ")}\``);
       }
-      return (revoked & ~revokedHere) !== 0n;
+      return missing !== 0n;
     });
     const runs: { readonly first: number; count: number }[] = [];
     for (const word of stale.toSorted((a, b) => a - b)) {

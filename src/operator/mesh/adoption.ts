@@ -61,9 +61,11 @@ export interface LateCopy {
 
 /** Copies the records that differ, before or after the move. @throws LedgerError */
 export async function adoptLate({ late, sender, say }: Adoption): Promise<LateCopy> {
-  const { calls, lost } = await late.differences();
+  const { isMoved, calls, lost } = await late.differences();
   let words = 0;
   for (const { kind, count, ...call } of calls) {
+    // One transaction of a registrar causes any number of these: they would delay the move, and age the other copies.
+    if (kind === "uncopied" && !isMoved) continue;
     await sender.send(call);
     say(REPORTS[kind](count));
     if (kind === "revocations") words += count;

@@ -4,7 +4,7 @@
  */
 import type { Provider } from "ethers";
 
-import { LateRecords } from "../../ledger/late-records.js";
+import { type LateCall, LateRecords } from "../../ledger/late-records.js";
 import type { MeshAddresses } from "../../ledger/contracts.js";
 import type { Projection } from "../../ledger/projection.js";
 import type { TransactionSender } from "../../ledger/sender.js";
@@ -15,10 +15,16 @@ import type { BlockPosition } from "../chain/repeated-sender.js";
 /** Ledger time between the turns of two members: enough for the first one's transactions. */
 export const COPY_TURN_SECONDS = 60;
 /**
- * Gas after which this process copies no more before the move, and as much after it: registrars can cause changes
- * without end.
+ * Gas after which this process copies no more records of a kind before the move, and as much after it: registrars can
+ * cause changes without end. By kind, since one cheap transaction registers any number of devices too late.
  */
 const GAS_LIMIT = 50_000_000n;
+const RECORDS: Readonly<Record<LateCall["kind"], string>> = {
+  candidates: "copies of candidates",
+  revocations: "copies of revocations and holds",
+  uncopied: "revocations of devices that were registered too late",
+  maps: "copies of shard maps",
+};
 
 export interface LateCopyingOptions {
   readonly projection: Projection;
@@ -36,7 +42,7 @@ export class LateCopying {
   readonly #options: LateCopyingOptions;
   readonly #records: LateRecords;
   readonly #turns = new Turns(COPY_TURN_SECONDS);
-  readonly #spent = { before: 0n, after: 0n };
+  readonly #spent = new Map<string, bigint>();
   readonly #warned = new Set<string>();
 
   constructor(options: LateCopyingOptions) {
@@ -51,17 +57,21 @@ export class LateCopying {
     if (turn === undefined) return;
     const { isMoved, calls, lost } = await this.#records.differences(finalised.number);
     for (const text of lost) this.#warnOnce(`lost by the move: ${text}`);
-    if (calls.length === 0) return this.#turns.rest();
+    const budgetOf = ({ kind }: LateCall): string => `${RECORDS[kind]} ${isMoved ? "after" : "before"} the move`;
+    const isAffordable = (call: LateCall): boolean => {
+      if ((this.#spent.get(budgetOf(call)) ?? 0n) < gasLimit) return true;
+      this.#warnOnce(
+        `the limit of ${gasLimit} gas for ${budgetOf(call)} is reached: \`swarmkeep mesh migrate\` copies the rest`,
+      );
+      return false;
+    };
+    if (!calls.some(isAffordable)) return this.#turns.rest();
     if (!this.#turns.hasCome("copy", turn, finalised.timestamp)) return;
-    const stage = isMoved ? "after" : "before";
-    for (const { to, data, action } of calls) {
-      if (this.#spent[stage] >= gasLimit) {
-        return this.#warnOnce(
-          `the limit of ${gasLimit} gas for copies ${stage} the move is reached: \`swarmkeep mesh migrate\` copies the rest`,
-        );
-      }
+    for (const call of calls) {
+      if (!isAffordable(call)) continue;
+      const { to, data, action } = call;
       const { transactionHash, gasUsed } = await sender.send({ to, data, action });
-      this.#spent[stage] += gasUsed;
+      this.#spent.set(budgetOf(call), (this.#spent.get(budgetOf(call)) ?? 0n) + gasUsed);
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     }
     this.#turns.rest();

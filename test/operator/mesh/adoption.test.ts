@@ -97,6 +97,7 @@ describe("the records of a mesh that moves", () => {
     const validFrom = BigInt(await from.on.networkHelpers.time.latest());
     await from.shards.connect(from.registrar).rotate(3, mapOf({ validFrom, validUntil: validFrom + DAY }), HOLDERS);
     await adoptAll(adoption);
+    await takeOver();
     expect([await next.revocations.isRevoked(1_323), await next.revocations.isRevoked(1_324)]).to.deep.equal([
       true,
       false,
@@ -149,6 +150,18 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
     expect((await adoptLate(again)).lost).to.deep.equal(lost.slice(0, 1));
   });
 
+  it("are reported also after the group keys were replaced", async () => {
+    await adoptAll(adoption);
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
+    await takeOver();
+    await next.ceremony.install(officeOf(next, 3n, 2n, ROOT_SECRET));
+    // Whoever has the former keys can sign this: it is not copied, and hides no hold.
+    await revoke(from, [0], [0b11n << 5n]);
+    const { words, lost } = await adoptLate(adoption);
+    expect(words).to.equal(0);
+    expect(lost.join()).to.contain("`revoke --hold --index 5`");
+  });
+
   it("are complete for a move once a handover has replaced the members that exit", async () => {
     for (const i of [0, 1]) await from.registry.connect(from.members[i]).exit();
     await adoptAll(adoption);
@@ -177,6 +190,17 @@ describe("mesh migrate", () => {
     await from.shards.connect(from.registrar).invalidate(1, 0, 3);
     expect(await migrate().catch((error: unknown) => error)).to.have.property("code", "nothing-to-migrate");
     expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
+  });
+
+  it("revokes a large batch that was registered too late only after the move, so that it delays nothing", async () => {
+    await adoptAll(adoption);
+    await from.fleets.connect(from.registrar).appendBatch(1, word(13), 1_024, 70 * 256);
+    for (const i of [0, 1, 2, 3]) await register(next, i);
+    await migrate();
+    const blockTag = (await next.groupKeys.move()).blockNumber;
+    const last = 1_024 + 70 * 256 - 1;
+    expect(await next.revocations.isRevoked(last, { blockTag })).to.equal(false);
+    expect(await next.revocations.isRevoked(last)).to.equal(true);
   });
 
   it("has no successor named while too few members would count there", async () => {

@@ -2,6 +2,7 @@
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
+import type { CeremonyKind } from "../../../src/crypto/transcript.js";
 import type { Endpoint } from "../../../src/ledger/endpoint.js";
 import { MeshHistory } from "../../../src/ledger/mesh-history.js";
 import { MeshReader } from "../../../src/ledger/mesh-reader.js";
@@ -11,10 +12,13 @@ import { TransactionSender } from "../../../src/ledger/sender.js";
 import { LedgerSource } from "../../../src/ledger/source.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/net/tls-identity.js";
 import { blstBls } from "../../../src/runtime/blst.js";
+import { systemClock } from "../../../src/runtime/clock.js";
 import { type Logger, silentLogger } from "../../../src/runtime/log.js";
 import type { RepeatedCall, RepeatedSender } from "../../../src/validator/chain/repeated-sender.js";
+import type { Replayed } from "../../../src/validator/committee/ceremony-archive.js";
+import { type CeremonyOptions, CeremonyRunner } from "../../../src/validator/committee/ceremony.js";
 import { COPY_TURN_SECONDS, LateCopying } from "../../../src/validator/committee/late-copying.js";
-import { PAUSE_SECONDS, declinesSeat } from "../../../src/validator/committee/move-pause.js";
+import { PAUSE_SECONDS } from "../../../src/validator/committee/move-pause.js";
 import { MoveWatch, type MoveWatchOptions } from "../../../src/validator/committee/move-watch.js";
 import { RotationRunner } from "../../../src/validator/committee/rotation.js";
 import { type MeshContext, meshContext } from "../../../src/validator/mesh-context.js";
@@ -153,6 +157,20 @@ describe("a validator of a mesh that moves", () => {
     expect(await next.revocations.held(0)).to.equal(0b1100100n);
   });
 
+  it("still copies holds after one large batch has used up the gas for devices that were registered too late", async () => {
+    await follow();
+    const { addresses: former, places } = context;
+    const options = { former, next: places.next?.addresses ?? former, from: 0, gasLimit: 1n };
+    const copying = new LateCopying({ ...(await optionsOf(FIRST)), ...options });
+    await from.fleets.connect(from.registrar).appendBatch(1, word(13), 1_024, 600 * 256);
+    await copying.step(await follow());
+    expect((await next.revocations.uncopied()).next).to.equal(1_024 + 256 * 256);
+    await hold(5n);
+    await copying.step(await follow());
+    expect(await next.revocations.isRevoked(5)).to.equal(true);
+    expect(warnings).to.have.length(1);
+  });
+
   it("registers in spite of its exit only if it has a seat, and exits there after the move", async () => {
     for (const i of [0, 4]) await from.registry.connect(from.members[i]).exit();
     const watches = await Promise.all([0, 1, 4].map(watchOf));
@@ -182,6 +200,27 @@ describe("a validator of a mesh that moves", () => {
   });
 
   describe("pauses", () => {
+    /** Returns whether a member sends its acceptance when the engine of a ceremony asks for it. */
+    async function accepts(kind: CeremonyKind, block: FinalisedBlock): Promise<boolean> {
+      const invited = Object.assign(new Projection(), { successorNamedIn: projection.successorNamedIn });
+      invited.ceremonies.set(9n, []);
+      const runner = new CeremonyRunner({
+        ...(await optionsOf(FIRST)),
+        signingStatus: new SigningStatus(invited),
+        source,
+        clock: systemClock,
+        log: silentLogger,
+        isAttested: () => true,
+      } as unknown as CeremonyOptions);
+      const effects = [{ name: "accept", ceremony: 9n, attempt: 1, seat: 1, key: new Uint8Array(128) }];
+      const member = { view: { kind, attempt: 1, deadline: block.timestamp + 60 }, step: () => ({ effects }) };
+      runner.archive.replayed = async (id) => ({ id, member }) as unknown as Replayed;
+      const sent: RepeatedCall[] = [];
+      runner.calls.send = (call) => void sent.push(call);
+      await runner.advance(block);
+      return sent.some(({ action }) => action === "accept the seat");
+    }
+
     /** Returns what a member does this long after the naming, in an epoch that is over. */
     async function after(seconds: number): Promise<{ rotates: boolean; handover: boolean; newKeys: boolean }> {
       const named = await source.block(projection.successorNamedIn ?? 0);
@@ -193,8 +232,8 @@ describe("a validator of a mesh that moves", () => {
       await new RotationRunner({ ...options, ...rest, calls: calls as unknown as RepeatedSender }).advance(block);
       return {
         rotates: sent.length > 0,
-        handover: !(await declinesSeat(options, block, true)),
-        newKeys: !(await declinesSeat(options, block, false)),
+        handover: await accepts("resharing", block),
+        newKeys: await accepts("generation", block),
       };
     }
 
