@@ -12,6 +12,7 @@
  * trust.cbor        observations of custodians (trust-book.ts)
  * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
  * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
+ * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
  * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
  * ```
  *
@@ -200,9 +201,11 @@ export async function openKeys(path: string, passphrase: string): Promise<KeyFol
   }
 }
 
+export const MAXIMUM_NAME_LENGTH = 64;
+
 /** Returns the name if a key can have it. @throws SwarmkeepError `bad-key-name` */
 export function checkedName(name: string): string {
-  if (/^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/.test(name)) return name;
+  if (name.length <= MAXIMUM_NAME_LENGTH && /^[A-Za-z0-9][A-Za-z0-9._@-]*$/.test(name)) return name;
   throw new SwarmkeepError(`${JSON.stringify(name.slice(0, 80))} is not a valid name for a key`, {
     kind: "usage",
     code: "bad-key-name",

@@ -4,23 +4,29 @@
  */
 import type { KeyRecord } from "../../../custody/record.js";
 import { type Slot, roleOf, slotOf } from "../../../custody/subkeys.js";
-import type { KeyFolder } from "../key-folder.js";
+import { type KeyFolder, MAXIMUM_NAME_LENGTH } from "../key-folder.js";
 
 export interface Subkey extends Slot {
   readonly name: string;
   readonly record: KeyRecord;
 }
 
-const SUFFIX = /^(?:@([2-9]|[1-9][0-9]{1,4}))?(@mac)?(?:@[b-z])?$/;
+const SUFFIX = /^(?:@([2-9]|[1-9][0-9]{1,4}))?(@mac)?(?:@[b-z][0-9]{0,3})?$/;
+/** More than a customer has keys at a custodian: a thief of the client could otherwise crowd a version out of a handover. */
+const SUBKEYS_IN_SLOT = 25_000;
 
 export function slotName(name: string, { version, isMac }: Slot): string {
   return `${name}${version === 1 ? "" : `@${version}`}${isMac ? "@mac" : ""}`;
 }
 
-/** The first name for a slot that is not taken; undefined if it has 26 subkeys. */
+/** The first name for a slot that is not taken; undefined if that is too long for a key. */
 export function freeSlotName(name: string, slot: Slot, taken: ReadonlySet<string>): string | undefined {
-  const suffixes = ["", ...Array.from("bcdefghijklmnopqrstuvwxyz", (letter) => `@${letter}`)];
-  return suffixes.map((suffix) => slotName(name, slot) + suffix).find((one) => !taken.has(one));
+  const letters = "bcdefghijklmnopqrstuvwxyz";
+  let free = slotName(name, slot);
+  for (let i = 0; taken.has(free) && i < SUBKEYS_IN_SLOT; i++) {
+    free = `${slotName(name, slot)}@${letters[i % letters.length]}${Math.floor(i / letters.length) || ""}`;
+  }
+  return taken.has(free) || free.length > MAXIMUM_NAME_LENGTH ? undefined : free;
 }
 
 /** The names that subkeys of a key could have, the oldest version first. */

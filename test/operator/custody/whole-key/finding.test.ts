@@ -61,6 +61,13 @@ describe("the subkeys of a key", function () {
     expect(await stranger.custodians.subkeys(main.plan.custodians[0] as Target, main.plan.keyId)).to.deep.equal([]);
   });
 
+  it("are all found although a thief has crowded one slot", async () => {
+    const main = await create("crowded");
+    for (let i = 0; i < 28; i++) await plant(main, 2, servers);
+    await findSubkeys(client, "crowded", main);
+    expect(await versionsOf("crowded")).to.deep.equal(Array.from({ length: 28 }, () => 2));
+  });
+
   it("are neither hidden nor invented by one custodian, and do not take the last number", async () => {
     const main = await create("lied");
     await plant(main, 2, servers.slice(1));
