@@ -7,6 +7,7 @@ import { type KeyAccess, type NewKey, createKey, isCustomerOf, usableRecord } fr
 import { expectKept, presentKeys, releaseName } from "../deleted-keys.js";
 import { addCodes, addVersion } from "../whole-key/adding.js";
 import { findSubkeys } from "../whole-key/finding.js";
+import { isInferred } from "../whole-key/inferred.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../whole-key/names.js";
 import { TransitError, shortened } from "./values.js";
 
@@ -95,19 +96,28 @@ export class TransitKeys {
 
   /**
    * The version to which new data can be encrypted.
-   * @throws SwarmkeepError `key-deleted`; TransitError as `version`, and for a version that a previous customer still has
+   * @throws SwarmkeepError `key-deleted`; TransitError as `version` and `expectChecked`, and for a version that a previous customer still has
    */
   async recipient(key: TransitKey, version: number): Promise<KeyRecord> {
     const record = await this.version(key, version, "key_version");
     await expectKept(this.access, key.name, key.main);
     if (version === 1) return record;
     await expectKept(this.access, slotName(key.name, { version, isMac: false }), record);
-    if (equalBytes(record.plan.customer, key.main.plan.customer)) return record;
+    if (equalBytes(record.plan.customer, key.main.plan.customer)) return this.expectChecked(key, version, record);
     const customerOf = async (known: KeyRecord): Promise<Uint8Array> =>
       ((await this.access.folder.successorOf?.(known)) ?? known).plan.customer;
-    if (equalBytes(await customerOf(record), await customerOf(key.main))) return record;
+    if (equalBytes(await customerOf(record), await customerOf(key.main)))
+      return this.expectChecked(key, version, record);
     throw new TransitError(
       `version ${version} has another customer than the key: complete \`swarmkeep keys rotate ${key.name} --customer\``,
+    );
+  }
+
+  /** Returns a version's custody key if new data may rely on it. @throws TransitError for one that may be a thief's */
+  async expectChecked({ name }: TransitKey, version: number, record: KeyRecord): Promise<KeyRecord> {
+    if (!(await isInferred(this.access.folder, record))) return record;
+    throw new TransitError(
+      `version ${version} was only inferred from a recovery file: use a later one, which \`keys/${name}/rotate\` adds`,
     );
   }
 
@@ -131,9 +141,9 @@ export class TransitKeys {
     const others = (await subkeysIn(this.access.folder, name)).filter(
       (one) => one.isMac === isMac && one.name !== slotName(name, { version, isMac }),
     );
-    const isInferred = ({ plan }: KeyRecord): boolean => roleOf(plan.keyId) === "unmarked" && plan.version > 1;
+    const isRefreshed = ({ plan }: KeyRecord): boolean => roleOf(plan.keyId) === "unmarked" && plan.version > 1;
     return others
-      .filter((one) => one.version === version || isInferred(one.record))
+      .filter((one) => one.version === version || isRefreshed(one.record))
       .toSorted((a, b) => Math.abs(a.version - version) - Math.abs(b.version - version))
       .map(({ record }) => record);
   }

@@ -60,6 +60,11 @@ function requestedVersion({ key }: Operation, fields: Fields): number {
   return integerOf(fields, "key_version", 0) || key.latest;
 }
 
+/** A request can name an inferred version, since programs look data up by codes of the version that they have stored. */
+async function signerFor({ keys, key }: Operation, fields: Fields, record: KeyRecord): Promise<KeyRecord> {
+  return integerOf(fields, "key_version", 0) === 0 ? keys.expectChecked(key, key.latest, record) : record;
+}
+
 /** Returns the first result of a version's custody key, or else of its alternatives. */
 async function firstResult<T>(
   record: KeyRecord,
@@ -153,7 +158,7 @@ const sign: Perform = async (operation, fields) => {
   }
   if (isSet(fields, "prehashed")) throw new TransitError("prehashed input is not supported");
   const version = requestedVersion(operation, fields);
-  const record = await keys.version(key, version, "key_version");
+  const record = await signerFor(operation, fields, await keys.version(key, version, "key_version"));
   const bytes = await signMessage(keys.access.custodians, record, input, signal);
   return { signature: formatVersioned({ version, bytes }), key_version: version };
 };
@@ -180,7 +185,8 @@ const hmac: Perform = async (operation, fields) => {
   const input = inputOf(fields, "missing input for HMAC");
   const version = requestedVersion(operation, fields);
   const codeBy = codeMaker(operation, fields, input);
-  const bytes = await codeBy(await operation.keys.macKey(operation.key, version));
+  const record = await operation.keys.macKey(operation.key, version);
+  const bytes = await codeBy(await signerFor(operation, fields, record));
   return { hmac: formatVersioned({ version, bytes }) };
 };
 

@@ -6,6 +6,7 @@ import { MAXIMUM_TRANSIT_VERSION, type Slot, subkeyId, termsForSlot } from "../.
 import { SwarmkeepError } from "../../../runtime/errors.js";
 import { notCustomer } from "../changes.js";
 import { type KeyAccess, createKey, isCustomerOf, newestRecord } from "../custody-keys.js";
+import { hasInferredKey } from "./inferred.js";
 import { slotName, subkeysIn } from "./names.js";
 
 /**
@@ -15,7 +16,8 @@ import { slotName, subkeysIn } from "./names.js";
 export async function addVersion(access: KeyAccess, name: string): Promise<void> {
   const main = await newestRecord(access, name);
   if (!isCustomerOf(access, main)) throw notCustomer("add a version");
-  const version = ((await subkeysIn(access.folder, name)).findLast(({ isMac }) => !isMac)?.version ?? 1) + 1;
+  let version = ((await subkeysIn(access.folder, name)).findLast(({ isMac }) => !isMac)?.version ?? 1) + 1;
+  while (await hasInferredKey(access.folder, name, version)) version++;
   if (version > MAXIMUM_TRANSIT_VERSION) {
     throw new SwarmkeepError(`the key ${name} has ${MAXIMUM_TRANSIT_VERSION} versions, and can have no more`, {
       kind: "refused",

@@ -7,6 +7,7 @@ import { type KeyRecord, recordDigest } from "../../../custody/record.js";
 import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../../custody/subkeys.js";
 import type { KeyAccess } from "../custody-keys.js";
 import type { RecoveryFile, RecoveryFiles } from "../recovery-files.js";
+import { noteInferred } from "./inferred.js";
 import { freeSlotName, subkeysIn } from "./names.js";
 
 /** Versions that may be missing before one. A thief of the client could otherwise take the last number, and so end all rotations. */
@@ -53,6 +54,7 @@ export async function findSubkeys(
     for (const { record, ...slot } of await missing()) {
       const free = freeSlotName(name, slot, taken);
       if (free === undefined) continue;
+      if (record !== codes && roleOf(record.plan.keyId) === "unmarked") await noteInferred(folder, record);
       await folder.write(free, { record, pending: undefined, unfinished: undefined });
       taken.add(free);
     }

@@ -17,6 +17,7 @@ import { deletionState, noteDeletion } from "../deleted-keys.js";
 import type { RecoveryFiles } from "../recovery-files.js";
 import { addVersion } from "./adding.js";
 import { findSubkeys } from "./finding.js";
+import { hasInferredKey } from "./inferred.js";
 import { type Subkey, subkeysIn } from "./names.js";
 import { rotationTowards } from "./terms.js";
 
@@ -177,8 +178,12 @@ export class WholeKey {
 
   /** No custodian has checked who dealt an unmarked version, so new data must not go to one after a handover. */
   async #leaveUnmarked(): Promise<void> {
-    const latest = (await subkeysIn(this.#access.folder, this.name)).findLast(({ isMac }) => !isMac);
-    if (latest === undefined || roleOf(latest.record.plan.keyId) !== "unmarked") return;
+    const { folder } = this.#access;
+    const subkeys = await subkeysIn(folder, this.name);
+    const latest = subkeys.findLast(({ isMac }) => !isMac);
+    if (subkeys.length === 0) return;
+    const isUnmarked = latest !== undefined && roleOf(latest.record.plan.keyId) === "unmarked";
+    if (!isUnmarked && !(await hasInferredKey(folder, this.name, latest?.version ?? 1))) return;
     await addVersion(this.#access, this.name).catch((error: unknown) => {
       throw about(`${this.name} is handed over, and still needs a new version`, error);
     });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { type Slot, subkeyId } from "../../../../src/custody/subkeys.js";
+import { type Slot, roleOf, subkeyId } from "../../../../src/custody/subkeys.js";
 import {
   type KeyAccess,
   type NewKey,
@@ -276,6 +276,33 @@ describe("a transit key as one key", function () {
         expect(await refusal(app.post("verify/old", { input: PLAINTEXT, hmac }))).to.contain("(custody-version)");
       }
       expect(await nextApp.encrypt("old"), "a version that custodians have checked").to.include({ key_version: 4 });
+    });
+
+    it("protects nothing new with keys that a thief has passed off as versions", async () => {
+      await stored("planted", 1);
+      const { policy } = (await storedRecord(owner.folder, "planted")).plan;
+      // So many keys for codes that one takes the place of the next version's.
+      for (const [i, kind] of (["x25519", "prf", "prf", "prf"] as const).entries()) {
+        await createKey(owner, `of-thief-${i}`, { ...terms(), kind, policy, keyId: new Uint8Array(randomBytes(16)) });
+      }
+      for (const number of [1, 2]) await approveHandover("planted", number);
+      await clock.advance(DELAY);
+      // As if the command had been interrupted before it adds a version.
+      for (const name of await namesOf(next, "planted")) await rotateKey(next, name, handover());
+
+      for (const route of ["encrypt", "datakey/wrapped", "hmac"]) {
+        const answer = nextApp.post(`${route}/planted`, { plaintext: PLAINTEXT, input: PLAINTEXT });
+        expect(await refusal(answer), route).to.contain("version 2 was only inferred");
+      }
+      await whole(next, "planted").rotate(handover());
+      expect(await refusal(nextApp.encrypt("planted", 2))).to.contain("version 2 was only inferred");
+      const encrypted = await nextApp.encrypt("planted");
+      expect(await nextApp.decrypt("planted", encrypted)).to.equal(PLAINTEXT);
+      expect(await nextApp.post("hmac/planted", { input: PLAINTEXT })).to.have.property("hmac");
+      for (const suffix of ["", "@mac"]) {
+        const { plan } = await storedRecord(next.folder, `planted@${String(encrypted["key_version"])}${suffix}`);
+        expect(roleOf(plan.keyId), suffix).to.equal("subkey");
+      }
     });
 
     it("gives its other versions the policy that version 1 has, and is deleted after version 1 was", async () => {
