@@ -4,8 +4,7 @@ import { join } from "node:path";
 
 import { enrolmentAttribute, makeCertificateRequest } from "../certificate/csr-proofs.js";
 import { gatewayPreSharedKey, preSharedKeyIdentity } from "../protocol/pre-shared-key.js";
-import { makeFolder } from "../runtime/atomic-file.js";
-import { writeOutput } from "../runtime/output.js";
+import { makeFolder, writeAtomically } from "../runtime/atomic-file.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { preSharedIdentityKey, softwareIdentity } from "./identity.js";
 import { finalEnrolment } from "./early-delivery.js";
@@ -45,7 +44,7 @@ export async function writeCoapFiles(
   };
   try {
     await makeFolder(folder);
-    for (const [name, content] of Object.entries(files)) await writeOutput(join(folder, name), content);
+    for (const [name, content] of Object.entries(files)) await writeAtomically(join(folder, name), content);
   } finally {
     for (const content of Object.values(files)) content.fill(0);
   }

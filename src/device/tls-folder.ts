@@ -11,8 +11,14 @@
  */
 import { join, resolve } from "node:path";
 
-import { PRIVATE_FILE, PUBLIC_FILE, PUBLIC_FOLDER, makeFolder } from "../runtime/atomic-file.js";
-import { readReplaced, writeOutput } from "../runtime/output.js";
+import {
+  PRIVATE_FILE,
+  PUBLIC_FILE,
+  PUBLIC_FOLDER,
+  makeFolder,
+  readIfPresent,
+  writeAtomically,
+} from "../runtime/atomic-file.js";
 import { type Clock, systemClock } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import type { Agent } from "./agent.js";
@@ -68,9 +74,10 @@ export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSi
   const changed: TlsFileName[] = [];
   for (const [name, mode] of Object.entries(MODES) as [TlsFileName, number][]) {
     const path = join(folder, name);
-    const known = await readReplaced(path, 1 << 27);
+    const known = await readIfPresent(path, 1 << 27);
     if (known !== undefined && Buffer.from(known).toString("utf8") === contents[name]) continue;
-    await writeOutput(path, contents[name], mode);
+    // Replaces a link: the service that reads the folder could otherwise have root write elsewhere.
+    await writeAtomically(path, contents[name], mode);
     changed.push(name);
   }
   return changed;
