@@ -314,8 +314,7 @@ export async function carryOut(
   const pending = await dealKey({ plan, previous }, custodians.coordination(plan, previous), deal);
   const begun = previous === undefined ? (await folder.find(name))?.pending : undefined;
   // With receipts, the ledger may list it.
-  if (begun !== undefined && begun.receipts === undefined)
-    await deleteGivenUp(custodians, begun.record, pending.record, files);
+  if (begun !== undefined && begun.receipts === undefined) await deleteGivenUp(custodians, begun.record, plan, files);
   for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
   await folder.write(name, { record: previous, pending, unfinished: undefined });
   return settledRecord(access, name);

@@ -1,6 +1,7 @@
 /** Creations that were interrupted after some custodians had stored their shares, and that the client begins anew. */
 import { equalBytes } from "../../crypto/bytes.js";
 import type { Target } from "../../custody/mandate.js";
+import type { KeyPlan } from "../../custody/plan.js";
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import { CustodianClient } from "./custodian-client.js";
 import type { RecoveryFile } from "./recovery-files.js";
@@ -8,16 +9,16 @@ import type { RecoveryFile } from "./recovery-files.js";
 /**
  * Requests the deletion of a first version whose public key was never printed, and approves it with the recovery files that the next
  * attempt takes over. It is not repeated: shares that stay are worthless, and take only a place of this customer.
- * @param next the record of the next attempt
+ * @param next the plan of the next attempt
  */
 export async function deleteGivenUp(
   custodians: CustodianClient,
   record: KeyRecord,
-  next: KeyRecord,
+  next: KeyPlan,
   files: readonly RecoveryFile[],
 ): Promise<void> {
   const { keyId, customer, custodians: targets } = record.plan;
-  if (files.length === 0 || equalBytes(keyId, next.plan.keyId)) return;
+  if (files.length === 0 || equalBytes(keyId, next.keyId)) return;
   // A folder from a backup may not know that the key was completed.
   const completed = await Promise.allSettled(targets.map((target) => custodians.newest(target, keyId)));
   if (completed.some((one) => one.status === "fulfilled" && one.value !== undefined)) return;

@@ -236,12 +236,18 @@ describe("custody keys of a client", function () {
     };
     expect(await codeOf(createKey(client, "second", key))).to.equal("custody-silent");
     expect(await codeOf(usableRecord(client.folder, "second"))).to.equal("key-unfinished");
+    const givenUp = (await client.folder.read("second")).pending?.record.plan.keyId as Uint8Array;
     isAway = false;
     const second = await createKey(client, "second", key);
     client.custodians.coordination = coordination;
     const signature = await client.custodians.sign(second, MESSAGE);
     expect(nativeSignatures.verifyEd25519(second.keys.ed25519, MESSAGE, signature)).to.equal(true);
     expect(await codeOf(createKey(client, "second", key))).to.equal("key-exists");
+
+    // The first attempt is deleted where it was stored.
+    await clock.advance(3_600_000);
+    const deleted = await Promise.all(servers.map(async ({ custodian }) => custodian?.deleteDue()));
+    expect(deleted).to.deep.equal(servers.map((_, i) => (i === 0 ? [] : [Buffer.from(givenUp).toString("hex")])));
   });
 
   it("cannot be rotated before custodians have created them", async () => {

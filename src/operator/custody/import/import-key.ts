@@ -12,8 +12,6 @@ import { type KeyPolicy, OPERATION } from "../../../custody/policy.js";
 import { type KeyRecord, recordDigest } from "../../../custody/record.js";
 import { sshLoginMessage, sshSignatureMessage } from "../../../custody/ssh-format.js";
 import { SwarmkeepError } from "../../../runtime/errors.js";
-import { deleteKey } from "../changes.js";
-import { CustodianClient } from "../custodian-client.js";
 import {
   type KeyAccess,
   type NewKey,
@@ -25,7 +23,7 @@ import {
   usableRecord,
 } from "../custody-keys.js";
 import { presentKeys } from "../deleted-keys.js";
-import type { RecoveryFile } from "../recovery-files.js";
+import { deleteGivenUp } from "../given-up.js";
 import { expectSameSettings } from "./same-settings.js";
 import type { SecretKey } from "./secret-key.js";
 
@@ -111,25 +109,12 @@ async function dealOnce(
     // Custodians may have stored shares of it, which another dealing would leave behind.
     const isSame = isSameKey(pending.record.plan, plan);
     if (isSame && (await settledOrGivenUp(access, name)).record !== undefined) return;
-    await giveUp(access, pending.record, files);
+    await deleteGivenUp(access.custodians, pending.record, plan, files);
   }
   await carryOut(access, name, plan, undefined, {
     files,
     deal: (receivers) => dealImported(plan, scalar, receivers, random),
   });
-}
-
-/** Requests the deletion of an unfinished key, with the approval of its recovery files. Some custodians do not have it. */
-async function giveUp(access: KeyAccess, record: KeyRecord, files: readonly RecoveryFile[]): Promise<void> {
-  const digest = recordDigest(record);
-  const subject = { record: digest, action: "delete", user: access.custodians.user, digest } as const;
-  const { custodians, keyId } = record.plan;
-  for (const { identity } of files) {
-    const approver = new CustodianClient(identity);
-    await Promise.allSettled(custodians.map((one) => approver.approve(one, keyId, digest, subject)));
-    approver.close();
-  }
-  await deleteKey(access, record, false).catch(() => undefined);
 }
 
 /**

@@ -149,5 +149,13 @@ describe("the import of a key", function () {
     const [first] = newKey(servers, 2, client.folder.identity.pin).custodians;
     const { deletion } = await custodians.status(first as NonNullable<typeof first>, givenUp);
     expect(deletion).to.be.above(0);
+
+    // A backup of the folder does not know that the import was completed.
+    const inUse = await interrupted("restored", other);
+    const backup = await client.folder.read("restored");
+    await importKey(client, "restored", settings(), other);
+    await client.folder.write("restored", backup);
+    await importKey(client, "restored", settings([1], 1), secret);
+    expect(await custodians.status(first as NonNullable<typeof first>, inUse)).to.include({ deletion: 0 });
   });
 });
