@@ -305,7 +305,8 @@ function tell(context: CommandContext, event: ShardEvent): void {
 }
 
 function describeUnknown({ version, order }: VersionInForce): string {
-  const keys = `the next one gets ${order.oneTimeKeys} one-time keys unless --one-time-keys is given`;
+  const days = (order.retainSeconds ?? DEFAULT_RETAIN_SECONDS) / 86_400;
+  const keys = `the next one gets ${order.oneTimeKeys} one-time keys and ${Number(days.toFixed(2))} days of retention unless --one-time-keys and --retain are given`;
   return `neither this folder nor the holders have all entries of version ${version}, so its holders cannot be checked; ${keys}`;
 }
 

@@ -105,7 +105,10 @@ export interface SealingOptions {
 export interface Retaining {
   /** Retains the keys of the version in force, and erases those whose time is over. */
   retain(inForce: InForce): Promise<void>;
-  /** Retains the keys of the stored shards before these are replaced: earlier releases kept nothing else. */
+  /**
+   * Retains the keys of the stored shards before these are replaced: earlier releases kept nothing else. The caller has
+   * checked the clock against a map.
+   */
   retainStored(root: Uint8Array): Promise<void>;
 }
 
@@ -113,16 +116,15 @@ export function createSealing(options: SealingOptions): DeviceSealing & Retainin
   const { own, clock, retained, budget } = options;
   const { meshId, device, fleetId } = own;
 
-  const retainStored = async (root: Uint8Array): Promise<void> => {
+  /** Adds the keys of the stored shards, if they are missing. */
+  const withStored = async (root: Uint8Array, versions: readonly VersionKeys[]): Promise<readonly VersionKeys[]> => {
     const stored = await options.storedShards();
-    if (stored === undefined) return;
+    if (stored === undefined) return versions;
     const { version, salt } = stored.entry;
-    await retained.change(root, async (versions) => {
-      if (versions.some((one) => one.version === version && one.message !== null)) return versions;
-      const message = await withSeed(root, { meshId, device, version }, stored, keysOfSeed).catch(ifShardError);
-      const until = retainedUntil(seconds(clock), retentionOf(salt));
-      return message === undefined ? versions : withVersion(versions, { version, until, message, opening: null });
-    });
+    if (versions.some((one) => one.version === version && one.message !== null)) return versions;
+    const message = await withSeed(root, { meshId, device, version }, stored, keysOfSeed).catch(ifShardError);
+    const until = retainedUntil(seconds(clock), retentionOf(salt));
+    return message === undefined ? versions : withVersion(versions, { version, until, message, opening: null });
   };
 
   const retain = async (inForce: InForce): Promise<void> => {
@@ -186,8 +188,9 @@ export function createSealing(options: SealingOptions): DeviceSealing & Retainin
     const root = await options.root();
     let versions: readonly VersionKeys[] = [];
     try {
-      if (inForce === undefined) await retainStored(root);
       versions = await retained.read(root);
+      // Not stored: no map has confirmed the clock, and a date from a wrong one would have the keys erased.
+      if (inForce === undefined) versions = await withStored(root, versions);
       const { label } = data;
       const usable = versions.filter(({ version, until }) => version === inForce || seconds(clock) < until);
       if (label !== undefined) expectRetained(label, versions, usable);
@@ -221,7 +224,7 @@ export function createSealing(options: SealingOptions): DeviceSealing & Retainin
 
   return {
     retain: (inForce) => retain(inForce).catch(unlessDamage),
-    retainStored: (root) => retainStored(root).catch(unlessDamage),
+    retainStored: (root) => retained.change(root, (versions) => withStored(root, versions)).catch(unlessDamage),
     seal,
     open,
     async reseal(sealed, write, given = {}) {

@@ -38,7 +38,7 @@ import {
   encodeSignedShardRequest,
   shardRequestToSign,
 } from "../protocol/shards.js";
-import { readIfPresent, writeAtomically } from "../runtime/atomic-file.js";
+import { readIfPresent, replaceErasing, writeAtomically } from "../runtime/atomic-file.js";
 import { type Clock, seconds } from "../runtime/clock.js";
 import { SwarmkeepError } from "../runtime/errors.js";
 import { wipe } from "../shards/bytes.js";
@@ -286,7 +286,8 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     const fetched = await fetchShards(root, context, terms, fetchWith(signal), nearest);
     const sealed = [...fetched.sealed].map(([at, shard]) => [at, shard] as const);
     await retainStored(root);
-    await writeAtomically(file.shards, encodeCbor([fetched.placed, sealed]));
+    // With the root, the previous shards give the one-time keys of their version.
+    await replaceErasing(file.shards, encodeCbor([fetched.placed, sealed]));
     return fetched;
   };
 

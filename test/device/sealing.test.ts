@@ -1,6 +1,6 @@
 /** Sealed data through rotations, losses and revocation: on its device, with the master, and with a delegated key. */
 import { existsSync } from "node:fs";
-import { cp, readFile, readdir, rm, writeFile } from "node:fs/promises";
+import { cp, link, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 
@@ -148,12 +148,39 @@ describe("sealed data", function () {
     await expectFailure(byKey({ ...replaced, key: other.key }, data), "not-sealed");
   });
 
+  it("does not replace a delegated key while a version is unfinished, which the earlier key would open", async () => {
+    await world.generate();
+    const key = await delegate();
+    world.holders.onDelivery = () => Promise.reject(new Error("interrupted"));
+    await world.generate().catch(() => undefined);
+    world.holders.onDelivery = () => undefined;
+    await expectFailure(delegate(true), "version-unfinished");
+    await world.generate();
+    expect(await byKey(key, (await world.seal("finished")).data)).to.equal("finished");
+    await delegate(true);
+    await world.generate();
+    await expectFailure(byKey(key, (await world.seal("next")).data), "not-sealed");
+  });
+
+  it("survives a clock at 1970 on a device whose folder is that of an earlier release", async () => {
+    await world.generateBare();
+    const bare = await sealBare("bare");
+    await rm(retainedFile());
+    expect(await world.at(60, () => onDevice(bare, true))).to.equal("bare");
+    await world.generate();
+    expect(await onDevice(bare)).to.equal("bare");
+  });
+
   it("leaves no seed and no shard of an earlier version on the device or in a delegated key", async () => {
     await world.generate();
     const seed = await world.shards.withSeed((rebuilt) => Buffer.from(rebuilt));
     const salt = await world.shards.withSeed((_, { entry }) => Buffer.from(entry.salt));
+    // A second name shows what becomes of the file's blocks.
+    const blocks = join(await scratchFolder(), "blocks");
+    await link(join(world.device.path, "shards.cbor"), blocks);
     await world.generate();
     await world.seal("data");
+    expect([...new Set(await readFile(blocks))]).to.deep.equal([0]);
     const [first] = await retained();
     expect(first).to.have.keys("version", "until", "message", "opening");
     const { content } = await world.withMaster((master) => master.delegate(1));

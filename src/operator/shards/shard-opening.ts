@@ -41,7 +41,7 @@ export interface SealingMaster {
   /**
    * Returns a key for `decodeFleetKey`, which opens the fleet's retained and later versions.
    * @param options `replace`: keys that were delegated before do not open versions generated from now on
-   * @throws SwarmkeepError `no-shard-version`, `folder-locked`
+   * @throws SwarmkeepError `no-shard-version`, `version-unfinished`, `folder-locked`
    */
   delegate(fleetId: number, options?: { readonly replace?: boolean }): Promise<Delegation>;
   /**
@@ -117,6 +117,7 @@ export async function openSealingMaster(
     delegate: (fleetId, { replace = false } = {}) =>
       withFleetLock(folder, fleetId, () =>
         withRetention(fleetId, async (retention) => {
+          if (replace) expectFinished(retention);
           const key = replace ? { ...retention.key, chain: newChain() } : retention.key;
           await saveRetention(access, { ...retention, key });
           return { content: encodeFleetKey(await withRows(access, key, [])), versions: datesOf(key.versions) };
@@ -142,6 +143,21 @@ export async function openSealingMaster(
       await registrar.close();
     },
   };
+}
+
+/**
+ * The secret of a version that was begun follows from the chain that is to be replaced. It cannot be drawn again: the
+ * version may have reached the ledger.
+ */
+function expectFinished({ key: { fleetId, next }, runs }: Retention): void {
+  const version = next - 1;
+  if (runs.some((run) => run.version >= version)) return;
+  throw new SwarmkeepError(`version ${version} of fleet ${fleetId} is unfinished, and earlier keys would open it`, {
+    kind: "usage",
+    code: "version-unfinished",
+    advice: `Finish it with \`swarmkeep shards generate --fleet ${fleetId}\`, and then replace the key.`,
+    details: { fleetId, version },
+  });
 }
 
 function versionKeys(key: FleetKey, device: number): VersionKeys[] {

@@ -103,8 +103,7 @@ export async function signMap(
   device?: AskingDevice,
 ): Promise<PartialAnswer> {
   const { context, signingStatus, maps } = options;
-  const terms = decodeShardMapPayload(payload);
-  const { fleetId, subject } = terms;
+  const { fleetId, subject } = decodeShardMapPayload(payload);
   const { projection } = signingStatus.inOffice();
   const read = (): readonly MapVersion[] => [...projection.shards.versions(BigInt(fleetId), BigInt(subject))];
   let proven: readonly MapVersion[] = [];
@@ -114,7 +113,10 @@ export async function signMap(
     proven = versions;
   }
   const { signer } = signingStatus.inOffice();
-  if (!equalBytes(payload, currentMap(options, fleetId, subject))) {
+  const current = currentMap(options, fleetId, subject);
+  // First: the payload comes from a single member, which must not be able to hide an exclusion from the device.
+  if (device !== undefined) expectIncluded(options, decodeShardMapPayload(current), device);
+  if (!equalBytes(payload, current)) {
     throw new SwarmkeepError("this member has another current shard map", {
       kind: "refused",
       code: "map-differs",
@@ -122,7 +124,6 @@ export async function signMap(
       details: { fleetId, subject },
     });
   }
-  if (device !== undefined) expectIncluded(options, terms, device);
   return signer.partial(shardMapToSign(context.separators.anchor, payload));
 }
 
