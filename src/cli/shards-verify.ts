@@ -88,6 +88,11 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
       : [
           `device       ${signer.device} of fleet ${signer.fleetId}: not revoked, held or limited`,
           `version      ${signer.version}: ${STATUS[signer.status]}`,
+          ...(expected.device === undefined && expected.fleetId === undefined
+            ? [
+                "not proven   that this is the signer you expect: any tenant's device passes without --device or --fleet",
+              ]
+            : []),
         ];
   context.print(
     { verified: true, index: signed.index, isSignerChecked: signer !== undefined, ...signer },

@@ -9,7 +9,7 @@ import { SwarmkeepError } from "../statements/errors.js";
 import { scopeContains, scopesOverlap } from "../statements/scope.js";
 import { type MeshContracts, contractsAt } from "./contracts.js";
 import { placesOf } from "./places.js";
-import { limitConcerns } from "./shard-book.js";
+import { limitConcerns, withLimit } from "./shard-book.js";
 
 /** A mesh, with the values of its mesh file. */
 export interface VerifierMesh {
@@ -199,20 +199,18 @@ async function expectNotLimited(
   concerns: (until: number) => boolean,
 ): Promise<void> {
   const { fleetId, places, from } = fleet;
-  const [own, byScope]: [number[], Map<string, number[]>] = [[], new Map()];
+  let own: readonly number[] = [];
+  const byScope = new Map<string, readonly number[]>();
   for (const { shards } of places.toReversed()) {
     for (const { args } of await shards.queryFilter(shards.filters.DeviceLimited(fleetId, signer.device), from)) {
-      own.push(Number(args.until));
+      own = withLimit(own, Number(args.until));
     }
     for (const { args } of await shards.queryFilter(shards.filters.ScopeLimited(fleetId), from)) {
-      byScope.set(args.scope, [...(byScope.get(args.scope) ?? []), Number(args.until)]);
+      byScope.set(args.scope, withLimit(byScope.get(args.scope), Number(args.until)));
     }
   }
-  // A limit that was moved to an earlier time is replaced.
-  const applies = (limits: readonly number[]): boolean =>
-    limits.some((until, i) => (limits[i + 1] ?? Infinity) >= until && concerns(until));
-  const limited = [...byScope].filter(([, limits]) => applies(limits)).map(([name]) => name);
-  if (!applies(own) && !(await isInScopes(fleet, signer, limited, scope))) return;
+  const limited = [...byScope].filter(([, limits]) => limits.some(concerns)).map(([name]) => name);
+  if (!own.some(concerns) && !(await isInScopes(fleet, signer, limited, scope))) return;
   throw new SwarmkeepError(`${signedBy(signer)}, from which its registrar excluded it`, {
     kind: "refused",
     code: "map-limited",

@@ -56,11 +56,20 @@ export function limitConcerns(until: number, validFrom: number, time: number): b
   return time > until && validFrom < until;
 }
 
+/**
+ * Adds a limit to those of one device or scope. An earlier time replaces the last limit. A later one does not, although
+ * the contract keeps only the newest: it would lift an exclusion until that time.
+ */
+export function withLimit(limits: readonly number[] | undefined, until: number): readonly number[] {
+  const before = limits ?? [];
+  return [...((before.at(-1) ?? 0) >= until ? before.slice(0, -1) : before), until];
+}
+
 export class ShardBook {
   /** Versions in ascending order, by fleet and subject. */
   readonly #versions = new Map<string, MapVersion[]>();
-  readonly #scopes = new Map<bigint, Map<string, number>>();
-  readonly #devices = new Map<bigint, Map<bigint, number>>();
+  readonly #scopes = new Map<bigint, Map<string, readonly number[]>>();
+  readonly #devices = new Map<bigint, Map<bigint, readonly number[]>>();
   readonly #holders = new Map<bigint, Map<bigint, OfferedHolder>>();
 
   apply(event: ShardEvent): void {
@@ -94,12 +103,16 @@ export class ShardBook {
         this.#change(fleetId, subject, version, (was) => ({ ...was, holders }));
         return;
       }
-      case "ScopeLimited":
-        inner(this.#scopes, fleetId, () => new Map()).set(event.args.scope, Number(event.args.until));
+      case "ScopeLimited": {
+        const limits = inner(this.#scopes, fleetId, () => new Map<string, readonly number[]>());
+        limits.set(event.args.scope, withLimit(limits.get(event.args.scope), Number(event.args.until)));
         return;
-      case "DeviceLimited":
-        inner(this.#devices, fleetId, () => new Map()).set(event.args.index, Number(event.args.until));
+      }
+      case "DeviceLimited": {
+        const limits = inner(this.#devices, fleetId, () => new Map<bigint, readonly number[]>());
+        limits.set(event.args.index, withLimit(limits.get(event.args.index), Number(event.args.until)));
         return;
+      }
       case "HolderAdded": {
         const { index, tlsPin, endpoint } = event.args;
         inner(this.#holders, fleetId, () => new Map()).set(index, { index, tlsPin, endpoint });
@@ -151,10 +164,9 @@ export class ShardBook {
    */
   isLimited(version: MapVersion, index: bigint, covers: (scope: string) => boolean, time: number): boolean {
     const concerns = (until: number): boolean => limitConcerns(until, Number(version.map.validFrom), time);
-    const device = this.#devices.get(version.fleetId)?.get(index);
-    if (device !== undefined && concerns(device)) return true;
-    const scopes = this.#scopes.get(version.fleetId) ?? new Map<string, number>();
-    return [...scopes].some(([scope, until]) => concerns(until) && covers(scope));
+    if (this.#devices.get(version.fleetId)?.get(index)?.some(concerns) === true) return true;
+    const scopes = this.#scopes.get(version.fleetId) ?? [];
+    return [...scopes].some(([scope, limits]) => limits.some(concerns) && covers(scope));
   }
 
   offered(fleetId: bigint): readonly OfferedHolder[] {

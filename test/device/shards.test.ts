@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { Wallet, getBytes, hexlify } from "ethers";
 
-import { decodeHolders, encodeHolders, shardMapToSign } from "../../src/certificate/shard-map.js";
+import { decodeHolders, encodeHolders, shardMapPayload, shardMapToSign } from "../../src/certificate/shard-map.js";
 import { decodeDeviceCertificate } from "../../src/certificate/x509-leaf.js";
 import type { Transport } from "../../src/device/transport.js";
 import { tlsTransport } from "../../src/device/open.js";
@@ -324,6 +324,22 @@ describe("a device and the holders of its shards", () => {
     await expectFailure(seed(true), "revoked");
   });
 
+  it("learns of a limit and a revocation although the member that names the map lies about it", async () => {
+    await rotate(1, { validFrom: now() - 100 });
+    await seed();
+    const wrong = shardMapPayload({ ...(await shards.map()), version: 9 });
+    // Whichever member is asked for the map answers as the dishonest one would.
+    for (const validator of tls.mesh.validators) {
+      const honest = validator.holder as NonNullable<typeof validator.holder>;
+      validator.holder = async (request) => (request.path.endsWith(`/${INDEX + 1}`) ? wrong : honest(request));
+    }
+    tell("DeviceLimited", { index: BigInt(INDEX), until: BigInt(now() - 80) });
+    await expectFailure(seed(), "map-limited");
+    list({ revoked: 2n });
+    await expectFailure(seed(), "revoked");
+    expect(await hasShards()).to.equal(false);
+  });
+
   for (const [name, learn] of [
     ["a renewal", () => expectFailure(device.agent.renew(), "revoked")],
     ["a proof", () => expectFailure(device.agent.drlProof(), "revoked")],
@@ -373,10 +389,14 @@ describe("a device and the holders of its shards", () => {
     tell("DeviceLimited", { index: BigInt(INDEX), until: BigInt(now() - 80) });
     await expectFailure(shards.signOnce(DIGEST), "map-limited");
     await expectFailure(seed(true), "map-limited");
+    tell("DeviceLimited", { index: BigInt(INDEX), until: BigInt(now() + 3_600) });
+    await expectFailure(seed(), "map-limited");
     await rotate(2, { validFrom: now() - 6 });
     await seed();
     tell("ScopeLimited", { scope: "geo:u33", until: BigInt(now() - 1) });
     await expectFailure(shards.signOnce(DIGEST), "map-limited");
+    tell("ScopeLimited", { scope: "geo:u33", until: BigInt(now() + 3_600) });
+    await expectFailure(seed(), "map-limited");
   });
 
   it("without a root from the factory gets it with its first shards, sealed to its identity key, despite a dishonest holder", async () => {

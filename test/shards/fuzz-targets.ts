@@ -121,7 +121,9 @@ export const shardTargets: readonly FuzzTarget[] = [
   ...Object.values(KEY_TYPE).map((type) =>
     fuzzTarget(
       "decodeOneTimeSignature",
-      [encodeOneTimeSignature(signOnce(bytes(1), 2, 5, type, bytes(2, 64)))],
+      [{}, { entry: bytes(3, 40) }].map((form) =>
+        encodeOneTimeSignature({ ...signOnce(bytes(1), 2, 5, type, bytes(2, 64)), ...form }),
+      ),
       decodeOneTimeSignature,
       encodeOneTimeSignature,
     ),
