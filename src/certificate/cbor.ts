@@ -101,7 +101,8 @@ const KEY_TYPES: ReadonlySet<Type> = new Set([Type.uint, Type.negint, Type.strin
 const SCALAR_TYPES: ReadonlySet<Type> = new Set([...KEY_TYPES, Type.bytes, Type.true, Type.false, Type.null]);
 
 /**
- * Decodes a single item that must fill `bytes`.
+ * Decodes a single item that must fill `bytes`. Byte strings are copies, except from a `Buffer`: these are views, and
+ * are erased with it.
  * @param name prefix of error messages
  * @throws Refusal `malformed`
  * @example

@@ -157,6 +157,7 @@ describe("a one-time signature against the mesh", function () {
       expect(good).to.include({ verified: true, isSignerChecked: true, device: DEVICE, fleetId: 1, version: 1 });
       await revoke(mesh, [0], BIT);
       expectSentence(await run(...onMesh), "refused", "revoked");
+      expect((await run(...onMesh)).stdout).to.match(/\nnot proven .*without --device or --fleet/);
       expect((await run("--root", good.root)).stdout).to.match(/^good.*\nnot proven .*revoked/);
       expectSentence(await run("--root", good.root, "--device", "7"), "usage", "option-conflict");
     } finally {
