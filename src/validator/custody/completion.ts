@@ -7,6 +7,7 @@ import { needsApproval, positionOf, shareCount, supersedes } from "../../custody
 import { type KeyRecord, recordDigest } from "../../custody/record.js";
 import type { HeldKey } from "../../custody/run.js";
 import { type CompleteRecord, descendsByMandate, isSuccessor } from "../../custody/succession.js";
+import { SwarmkeepError } from "../../statements/errors.js";
 import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
@@ -58,9 +59,10 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       if (isOfCustomer) throw versionUnknown(plan.version);
       return;
     }
+    const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
     const isKnown = isOwn
       ? own !== undefined
-      : (isOfCustomer && endsFormerCustomer(kept, record)) ||
+      : isHandedOver ||
         kept.versions.some(
           (one) =>
             // Otherwise a threshold of dishonest custodians could have the others erase their shares, and destroy the key.
@@ -77,7 +79,10 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
         await vault.keep(id, { ...kept, chosen: record });
       return;
     }
-    await follow();
+    await follow().catch((error: unknown) => {
+      // A record on standby that the former customer has invented must not keep its shares here.
+      if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
+    });
     const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
     await mandates.keepSteps(earlier, next, !isOwn);
     const stays = afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);

@@ -187,7 +187,8 @@ export class Custodian {
     const isNewcomer = held === undefined || held.shares.size === 0;
     // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
     const awaited = kept === undefined ? (await mandates.standby(hex(plan.keyId)))?.record : undefined;
-    const isHandover = awaited !== undefined && equalBytes(plan.previous ?? new Uint8Array(), recordDigest(awaited));
+    // Only holders of the shares can deal the same public keys. The record here may be an earlier one, or a thief's invention.
+    const isHandover = awaited !== undefined && held !== undefined && isSameKey(held.record, awaited);
     if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
     expectSpareApprover(plan, held?.record.plan);
     if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;

@@ -179,7 +179,8 @@ export class Mandates {
       // A coordinator sends the rival from which it goes on.
       const isRival = isBeside(next.record, known.record) && isSameKey(next.record, known.record);
       if (isSame && !isRival && !supersedes(plan, known.record.plan)) return;
-      const isAccepted = isOfCustomer && (isSame || isHandover(next.record, known.record));
+      const isAccepted =
+        isOfCustomer && (isSame ? isSameKey(next.record, known.record) : isHandover(next.record, known.record));
       if (!isAccepted && !isRival && !isSuccessor(next, known.record, signatures)) throw stranger(plan.customer);
     }
     if (isStandby) await files.keepStandby(id, next);

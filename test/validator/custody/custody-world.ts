@@ -115,7 +115,11 @@ export async function announce(
 }
 
 /** A complete record of invented custodians, with real ones on standby. */
-export async function invented(plan: KeyPlan, standby: readonly Target[]): Promise<CompleteRecord> {
+export async function invented(
+  plan: KeyPlan,
+  standby: readonly Target[],
+  keys?: KeyRecord["keys"],
+): Promise<CompleteRecord> {
   const identities = await Promise.all([1, 2, 3].map(async () => tlsIdentity(await generateTlsKey())));
   const endpoint = standby[0]?.endpoint as string;
   const verificationKeys = [1, 2, 3].map((seat) => ({ seat, g1: new Uint8Array(48), ed25519: new Uint8Array(32) }));
@@ -127,7 +131,7 @@ export async function invented(plan: KeyPlan, standby: readonly Target[]): Promi
       custodians: identities.map(({ pin }) => ({ pin, endpoint, shares: 1 })),
       mandate: { standby, silence: 3_600, refresh: 0, isListed: false },
     },
-    keys: { bls: new Uint8Array(48), ed25519: new Uint8Array(32), verificationKeys },
+    keys: keys ?? { bls: new Uint8Array(48), ed25519: new Uint8Array(32), verificationKeys },
   };
   const [transcript, body] = [new Uint8Array(32), recordDigest(record)];
   const content = { plan: planId(record.plan), step: STEP.store, transcript, body };

@@ -14,7 +14,7 @@ import type { KeptKey } from "../../../src/validator/custody/kept-key.js";
 import type { ShareOperations } from "../../../src/validator/custody/share-operations.js";
 import { hex } from "../../../src/validator/custody/share-vault.js";
 import { codeOf, revokedPins } from "../../operator/custody/custodian-servers.js";
-import { HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
+import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
 
 describe("a client that approvers replace as the customer of a key", function () {
   this.timeout(240_000);
@@ -171,5 +171,20 @@ describe("a client that approvers replace as the customer of a key", function ()
     expect(await world.foldersWith(3, first)).to.include("keys");
     await rotateKey(other, "repair", await world.approveHandover("repair"));
     expect(await world.foldersWith(3, first)).to.deep.equal(["standby"]);
+  });
+
+  it("cannot keep the custodian on standby out of the handover by invented records", async () => {
+    const { owner, other, target } = world;
+    const mandate = { standby: [target(3)], silence: 30 * 86_400, refresh: 0 };
+    const first = await createKey(owner, "invented", { ...world.key(), mandate });
+    const send = async (keys?: KeyRecord["keys"]) =>
+      codeOf(announce(owner.custodians, await invented(first.plan, [target(3)], keys), [target(3)]));
+    expect(await send(), "with other public keys").to.equal("custody-stranger");
+    await send(first.keys);
+    await codeOf(announce(owner.custodians, await invented(first.plan, [target(2)], first.keys), [target(2)]));
+    const replacing = { without: [target(2).pin], custodians: [{ ...target(3), shares: 1 }] };
+    const second = await rotateKey(other, "invented", await world.approveHandover("invented", replacing));
+    expect(await codeOf(other.custodians.sign(second, MESSAGE))).to.equal("it worked");
+    expect(await world.foldersWith(2, first), "at the one that is left out").not.to.include("keys");
   });
 });
