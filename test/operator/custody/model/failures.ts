@@ -64,7 +64,8 @@ export async function repair(world: World): Promise<void> {
   // Repairs of a listed key resume once the agent has run.
   await agent(world);
   const hasStandby = (world.record.plan.mandate?.standby.length ?? 0) > 0;
-  for (let look = 0; hasStandby && look < REPAIR_LOOKS && (await isThere()); look++) await world.pass(SILENCE / 2);
+  const looks = hasStandby ? REPAIR_LOOKS : 0;
+  for (let look = 0; look < looks && (await isThere()); look++) await world.pass(SILENCE / 2);
   if (await isThere()) {
     const isOwed = hasStandby && !world.isCrowded && (cause === "revoked" || cause === "silent");
     expect(isOwed, "custodians have not replaced the failed one").to.equal(false);
