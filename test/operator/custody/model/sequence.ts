@@ -175,7 +175,9 @@ function stepOf(
   draw: (name: string, values: readonly unknown[]) => unknown,
 ): Step {
   const parameters = event === "deal" && by === "liar" ? DEALS_OF_LIARS : PARAMETERS[event];
-  const values = Object.fromEntries(Object.entries(parameters).map(([name, all]) => [name, draw(name, all)]));
+  const values = Object.fromEntries(
+    Object.entries<readonly unknown[]>(parameters).map(([name, all]) => [name, draw(name, all)]),
+  );
   const isOutsider = OF_CLIENT.has(event) && by !== "owner" && by !== "thief";
   const outcome = isOutsider ? now.state : outcomeOf(now.state, event);
   if (outcome === undefined) throw new Error(`the event ${event} does not apply in the state ${now.state}`);
