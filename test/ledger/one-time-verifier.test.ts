@@ -155,9 +155,9 @@ describe("a one-time signature against the mesh", function () {
     try {
       const good = JSON.parse((await run(...onMesh, "--fleet", "1", "--json")).stdout) as { root: string };
       expect(good).to.include({ verified: true, isSignerChecked: true, device: DEVICE, fleetId: 1, version: 1 });
+      expect((await run(...onMesh)).stdout).to.match(/\nnot proven .*without --device or --fleet/);
       await revoke(mesh, [0], BIT);
       expectSentence(await run(...onMesh), "refused", "revoked");
-      expect((await run(...onMesh)).stdout).to.match(/\nnot proven .*without --device or --fleet/);
       expect((await run("--root", good.root)).stdout).to.match(/^good.*\nnot proven .*revoked/);
       expectSentence(await run("--root", good.root, "--device", "7"), "usage", "option-conflict");
     } finally {
