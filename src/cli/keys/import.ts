@@ -66,6 +66,7 @@ export function registerImport(group: Command): void {
           printKey(context, name, record, {
             ...(await recoveryNote(access.folder, name, record, settings.recoveryTo)),
             tried: true,
+            ...(isDeleted && { deleted: file }),
             otherCopies: [...copies, ...COPIES_ELSEWHERE],
           });
         });

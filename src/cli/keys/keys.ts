@@ -7,7 +7,7 @@ import { type KeyRecord, encodeRecord } from "../../custody/record.js";
 import { createKey, inspectKey, storedRecord } from "../../operator/custody/custody-keys.js";
 import { withCustodians } from "../../operator/custody/choosing.js";
 import { changeClientSettings } from "../../operator/custody/client-settings.js";
-import { presentKeys, releaseName } from "../../operator/custody/deleted-keys.js";
+import { notedDeletions, presentKeys, releaseName } from "../../operator/custody/deleted-keys.js";
 import { addRecord, exportedRecord } from "../../operator/custody/exported-keys.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../operator/custody/key-folder.js";
 import { fundLocally } from "../../operator/dev-account.js";
@@ -115,12 +115,14 @@ export function register(group: Command): void {
       action(async (context) => {
         await using(context, async (access) => {
           const keys = await presentKeys(access, "all");
+          const isBeingDeleted = await notedDeletions(access.folder);
           context.print(
             {
               keys: keys.map(({ name, record, damaged }) => ({
                 name,
                 damaged,
                 ...(record === undefined ? {} : describeKey(name, record)),
+                ...(record !== undefined && isBeingDeleted(record) && { isBeingDeleted: true }),
               })),
             },
             keys.length === 0
@@ -129,7 +131,7 @@ export function register(group: Command): void {
                   .map(({ name, record, damaged }) =>
                     record === undefined
                       ? `${name}  ${damaged ? "damaged" : "not finished"}`
-                      : publicLine(name, record),
+                      : `${publicLine(name, record)}${isBeingDeleted(record) ? "  being deleted" : ""}`,
                   )
                   .join("\n"),
           );

@@ -75,6 +75,12 @@ export async function noteDeletion(folder: KeyFolder, record: KeyRecord, isDelet
   await writeAtomically(path, "");
 }
 
+/** Returns whether the folder has noted a key's deletion. */
+export async function notedDeletions(folder: KeyFolder): Promise<(record: KeyRecord) => boolean> {
+  const noted = await notedIds(folder);
+  return (record) => noted.has(idOf(record));
+}
+
 interface Answer {
   readonly state: Promise<DeletionState>;
   /** By `performance.now()`. */

@@ -95,7 +95,7 @@ describe("swarmkeep keys import", function () {
       const again = await json(
         ...imported("me", join(folder, "link"), ...opened, "--delete-source", "--give-up", "decryption"),
       );
-      expect(again).to.include({ version: 1, tried: true });
+      expect(again).to.include({ version: 1, tried: true, deleted: file });
       expect([existsSync(file), existsSync(`${file}.bak`)]).to.deep.equal([false, true]);
       expect((await readFile(join(folder, "same"))).every((byte) => byte === 0)).to.equal(true);
       expect(await json("show", "me")).to.include({ imported: true });
@@ -167,6 +167,7 @@ describe("swarmkeep keys import", function () {
         await json("approve", "letters", "--sha256", String(request?.sha256), ...recovery);
         await json("delete", "letters");
         expectSentence(await keys("encrypt", "letters", letter, "--out", `${letter}.lost`), "refused", "key-deleted");
+        expect((await keys("list")).stdout.match(/\S+ {2}being deleted$/gm)).to.deep.equal(["letters  being deleted"]);
       });
     });
   });
