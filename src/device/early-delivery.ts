@@ -37,22 +37,30 @@ export function finalEnrolment(provisioning: Pick<Provisioning, "enrolment" | "i
  * @throws SwarmkeepError those of data folders
  */
 export async function completeProvisioning(path: string, final: Provisioning): Promise<boolean> {
-  const file = join(path, "provisioning.json");
-  const content = await readIfPresent(file);
-  if (content === undefined) return false;
-  const early = decodeProvisioning(content, file);
-  // The index changes if the batch had to be moved behind another one.
-  const isSame =
-    equalBytes(early.meshId, final.meshId) &&
-    equalBytes(early.rootFingerprint, final.rootFingerprint) &&
-    equalBytes(early.enrolment.salt, final.enrolment.salt) &&
-    isSameKey(early.enrolment.key, final.enrolment.key);
-  if (isFinal(early) || !isSame) return false;
+  const early = await storedProvisioning(path);
+  if (early === undefined || isFinal(early) || !isSameDevice(early, final)) return false;
   const folder = await openDataFolder(path, DEVICE_ROLE);
   try {
-    await writeAtomically(file, encodeProvisioning(final));
+    await writeAtomically(folder.file("provisioning.json"), encodeProvisioning(final));
   } finally {
     await folder.close();
   }
   return true;
+}
+
+/** Returns the provisioning of the device in a data folder, if there is one. */
+export async function storedProvisioning(path: string): Promise<Provisioning | undefined> {
+  const file = join(path, "provisioning.json");
+  const content = await readIfPresent(file);
+  return content && decodeProvisioning(content, file);
+}
+
+/** Ignores the index, which changes if the batch has to be moved behind another one. */
+export function isSameDevice(one: Provisioning, other: Provisioning): boolean {
+  return (
+    equalBytes(one.meshId, other.meshId) &&
+    equalBytes(one.rootFingerprint, other.rootFingerprint) &&
+    equalBytes(one.enrolment.salt, other.enrolment.salt) &&
+    isSameKey(one.enrolment.key, other.enrolment.key)
+  );
 }

@@ -61,7 +61,7 @@ export function noShardRoot(version: number | undefined, problems: readonly unkn
     kind: "usage",
     code: "no-shard-root",
     advice:
-      "Ask its registrar to create the next version (`swarmkeep shards generate`), which contains a root for each device without one.",
+      "If its delivery has the file shard-root.sealed, run `device init DELIVERY`. Otherwise ask its registrar for the next version (`swarmkeep shards generate`), which contains its root.",
     details: { version },
     ...(first === undefined ? {} : { cause: first }),
   });

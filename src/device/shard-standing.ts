@@ -16,6 +16,17 @@ export interface ShardStanding {
   clear(): Promise<void>;
 }
 
+/** Name of the exclusion's file in a device's folder. */
+export const EXCLUSION_FILE = "shard-exclusion";
+
+export async function recordedExclusion(path: string): Promise<Exclusion | undefined> {
+  const content = await readIfPresent(path);
+  if (content === undefined) return undefined;
+  const text = new TextDecoder().decode(content).trim();
+  // A damaged file stops the device and erases nothing.
+  return EXCLUSIONS.find((one) => one === text) ?? "held";
+}
+
 /**
  * @param path file of the exclusion
  * @param erased files that a revocation erases
@@ -24,13 +35,7 @@ export function shardStanding(path: string, index: number, erased: readonly stri
   const eraseAfter = async (exclusion: Exclusion): Promise<void> => {
     if (exclusion === "revoked") for (const file of erased) await eraseFile(file);
   };
-  const recorded = async (): Promise<Exclusion | undefined> => {
-    const content = await readIfPresent(path);
-    if (content === undefined) return undefined;
-    const text = new TextDecoder().decode(content).trim();
-    // A damaged file stops the device and erases nothing.
-    return EXCLUSIONS.find((one) => one === text) ?? "held";
-  };
+  const recorded = (): Promise<Exclusion | undefined> => recordedExclusion(path);
   return {
     async expectGood() {
       const exclusion = await recorded();

@@ -58,7 +58,7 @@ import { RETAINED_FILE, retainedKeys } from "./retained-keys.js";
 import { type DeviceSealing, type InForce, type UseOptions, createSealing } from "./sealing.js";
 import { durableBudget, takeNumbers } from "./shard-counters.js";
 import { findRoot, noShardRoot } from "./shard-root.js";
-import { exclusionIn, shardStanding } from "./shard-standing.js";
+import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-standing.js";
 import type { DeviceStore } from "./store.js";
 import { type SigningChecks, signByBls } from "./swarm-signing.js";
 import { derOfPem } from "./x509-files.js";
@@ -140,7 +140,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     retained: store.folder.file(RETAINED_FILE),
   };
   // The counters stay, so that no key can be used twice.
-  const standing = shardStanding(store.folder.file("shard-exclusion"), index, [file.shards, file.retained]);
+  const standing = shardStanding(store.folder.file(EXCLUSION_FILE), index, [file.shards, file.retained]);
   const clients = new Map<string, Client>();
   const own = index + 1;
   let shown: ClientCredentials | undefined;

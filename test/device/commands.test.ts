@@ -15,9 +15,10 @@ import { requestedNames } from "../../src/certificate/csr-names.js";
 import { verifyCertificateRequest } from "../../src/certificate/pkcs10.js";
 import { nobleSignatures } from "../../src/certificate/signatures.js";
 import { PRE_SHARED_KEY_LENGTH, preSharedKeyIdentity } from "../../src/protocol/pre-shared-key.js";
-import { type DeviceSecret, writeDelivery } from "../../src/device/keystore.js";
+import { type DeviceSecret, readShardRoot, sealShardRoot, writeDelivery } from "../../src/device/keystore.js";
 import { initDevice } from "../../src/device/open.js";
 import { encodeProvisioning } from "../../src/device/provisioning.js";
+import { EXCLUSION_FILE, shardStanding } from "../../src/device/shard-standing.js";
 import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/statements/cose.js";
 import { generateDeviceKey } from "../../src/device/identity.js";
@@ -116,11 +117,31 @@ describe("commands of a device", function () {
     await fail(["device", "csr"], 2, "delivery-not-final");
 
     await writeFile(file, encodeProvisioning(tls.mesh.provision(identityKey(), { validators })));
-    await fail([...withFile, "--key", key], 2, "wrong-device-key");
+    await fail([...withFile, "--key", key], 2, "device-exists");
     await writeFile(file, encodeProvisioning(final));
     expect(JSON.parse(await succeed([...withFile, "--json"]))).to.include({ isReady: true });
     expect(JSON.parse(await succeed(["device", "enroll", "--json"]))).to.include({ index: final.index });
     await fail([...withFile, "--key", key], 2, "device-exists");
+  });
+
+  it("add the shard root of a delivery to a device that was created without it, and show a known revocation", async () => {
+    const privateKey = generateDeviceKey(KEY_TYPE.ed25519);
+    const [delivery, key] = [join(folder, "delivery"), join(folder, "key.pem")];
+    const [file, root] = [(name: string) => join(delivery, name), new Uint8Array(32).fill(7)];
+    await mkdir(delivery);
+    await sealShardRoot(await openSealer(file("seal.json"), PASSPHRASE, LIGHT_KDF), file, root);
+    await writeFile(file("provisioning.json"), encodeProvisioning(tls.mesh.provision({ kind: "key", privateKey })));
+    await writeFile(key, privateKey.export({ format: "pem", type: "pkcs8" }));
+    expect(await fail(["device", "init", delivery], 3, "key-missing")).to.contain("--key");
+    const created = await succeed(["device", "init", "--provisioning", file("provisioning.json"), "--key", key]);
+    expect(created).to.contain(`device init ${delivery}`);
+    await succeed(["device", "init", delivery]);
+    expect([...((await readShardRoot((name) => join(folder, "device", name), PASSPHRASE)) ?? [])]).to.deep.equal([
+      ...root,
+    ]);
+
+    await shardStanding(join(folder, "device", EXCLUSION_FILE), 0, []).record("revoked");
+    expect(JSON.parse(await succeed(["device", "show", "--json"]))).to.include({ state: "revoked" });
   });
 
   it("serve neighbours until stopped, and report wrong interfaces", async () => {

@@ -14,6 +14,7 @@ import { CHALLENGE_LENGTH } from "../../certificate/presentation.js";
 import { finalEnrolment } from "../../device/early-delivery.js";
 import { type OpenOptions, openDevice } from "../../device/open.js";
 import { keyTypeName } from "../../device/provisioning.js";
+import { EXCLUSION_FILE, recordedExclusion } from "../../device/shard-standing.js";
 import { readDeviceFiles } from "../../device/store.js";
 import { type TlsFolderEvent, keepTlsFolder, runHook, writeTlsFolder } from "../../device/tls-folder.js";
 import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
@@ -374,11 +375,13 @@ async function show(context: CommandContext): Promise<void> {
   const current = certificate === undefined ? undefined : decodeCertificate(certificate);
   const list = bundle === undefined ? undefined : decodeBundle(bundle).committeeList;
   const committee = list === undefined ? undefined : decodeCommitteeList(list);
+  const exclusion = await recordedExclusion(join(folder, EXCLUSION_FILE));
   const state = current === undefined ? "not enrolled" : current.expires > nowSeconds() ? "certified" : "expired";
   const fields = {
     folder,
     index,
-    state,
+    state: exclusion === "revoked" ? exclusion : state,
+    exclusion,
     meshId,
     rootFingerprint,
     scope,

@@ -1,18 +1,26 @@
 /** `swarmkeep device init`: creates a device's folder from its factory delivery, or from a key made elsewhere. */
 import { createPrivateKey, type KeyObject } from "node:crypto";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 import type { Command } from "commander";
 
 import { parsePem } from "../../certificate/pem.js";
-import { completeProvisioning, isFinal } from "../../device/early-delivery.js";
-import { type DeviceSecret, readDelivery, readShardRoot } from "../../device/keystore.js";
+import { completeProvisioning, isFinal, isSameDevice, storedProvisioning } from "../../device/early-delivery.js";
+import {
+  type DeviceSecret,
+  SHARD_ROOT_FILE,
+  openSealedKeystore,
+  readDelivery,
+  readShardRoot,
+} from "../../device/keystore.js";
 import { initDevice } from "../../device/open.js";
-import { readProvisioning } from "../../device/store.js";
+import { openDeviceStore, readProvisioning } from "../../device/store.js";
 import { PRE_SHARED_KEY_LENGTH } from "../../protocol/pre-shared-key.js";
 import { readLimited } from "../../runtime/atomic-file.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
 import { readPassphrase } from "../../runtime/passphrase.js";
+import { shellWord } from "../../statements/shell.js";
 import { decodeText, toUtf8 } from "../../statements/text.js";
 import { type CommandContext, action } from "../shared/command.js";
 import { readObject } from "../shared/trust.js";
@@ -47,13 +55,20 @@ async function init(context: CommandContext, options: InitOptions, delivery?: st
   }
   const provisioning = await readProvisioning(file);
   const folder = context.dataFolder("device");
-  if (!(await completeProvisioning(folder, provisioning))) {
+  const stored = await storedProvisioning(folder);
+  if (stored === undefined) {
     const passphrase = await context.passphrase();
     const sealed = delivery === undefined ? undefined : await sealedDelivery(context, options, delivery);
     const secret = await secretFrom(options, sealed);
     // The delivery's root applies also if the device's key comes from another source.
     const shardRoot = sealed && (await readShardRoot(sealed.file, sealed.passphrase));
     await initDevice(folder, passphrase, provisioning, secret, { shardRoot }).finally(() => shardRoot?.fill(0));
+  } else {
+    if (!isSameDevice(stored, provisioning))
+      throw deviceExists(folder, `device ${stored.index}, but ${file} is of another one`);
+    const addsRoot = delivery !== undefined && hasShardRoot(delivery) && !hasShardRoot(folder);
+    if (addsRoot) await addShardRoot(context, folder, await sealedDelivery(context, options, delivery));
+    if (!(await completeProvisioning(folder, provisioning)) && !addsRoot) throw deviceExists(folder, "this device");
   }
   const { index, joinMethod, scope } = provisioning;
   const isReady = isFinal(provisioning);
@@ -61,10 +76,40 @@ async function init(context: CommandContext, options: InitOptions, delivery?: st
     `device ${index} is not ready: its key is in ${folder}, but the delivery was copied before its batch was registered`,
     `after \`fleet register\`, copy its provisioning.json again, and run: ${context.next("device init --provisioning <file>")}`,
   ];
-  context.print(
-    { folder, index, joinMethod, scope, isReady },
-    isReady ? `device ${index} is ready in ${folder}; next: enroll it` : notReady.join("\n"),
-  );
+  const lines = isReady ? [`device ${index} is ready in ${folder}; next: enroll it`] : notReady;
+  if (hasShardRoot(dirname(file)) && !hasShardRoot(folder)) {
+    const command = context.next(`device init ${shellWord(dirname(file))}`);
+    lines.push(`its delivery also has the root of its key shards, which it gets no other way: ${command}`);
+  }
+  context.print({ folder, index, joinMethod, scope, isReady }, lines.join("\n"));
+}
+
+function hasShardRoot(folder: string): boolean {
+  return existsSync(join(folder, SHARD_ROOT_FILE));
+}
+
+async function addShardRoot(context: CommandContext, folder: string, delivery: SealedDelivery): Promise<void> {
+  const store = await openDeviceStore(folder);
+  try {
+    const keystore = await openSealedKeystore(store.folder, await context.passphrase(folder));
+    try {
+      const root = await readShardRoot(delivery.file, delivery.passphrase);
+      if (root !== undefined) await keystore.keepShardRoot?.(root).finally(() => root.fill(0));
+    } finally {
+      keystore.close();
+    }
+  } finally {
+    await store.close();
+  }
+}
+
+function deviceExists(folder: string, held: string): SwarmkeepError {
+  return new SwarmkeepError(`${folder} already holds ${held}`, {
+    kind: "usage",
+    code: "device-exists",
+    advice: "Choose another folder with --data; a device is never overwritten.",
+    details: { path: folder },
+  });
 }
 
 interface SealedDelivery {
@@ -101,7 +146,16 @@ async function secretFrom({ key, psk }: InitOptions, delivery: SealedDelivery | 
       advice: "Give it with --key or --psk, or give the folder that `fleet provision` wrote.",
     });
   }
-  return readDelivery(delivery.file, delivery.passphrase);
+  return readDelivery(delivery.file, delivery.passphrase).catch((cause: unknown) => {
+    if (!(cause instanceof SwarmkeepError) || cause.code !== "key-missing") throw cause;
+    throw new SwarmkeepError(`the delivery ${delivery.file(".")} has no key`, {
+      kind: cause.kind,
+      code: "key-missing",
+      advice: "Give the key with --key if the factory did not generate it; otherwise copy the whole delivery again.",
+      details: cause.details,
+      cause,
+    });
+  });
 }
 
 export async function readPrivateKey(path: string): Promise<KeyObject> {
