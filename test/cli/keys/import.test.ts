@@ -95,7 +95,7 @@ describe("swarmkeep keys import", function () {
       const again = await json(
         ...imported("me", join(folder, "link"), ...opened, "--delete-source", "--give-up", "decryption"),
       );
-      expect(again).to.include({ version: 1, tried: true, deleted: file });
+      expect(again).to.include({ version: 1, tried: true, deleted: join(folder, "link") });
       expect([existsSync(file), existsSync(`${file}.bak`)]).to.deep.equal([false, true]);
       expect((await readFile(join(folder, "same"))).every((byte) => byte === 0)).to.equal(true);
       expect(await json("show", "me")).to.include({ imported: true });
