@@ -8,6 +8,7 @@ import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../../operator/cus
 import { usableRecord } from "../../operator/custody/custody-keys.js";
 import { expectKept } from "../../operator/custody/deleted-keys.js";
 import { isSignature, signMessage } from "../../operator/custody/signatures.js";
+import { expectNotInferred } from "../../operator/custody/whole-key/inferred.js";
 import { PUBLIC_FILE } from "../../runtime/atomic-file.js";
 import { writeOutput } from "../../runtime/output.js";
 import { SwarmkeepError } from "../../runtime/errors.js";
@@ -68,6 +69,7 @@ export function registerUse(group: Command): void {
           const record = await usableRecord(access.folder, name);
           expectKind(record.plan, "x25519");
           await expectKept(access, name, record);
+          await expectNotInferred(access.folder, name, record);
           await writeOutput(options.out, await encryptFile(record, content), PUBLIC_FILE);
           context.print({ name, file: options.out });
         });

@@ -32,6 +32,7 @@ import { KEYS_ROLE, initialiseKeys } from "./key-folder.js";
 import { type KeySettings, parseCustodian } from "./new-key.js";
 import { type DataBinding, openData, sealData } from "./sealed-data.js";
 import { isSignature, signMessage } from "./signatures.js";
+import { expectNotInferred } from "./whole-key/inferred.js";
 import { WholeKey } from "./whole-key/whole-key.js";
 
 /**
@@ -154,10 +155,11 @@ export class CustodyKeys {
     return isSignature(await this.record(name), message, signature);
   }
 
-  /** Encrypts to a key of the kind `x25519` by HPKE. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted */
+  /** Encrypts to a key of the kind `x25519` by HPKE. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `version-inherited` */
   async encrypt(name: string, plaintext: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
     const record = await this.record(name);
     await expectKept(this.#access, name, record);
+    await expectNotInferred(this.#access.folder, name, record);
     return sealData(record, plaintext, binding);
   }
 

@@ -117,7 +117,7 @@ export class TransitKeys {
   async expectChecked({ name }: TransitKey, version: number, record: KeyRecord): Promise<KeyRecord> {
     if (!(await isInferred(this.access.folder, record))) return record;
     throw new TransitError(
-      `version ${version} was only inferred from a recovery file: use a later one, which \`keys/${name}/rotate\` adds`,
+      `version ${version} is from a previous client: use a later one, which \`keys/${name}/rotate\` adds`,
     );
   }
 

@@ -17,20 +17,25 @@ interface Found extends Slot {
   readonly record: KeyRecord;
 }
 
-/**
- * Takes the folder's lock if there is something to add.
- * @returns false if custodians with fewer shares than the threshold answered, so that subkeys may be missing
- */
+export interface Search {
+  /** False if custodians with fewer shares than the threshold answered, so that subkeys may be missing. */
+  readonly isSure: boolean;
+  /** Subkeys that are not in the folder because their names would be too long. */
+  readonly unnamed: readonly Slot[];
+}
+
+/** Takes the folder's lock if there is something to add. */
 export async function findSubkeys(
   access: KeyAccess,
   name: string,
   main: KeyRecord,
   files?: RecoveryFiles,
-): Promise<boolean> {
+): Promise<Search> {
   const { folder } = access;
+  const unnamed: Slot[] = [];
   const { held, isSure } = await confirmedSubkeys(access, main.plan);
   const codes = files?.ofCodes?.record;
-  if (held.length === 0 && codes === undefined) return isSure;
+  if (held.length === 0 && codes === undefined) return { isSure, unnamed };
 
   const missing = async (): Promise<Found[]> => {
     const all = (await folder.all()).flatMap(({ record, pending }) => record ?? pending?.record ?? []);
@@ -48,18 +53,21 @@ export async function findSubkeys(
     const earlier = numbered(ofEarlierRelease(unknown, main.plan, access, files?.own), main.plan, unmarked.at(-1));
     return withoutGaps([...first, ...marked, ...earlier], known.at(-1)?.version ?? 1);
   };
-  if ((await missing()).length === 0) return isSure;
+  if ((await missing()).length === 0) return { isSure, unnamed };
   await folder.alone(async () => {
     const taken = new Set(await folder.names());
     for (const { record, ...slot } of await missing()) {
       const free = freeSlotName(name, slot, taken);
-      if (free === undefined) continue;
+      if (free === undefined) {
+        unnamed.push(slot);
+        continue;
+      }
       if (record !== codes && roleOf(record.plan.keyId) === "unmarked") await noteInferred(folder, record);
       await folder.write(free, { record, pending: undefined, unfinished: undefined });
       taken.add(free);
     }
   });
-  return isSure;
+  return { isSure, unnamed };
 }
 
 /** One record of each subkey that custodians with a threshold of the main key's shares report: fewer could invent it. */

@@ -14,11 +14,12 @@ import { type PendingChange, cancelChange, deleteKey, notCustomer, pendingChange
 import { CustodianClient } from "../custodian-client.js";
 import { type KeyAccess, type Rotation, approveRotation, newestRecord, rotateKey } from "../custody-keys.js";
 import { deletionState, noteDeletion } from "../deleted-keys.js";
+import { MAXIMUM_NAME_LENGTH } from "../key-folder.js";
 import type { RecoveryFiles } from "../recovery-files.js";
 import { addVersion } from "./adding.js";
-import { findSubkeys } from "./finding.js";
-import { hasInferredKey } from "./inferred.js";
-import { type Subkey, subkeysIn } from "./names.js";
+import { type Search, findSubkeys } from "./finding.js";
+import { hasInferredKey, noteInferred } from "./inferred.js";
+import { type Subkey, slotName, subkeysIn } from "./names.js";
 import { rotationTowards } from "./terms.js";
 
 export class WholeKey {
@@ -52,10 +53,16 @@ export class WholeKey {
         throw error;
       });
     const behind: string[] = [];
+    let isHandover = given.customer !== undefined;
     await this.#forSubkeys(async (subkey) => {
+      const isOwn = equalBytes(subkey.record.plan.customer, main.plan.customer);
+      // Unmarked first codes were either noted when they were found, or named by the user.
+      if (!isOwn && (subkey.version > 1 || roleOf(subkey.record.plan.keyId) === "subkey")) {
+        await noteInferred(folder, subkey.record);
+        isHandover = true;
+      }
       const rotate = (wanted: Rotation) => folder.alone(() => rotateKey(access, subkey.name, wanted));
       await rotate(rotationTowards(main.plan, subkey)).catch(async (error: unknown) => {
-        const isOwn = equalBytes(subkey.record.plan.customer, main.plan.customer);
         const isAsked = given.customer === undefined ? !isRefresh(given) : !isOwn;
         if (isAsked || !isOwn || !hasCode(error, "custody-approval")) throw error;
         // An earlier release has changed the main key alone. That must not prevent a refresh.
@@ -64,7 +71,7 @@ export class WholeKey {
       });
     });
     this.warnings = [...this.warnings, ...behind];
-    if (given.customer !== undefined) await folder.alone(() => this.#leaveUnmarked());
+    if (isHandover) await folder.alone(() => this.#leaveInherited());
     return main;
   }
 
@@ -176,8 +183,8 @@ export class WholeKey {
     return changes.flat();
   }
 
-  /** No custodian has checked who dealt an unmarked version, so new data must not go to one after a handover. */
-  async #leaveUnmarked(): Promise<void> {
+  /** A thief may know the secret of a subkey that the previous client has made, so new data needs another version. */
+  async #leaveInherited(): Promise<void> {
     const { folder } = this.#access;
     const subkeys = await subkeysIn(folder, this.name);
     const latest = subkeys.findLast(({ isMac }) => !isMac);
@@ -214,9 +221,9 @@ export class WholeKey {
   /** Works on each subkey that is not deleted, with its newest record. @throws the first error, once all were tried */
   async #forSubkeys<T>(work: (subkey: Subkey, access: KeyAccess) => Promise<T>): Promise<T[]> {
     const main = await newestRecord(this.#access, this.name);
-    const isSure = await findSubkeys(this.#access, this.name, main, this.#files);
+    const search = await findSubkeys(this.#access, this.name, main, this.#files);
     const subkeys = await subkeysIn(this.#access.folder, this.name);
-    this.warnings = warningsAbout(this.name, main, subkeys, isSure);
+    this.warnings = warningsAbout(this.name, main, subkeys, search);
     const [results, covered, failed]: [T[], string[], { name: string; error: unknown }[]] = [[], [], []];
     for (const subkey of subkeys) {
       try {
@@ -252,13 +259,22 @@ export class WholeKey {
   }
 }
 
-function warningsAbout(name: string, { plan }: KeyRecord, subkeys: readonly Subkey[], isSure: boolean): string[] {
+function warningsAbout(
+  name: string,
+  { plan }: KeyRecord,
+  subkeys: readonly Subkey[],
+  { isSure, unnamed }: Search,
+): string[] {
   const hasCodes = subkeys.some(({ version, isMac }) => version === 1 && isMac);
   const isEarlier = plan.kind !== "prf" && subkeys.some(({ record }) => roleOf(record.plan.keyId) === "unmarked");
   return [
     ...(isSure
       ? []
       : [`too few custodians listed the versions of ${name}: those that are not in this folder are left out`]),
+    ...unnamed.map(
+      (slot) =>
+        `a key for ${slotName(name, slot)} is left out, since its name would have more than ${MAXIMUM_NAME_LENGTH} characters: repeat this in a folder that has ${name} under a shorter name`,
+    ),
     ...(isEarlier && !hasCodes
       ? [`if there is a key ${name}@mac, it is left out: put its recovery file beside that of ${name}, and repeat this`]
       : []),

@@ -10,6 +10,7 @@ import { SUBKEYS_PAGE, mainKeyId, roleOf, slotOf, subkeyId } from "../../../../s
 import { createKey } from "../../../../src/operator/custody/custody-keys.js";
 import { findSubkeys } from "../../../../src/operator/custody/whole-key/finding.js";
 import { subkeysIn } from "../../../../src/operator/custody/whole-key/names.js";
+import { WholeKey } from "../../../../src/operator/custody/whole-key/whole-key.js";
 import { removeScratchFolders, scratchFolder } from "../../../runtime/scratch.js";
 import { type CustodianServer, keysClient, newKey, startCustodians } from "../custodian-servers.js";
 
@@ -56,7 +57,7 @@ describe("the subkeys of a key", function () {
     const main = await create("many");
     const versions = Array.from({ length: SUBKEYS_PAGE + 2 }, (_, i) => i + 2);
     for (const version of versions) await plant(main, version, servers);
-    expect(await findSubkeys(client, "many", main)).to.equal(true);
+    expect(await findSubkeys(client, "many", main)).to.deep.equal({ isSure: true, unnamed: [] });
     expect(await versionsOf("many")).to.deep.equal(versions);
     expect(await stranger.custodians.subkeys(main.plan.custodians[0] as Target, main.plan.keyId)).to.deep.equal([]);
   });
@@ -66,6 +67,15 @@ describe("the subkeys of a key", function () {
     for (let i = 0; i < 28; i++) await plant(main, 2, servers);
     await findSubkeys(client, "crowded", main);
     expect(await versionsOf("crowded")).to.deep.equal(Array.from({ length: 28 }, () => 2));
+  });
+
+  it("are reported if their names would be too long", async () => {
+    const name = "n".repeat(63);
+    await plant(await create(name), 2, servers);
+    const key = new WholeKey(client, name);
+    await key.rotate({ without: [] });
+    expect(key.warnings).to.have.length(1);
+    expect(key.warnings[0]).to.contain(`${name}@2 is left out`);
   });
 
   it("are neither hidden nor invented by one custodian, and do not take the last number", async () => {
@@ -78,6 +88,6 @@ describe("the subkeys of a key", function () {
     await findSubkeys(client, "lied", main);
     expect(await versionsOf("lied")).to.deep.equal([2, 3]);
     for (const one of servers.slice(1)) await one.stop();
-    expect(await findSubkeys(client, "lied", main)).to.equal(false);
+    expect(await findSubkeys(client, "lied", main)).to.include({ isSure: false });
   });
 });

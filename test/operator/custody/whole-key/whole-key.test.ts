@@ -74,6 +74,8 @@ describe("a transit key as one key", function () {
     await clock.advance(DELAY);
     for (const { custodian } of servers) await custodian?.deleteDue();
   };
+  const encryptAsNext = (name: string) =>
+    new CustodyKeys({ ...next, close: async () => undefined }).encrypt(name, Uint8Array.of(1));
   const refusal = async (answer: Promise<Record<string, unknown>>): Promise<string> => String((await answer)["error"]);
 
   before(async () => {
@@ -109,6 +111,16 @@ describe("a transit key as one key", function () {
     expect(await codeOf(whole(thief, "orders").cancel())).to.equal("custody-own-removal");
     await clock.advance(DELAY);
     await whole(next, "orders").rotate(handover());
+
+    expect(await nextApp.encrypt("orders"), "a version of the new client").to.include({ key_version: 3 });
+    expect(String((await nextApp.post("hmac/orders", { input: PLAINTEXT }))["hmac"])).to.contain(":v3:");
+    expect(await refusal(nextApp.encrypt("orders", 2))).to.contain("version 2 is from a previous client");
+    for (const name of ["orders@2", "orders@2@b"]) {
+      expect(await codeOf(encryptAsNext(name)), name).to.equal("version-inherited");
+    }
+    for (const name of ["orders", "orders@3"]) expect(await encryptAsNext(name), name).to.be.instanceOf(Uint8Array);
+    await whole(next, "orders").rotate(handover());
+    expect(await nextApp.encrypt("orders"), "after a repetition").to.include({ key_version: 3 });
 
     for (const one of encrypted) expect(await nextApp.decrypt("orders", one)).to.equal(PLAINTEXT);
     expect(await nextApp.post("verify/orders", { input: PLAINTEXT, hmac })).to.deep.equal({ valid: true });
@@ -292,10 +304,11 @@ describe("a transit key as one key", function () {
 
       for (const route of ["encrypt", "datakey/wrapped", "hmac"]) {
         const answer = nextApp.post(`${route}/planted`, { plaintext: PLAINTEXT, input: PLAINTEXT });
-        expect(await refusal(answer), route).to.contain("version 2 was only inferred");
+        expect(await refusal(answer), route).to.contain("version 2 is from a previous client");
       }
       await whole(next, "planted").rotate(handover());
-      expect(await refusal(nextApp.encrypt("planted", 2))).to.contain("version 2 was only inferred");
+      expect(await refusal(nextApp.encrypt("planted", 2))).to.contain("version 2 is from a previous client");
+      expect(await codeOf(encryptAsNext("planted@2"))).to.equal("version-inherited");
       const encrypted = await nextApp.encrypt("planted");
       expect(await nextApp.decrypt("planted", encrypted)).to.equal(PLAINTEXT);
       expect(await nextApp.post("hmac/planted", { input: PLAINTEXT })).to.have.property("hmac");
