@@ -1,9 +1,9 @@
 /** Sizes of the attestation log's transactions, which decide their cost on layer 2. */
 import { dataLength } from "ethers";
 
-import { enforceCall } from "../src/ledger/attestation-holds.js";
-import { INTERFACES } from "../src/ledger/contracts.js";
-import { DeadlineTable } from "../src/protocol/attestation-deadlines.js";
+import { enforceCall } from "../src/attestation/ledger/attestation-holds.js";
+import { INTERFACES } from "../src/base/ledger/contracts.js";
+import { DeadlineTable } from "../src/attestation/core/attestation-deadlines.js";
 
 /** Signature, nonce, fees and addresses of a transaction of type 2, rounded up. */
 const ENVELOPE_BYTES = 120;

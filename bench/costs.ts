@@ -3,10 +3,10 @@
  */
 import { writeFileSync } from "node:fs";
 
-import { CHAINS } from "../src/operator/mesh/chains.js";
-import { PUBLIC_PARAMETERS } from "../src/operator/mesh/parameters.js";
-import { PAGE_RECORDS } from "../src/protocol/attestation-batches.js";
-import { MAXIMUM_BATCH } from "../src/protocol/attestation-chain.js";
+import { CHAINS } from "../src/committee/client/mesh/chains.js";
+import { PUBLIC_PARAMETERS } from "../src/committee/client/mesh/parameters.js";
+import { PAGE_RECORDS } from "../src/attestation/core/attestation-batches.js";
+import { MAXIMUM_BATCH } from "../src/attestation/core/attestation-chain.js";
 import { attestationBytes } from "./attestation-costs.js";
 import type { GasRow } from "./figure.js";
 

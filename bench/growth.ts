@@ -1,7 +1,7 @@
 /** docs/images/growth-*.svg: gas for different numbers of candidates and seats, from runs on the local chain. */
 import { mkdirSync, writeFileSync } from "node:fs";
 
-import { type Chart, renderChart } from "../src/simulation/chart.js";
+import { type Chart, renderChart } from "../src/demo/simulation/chart.js";
 import { gasOfDraw } from "./gas/draw16of10000.js";
 import { gasOfUpdate } from "./gas/updateWeightOf10000.js";
 

@@ -40,7 +40,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     /// @dev Devices in one word of the revocation list. No two batches share a word.
     uint256 private constant BATCH_ALIGNMENT = 256;
     /// @dev Members sign no revocation list head with more words. Same as MAXIMUM_WORDS in
-    /// `src/certificate/drl-tree.ts`.
+    /// `src/ca/core/drl-tree.ts`.
     uint256 private constant INDEX_LIMIT = BATCH_ALIGNMENT << 22;
 
     /// @inheritdoc IFleetRegistry

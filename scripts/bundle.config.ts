@@ -7,10 +7,10 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
 
 const ENTRIES = [
-  "src/operator/fleets/csv",
-  "src/operator/mesh/ignition",
-  "src/runtime/eip2335",
-  "src/runtime/prometheus",
+  "src/ca/client/registrar/csv",
+  "src/committee/client/mesh/ignition",
+  "src/base/runtime/eip2335",
+  "src/base/runtime/prometheus",
 ];
 
 const path = (name: string): string => fileURLToPath(new URL(`../${name}`, import.meta.url));

@@ -1,5 +1,5 @@
 // Generates the files that programs need from the contracts: `deploy/compiled`, with the contracts of a mesh, and
-// `src/ledger/error-notices.ts`, with the notices of their errors. Both are in the repository: this pins the deployed
+// `src/base/ledger/error-notices.ts`, with the notices of their errors. Both are in the repository: this pins the deployed
 // code, and programs are built without the Solidity compiler, which takes two minutes.
 //
 //   node scripts/contracts.mjs           writes types for programs, from deploy/compiled; compiles if sources have changed

@@ -1,95 +1,161 @@
-import { readdirSync, readFileSync } from "node:fs";
-import { dirname, join, relative, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+/** The rules of docs/architecture.md for imports. */
+import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { posix, sep } from "node:path";
 
 import { expect } from "chai";
 
-/** Layers of src/, lowest first. A file may import from its own layer and from those below it. */
-const LAYERS: readonly (readonly string[])[] = [
-  ["statements"],
-  ["crypto"],
-  ["certificate"],
-  ["protocol"],
-  ["custody"],
-  ["net", "ledger", "runtime", "shards", "store", "attestation"],
-  ["validator", "device", "operator", "gateway", "explorer", "simulation"],
-  ["cli"],
+/** Every validator runs these two, and the other parts build on them. */
+const REQUIRED_PARTS = ["committee", "ca"];
+const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
+const PARTS = [...REQUIRED_PARTS, ...OPTIONAL_PARTS];
+/** Folders that combine parts. */
+const PROGRAMS = ["daemon", "device", "local", "explorer", "cli", "demo", "api"];
+const PURE_BASE = ["statements", "crypto", "encoding"];
+
+/** Files of the required parts that still use an optional one, other than commands. The list may only shrink. */
+const USE_OPTIONAL_PARTS = [
+  "ca/client/device/store.ts",
+  "ca/client/registrar/factory.ts",
+  "ca/client/registrar/registrar-folder.ts",
+  "ca/core/issuance-rules.ts",
+  "ca/core/issuance.ts",
+  "ca/core/request.ts",
+  "committee/node/measuring/measuring.ts",
+  "committee/node/office/candidacy.ts",
+  "committee/node/office/ceremony.ts",
 ];
 
-/** Folders that also run in a browser, without Node APIs, network or chain libraries. */
-const PURE = ["statements", "crypto", "certificate", "protocol", "custody"];
-
-const source = join(dirname(fileURLToPath(import.meta.url)), "..", "src");
-
-function importsOf(file: string): string[] {
-  const text = readFileSync(file, "utf8");
-  return [...text.matchAll(/(?:from|import)\s*\(?\s*"([^"]+)"/g)].map((match) => match[1] ?? "");
+interface Source {
+  /** Below `src`. */
+  readonly path: string;
+  readonly top: string;
+  /** The folder below the top one, such as `core` or `node`. */
+  readonly side: string;
 }
 
-const files = readdirSync(source, { recursive: true, encoding: "utf8" })
-  .filter((name) => /\.tsx?$/.test(name))
-  .map((name) => join(source, name));
-
-function folderOf(file: string): string {
-  return relative(source, file).split(sep)[0] ?? "";
+interface Import {
+  readonly from: Source;
+  readonly name: string;
+  /** Undefined for a package, or a file outside `src`. */
+  readonly to: Source | undefined;
+  /** Whether it is loaded together with the importing file. */
+  readonly isEager: boolean;
 }
 
-function rank(folder: string): number {
-  return LAYERS.findIndex((layer) => layer.includes(folder));
+const sources = new Map(
+  readdirSync("src", { recursive: true, encoding: "utf8" })
+    .filter((name) => /\.tsx?$/.test(name))
+    .map((name) => name.split(sep))
+    .map((names) => [names.join("/"), { path: names.join("/"), top: names[0] ?? "", side: names[1] ?? "" }]),
+);
+
+const imports: readonly Import[] = [...sources.values()].flatMap((from) => {
+  const text = readFileSync(`src/${from.path}`, "utf8");
+  const pattern = /^(?:import|export)( type)?(?: [^;"=]*? from)? "([^"]+)"|\bimport\("([^"]+)"\)/gm;
+  return [...text.matchAll(pattern)].map(([, isType, fixed, dynamic]) => {
+    const name = fixed ?? dynamic ?? "";
+    const stem = name.startsWith(".") ? posix.join(posix.dirname(from.path), name).replace(/\.js$/, "") : "";
+    const to = sources.get(`${stem}.ts`) ?? sources.get(`${stem}.tsx`);
+    return { from, name, to, isEager: fixed !== undefined && isType === undefined };
+  });
+});
+
+/** Returns the imports between sources for which `isWrong` holds. */
+function violations(isWrong: (from: Source, to: Source) => boolean): string[] {
+  return imports.flatMap(({ from, to }) => (to && isWrong(from, to) ? [`${from.path} -> ${to.path}`] : []));
+}
+
+const isPart = ({ top }: Source): boolean => PARTS.includes(top);
+const isSide = (source: Source, side: string): boolean => isPart(source) && source.side === side;
+const isPure = (source: Source): boolean =>
+  isSide(source, "core") || (source.top === "base" && PURE_BASE.includes(source.side));
+
+/** Returns the sources that are loaded together with `path`. */
+function loadedWith(path: string, loaded = new Set<string>()): Set<string> {
+  if (loaded.has(path)) return loaded;
+  loaded.add(path);
+  for (const { from, to, isEager } of imports) if (from.path === path && to && isEager) loadedWith(to.path, loaded);
+  return loaded;
 }
 
 describe("architecture", () => {
-  it("lists every folder of src", () => {
-    for (const file of files) expect(rank(folderOf(file)), file).to.be.at.least(0);
+  it("has a place for every folder of src, and a page for every part", () => {
+    expect(readdirSync("src")).to.have.members(["base", ...PARTS, ...PROGRAMS]);
+    expect(PARTS.filter((part) => !existsSync(`src/${part}/README.md`))).to.deep.equal([]);
+    expect(imports.filter(({ to }) => to !== undefined)).to.have.length.above(sources.size);
   });
 
-  it("imports point downwards only", () => {
-    const upwards: string[] = [];
-    for (const file of files) {
-      for (const name of importsOf(file).filter((name) => name.startsWith("."))) {
-        const target = folderOf(join(dirname(file), name));
-        if (target !== ".." && rank(target) > rank(folderOf(file)))
-          upwards.push(`${relative(source, file)} -> ${name}`);
-      }
-    }
-    expect(upwards).to.deep.equal([]);
+  it("has no part in base", () => {
+    expect(violations((from, to) => from.top === "base" && to.top !== "base")).to.deep.equal([]);
   });
 
-  it("no file imports itself indirectly", () => {
-    const known = new Set(files);
-    const imported = new Map(
-      files.map((file) => [
-        file,
-        importsOf(file)
-          .filter((name) => name.startsWith("."))
-          .flatMap((name) => [".ts", ".tsx"].map((end) => join(dirname(file), name.replace(/\.js$/, end))))
-          .filter((target) => known.has(target)),
-      ]),
+  it("has pure cores: no Node API, no chain library, and nothing that uses one", () => {
+    const impure = /^(node:|ethers|hardhat|fastify|@openzeppelin)|typechain-types/;
+    const direct = imports.filter(({ from, name }) => isPure(from) && impure.test(name));
+    expect(direct.map(({ from, name }) => `${from.path} -> ${name}`)).to.deep.equal([]);
+    expect(violations((from, to) => isPure(from) && !isPure(to))).to.deep.equal([]);
+  });
+
+  it("keeps the daemon side of a part from clients, and that of an optional part from all other parts", () => {
+    const mayUse = (from: Source, to: Source): boolean => {
+      if (!isPart(from)) return ["daemon", "cli", "local", "demo"].includes(from.top);
+      if (from.top === to.top) return from.side === "node" || from.side === "cli";
+      return from.side === "node" && REQUIRED_PARTS.includes(to.top);
+    };
+    expect(violations((from, to) => isSide(to, "node") && !mayUse(from, to))).to.deep.equal([]);
+  });
+
+  it("has no daemon side that uses the client of another optional part", () => {
+    const isForeign = (from: Source, to: Source): boolean => from.top !== to.top && OPTIONAL_PARTS.includes(to.top);
+    const found = violations((from, to) => isSide(from, "node") && isSide(to, "client") && isForeign(from, to));
+    expect(found).to.deep.equal([]);
+  });
+
+  it("lets only the commands of a part use commands and programs", () => {
+    const isAbove = (to: Source): boolean => PROGRAMS.includes(to.top) || isSide(to, "cli");
+    expect(violations((from, to) => isPart(from) && from.side !== "cli" && isAbove(to))).to.deep.equal([]);
+  });
+
+  it("lets the committee and the CA use optional parts only in the listed files", () => {
+    const found = violations(
+      (from, to) => REQUIRED_PARTS.includes(from.top) && from.side !== "cli" && OPTIONAL_PARTS.includes(to.top),
     );
+    expect([...new Set(found.map((line) => line.split(" ")[0]))]).to.have.members(USE_OPTIONAL_PARTS);
+  });
+
+  it("keeps the demonstration and the package's exports out of what operators run", () => {
+    expect(violations((from, to) => to.top === "api" && from.top !== "demo")).to.deep.equal([]);
+    expect(violations((from, to) => to.top === "demo" && from.top !== "demo")).to.deep.equal([
+      "cli/program.ts -> demo/start.ts",
+    ]);
+    expect([...loadedWith("cli/program.ts")].filter((path) => path.startsWith("demo/"))).to.deep.equal([]);
+  });
+
+  it("loads the custodian and the attestation log only in daemons that have them", () => {
+    const optional = ["custody/node/custodian.ts", "attestation/node/log-keeper.ts"];
+    expect([...sources.keys()]).to.include.members(optional);
+    for (const daemon of ["daemon/daemon.ts", "daemon/holder.ts"]) {
+      const loaded = loadedWith(daemon);
+      expect(loaded).to.include("custody/node/index.ts");
+      expect(
+        optional.filter((path) => loaded.has(path)),
+        daemon,
+      ).to.deep.equal([]);
+    }
+  });
+
+  it("has no file that imports itself indirectly", () => {
+    const imported = new Map<string, string[]>([...sources.keys()].map((path) => [path, []]));
+    for (const { from, to } of imports) if (to !== undefined) imported.get(from.path)?.push(to.path);
     const done = new Set<string>();
     const circles: string[] = [];
     const follow = (file: string, path: readonly string[]): void => {
-      if (path.includes(file)) {
-        const circle = [...path.slice(path.indexOf(file)), file];
-        circles.push(circle.map((one) => relative(source, one)).join(" -> "));
-      }
+      if (path.includes(file)) circles.push([...path.slice(path.indexOf(file)), file].join(" -> "));
       if (done.has(file) || path.includes(file)) return;
       for (const target of imported.get(file) ?? []) follow(target, [...path, file]);
       done.add(file);
     };
-    for (const file of files) follow(file, []);
+    for (const file of sources.keys()) follow(file, []);
     expect(circles).to.deep.equal([]);
-  });
-
-  it("pure layers use no Node API and no chain library", () => {
-    const impure: string[] = [];
-    for (const file of files.filter((file) => PURE.includes(folderOf(file)))) {
-      for (const name of importsOf(file)) {
-        if (/^(node:|ethers|hardhat|fastify|@openzeppelin)/.test(name) || name.includes("typechain-types")) {
-          impure.push(`${relative(source, file)} -> ${name}`);
-        }
-      }
-    }
-    expect(impure).to.deep.equal([]);
   });
 });

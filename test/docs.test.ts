@@ -5,19 +5,22 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import * as verify from "../src/certificate/index.js";
-import { PATH } from "../src/protocol/api.js";
-import { CLAIM, COSE_ALG, COSE_TYP, JOIN_METHOD, REVOCATION_REASON } from "../src/statements/cose.js";
-import { X509_OID } from "../src/statements/x509.js";
-import { DOMAIN_TYPE, STATEMENTS } from "../src/statements/eip712.js";
-import { quorumOf } from "../src/statements/quorum.js";
-import { DST, TAG } from "../src/statements/tags.js";
+import * as verify from "../src/api/verify.js";
+import { PATH } from "../src/committee/core/api.js";
+import { CLAIM, COSE_ALG, COSE_TYP, JOIN_METHOD, REVOCATION_REASON } from "../src/base/statements/cose.js";
+import { X509_OID } from "../src/base/statements/x509.js";
+import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
+import { quorumOf } from "../src/base/statements/quorum.js";
+import { DST, TAG } from "../src/base/statements/tags.js";
 import { commandsPage } from "./docs/commands-page.js";
 import { errorsPage } from "./docs/errors-page.js";
 
 const project = join(dirname(fileURLToPath(import.meta.url)), "..");
 const docs = readdirSync(join(project, "docs")).filter((name) => name.endsWith(".md"));
-const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => join("docs", name))];
+const ofParts = readdirSync(join(project, "src"))
+  .map((part) => join("src", part, "README.md"))
+  .filter((page) => existsSync(join(project, page)));
+const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => join("docs", name)), ...ofParts];
 
 const read = (page: string): string => readFileSync(join(project, page), "utf8");
 const protocol = read("docs/protocol.md");

@@ -1,7 +1,7 @@
 /** Errors of work that has to fail. */
 import { expect } from "chai";
 
-import { SwarmkeepError } from "../src/statements/errors.js";
+import { SwarmkeepError } from "../src/base/statements/errors.js";
 
 /** Returns the error with which `work` fails. */
 export async function errorOf(work: Promise<unknown>): Promise<SwarmkeepError & { readonly retryAfter?: number }> {

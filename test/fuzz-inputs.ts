@@ -1,5 +1,5 @@
 /** Repeatable hostile inputs. */
-import { concatBytes } from "../src/crypto/bytes.js";
+import { concatBytes } from "../src/base/crypto/bytes.js";
 
 /** Returns a repeatable sequence of numbers below `limit` (xorshift32). */
 export function numbers(start: number): (limit: number) => number {

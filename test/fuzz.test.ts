@@ -4,15 +4,15 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { SwarmkeepError } from "../src/statements/errors.js";
-import { attestationTargets } from "./attestation/fuzz-targets.js";
-import { certificateTargets } from "./certificate/fuzz-targets.js";
-import { credentialTargets } from "./credentials/fuzz-targets.js";
-import { custodyTargets } from "./custody/fuzz-targets.js";
+import { SwarmkeepError } from "../src/base/statements/errors.js";
+import { attestationTargets } from "./attestation/evidence/fuzz-targets.js";
+import { certificateTargets } from "./ca/core/fuzz-targets.js";
+import { credentialTargets } from "./attestation/anonymous/fuzz-targets.js";
+import { custodyTargets } from "./custody/core/fuzz-targets.js";
 import { mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
-import { protocolTargets } from "./protocol/fuzz-targets.js";
-import { shardTargets } from "./shards/fuzz-targets.js";
+import { protocolTargets } from "./committee/core/fuzz-targets.js";
+import { shardTargets } from "./shards/keys/fuzz-targets.js";
 import { textTargets } from "./text-targets.js";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -21,18 +21,18 @@ const RUNS = 10_000;
 
 /** Decoders with a separate test, because their input is not bytes, or they are too slow for this many runs. */
 const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
-  decodeCommitments: "test/crypto/dealing.test.ts",
-  decodeElement: "test/crypto/threshold-oprf.test.ts",
-  decodeCredential: "test/credentials/scheme.test.ts",
-  decodeCredentialKey: "test/credentials/scheme.test.ts",
-  decodeG2: "test/crypto/decoders.test.ts",
+  decodeCommitments: "test/base/crypto/dealing.test.ts",
+  decodeElement: "test/custody/core/threshold-oprf.test.ts",
+  decodeCredential: "test/attestation/anonymous/scheme.test.ts",
+  decodeCredentialKey: "test/attestation/anonymous/scheme.test.ts",
+  decodeG2: "test/base/crypto/decoders.test.ts",
   // Covered by `verify` with invalid keys.
-  decodePublicKey: "test/crypto/bls.test.ts",
-  decodeScalar: "test/crypto/decoders.test.ts",
-  decodeState: "test/protocol/ceremony/engine.test.ts",
-  parseBeaconChain: "test/protocol/beacon-chain.test.ts",
-  parseDealing: "test/crypto/decoders.test.ts",
-  parseMeshFile: "test/runtime/mesh-file.test.ts",
+  decodePublicKey: "test/base/crypto/bls.test.ts",
+  decodeScalar: "test/base/crypto/decoders.test.ts",
+  decodeState: "test/committee/core/ceremony/engine.test.ts",
+  parseBeaconChain: "test/committee/core/beacon-chain.test.ts",
+  parseDealing: "test/base/crypto/decoders.test.ts",
+  parseMeshFile: "test/base/runtime/mesh-file.test.ts",
 };
 
 /**
@@ -42,7 +42,7 @@ const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
 function exportedDecoders(): string[] {
   const source = join(root, "src");
   return readdirSync(source, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts") && !name.startsWith("cli"))
+    .filter((name) => name.endsWith(".ts") && !/(^|\/)(cli|demo|local)[/.]/.test(name))
     .flatMap((name) => [
       ...readFileSync(join(source, name), "utf8").matchAll(
         /^export (?:async )?(?:function|const) ((?:decode|parse)\w*)/gm,

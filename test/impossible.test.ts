@@ -12,8 +12,8 @@ type Tries = Readonly<Record<string, readonly string[]>>;
 const LINES: Readonly<Record<string, Tries>> = {
   "fewer than t members issue, revoke or sign anything": {
     "e2e/faults.test.ts": ["t-1 parts do not form a signature, t parts do"],
-    "crypto/threshold-bls.test.ts": ["fewer than t never do"],
-    "crypto/frost.test.ts": ["fewer than t members get no signature, also if they claim a smaller t"],
+    "base/crypto/threshold-bls.test.ts": ["fewer than t never do"],
+    "base/crypto/frost.test.ts": ["fewer than t members get no signature, also if they claim a smaller t"],
     "contracts/RevocationList.test.ts": [
       "is refused without the swarm's signature over words, masks, reason and expiry",
     ],
@@ -29,7 +29,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "${test.name}: as another kind",
     ],
     "contracts/RevocationList.test.ts": ["accept a newer head in place of the last one, and no older or equal one"],
-    "certificate/verify.test.ts": ["is refused if its parts are of another kind"],
+    "ca/core/verify.test.ts": ["is refused if its parts are of another kind"],
   },
   "a rogue key, a copied proof of possession or a point outside its group passes as a validator key": {
     "contracts/ValidatorRegistry.test.ts": [
@@ -45,10 +45,10 @@ const LINES: Readonly<Record<string, Tries>> = {
       "gives no weight and no seat while the device is held, and permanently once it is revoked",
       "is the only way to an operator of this form, which is otherwise refused",
     ],
-    "validator/committee/candidacy.test.ts": [
+    "committee/node/office/candidacy.test.ts": [
       "unless the device is revoked, the connection another one, the expiry too late, or the member may not sign",
     ],
-    "certificate/candidacy.test.ts": [
+    "ca/core/candidacy.test.ts": [
       "is refused for a device that is not a gateway, and with an expired certificate or one of another mesh",
     ],
   },
@@ -71,7 +71,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/cheats.test.ts": [
       "the honest members complete the first attempt without dealings of the others, and certify devices",
     ],
-    "ledger/hostile-members.test.ts": [
+    "base/ledger/hostile-members.test.ts": [
       "a dealing in a call without padding after the last argument is read as by the contract",
       "an endpoint that is not valid UTF-8 is read as empty",
     ],
@@ -88,7 +88,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
   },
   "corrupt validators answer for a device that did not ask": {
-    "protocol/issuance.test.ts": [
+    "ca/core/issuance.test.ts": [
       "refuses a request for another connection, which was replayed or relayed",
       "refuses a request that the listed device did not sign",
     ],
@@ -97,7 +97,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/revocation.test.ts": [
       "a registrar revokes: no renewal from the block on, and no verifier accepts with the next head",
     ],
-    "protocol/issuance-rules.test.ts": ["is refused for a revoked device, enrolling or renewing"],
+    "ca/core/issuance-rules.test.ts": ["is refused for a revoked device, enrolling or renewing"],
     "e2e/outages.test.ts": [
       "a revocation hidden by a validator's only node does not lead to a signature: the state is proven",
     ],
@@ -106,12 +106,12 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/revocation.test.ts": [
       "a proof from before the revocation is refused by verifiers that have seen a newer head",
     ],
-    "certificate/verify.test.ts": ["is refused for a revoked device, and with a stale, future or older list"],
+    "ca/core/verify.test.ts": ["is refused for a revoked device, and with a stale, future or older list"],
     "device/lifecycle.test.ts": ["ignores a validator with an older head than one seen before, also after a restart"],
   },
   "a copied certificate authenticates": {
     "e2e/enrolment.test.ts": ["a copied certificate is useless without its key"],
-    "certificate/verify.test.ts": ["is refused if made with a copied certificate"],
+    "ca/core/verify.test.ts": ["is refused if made with a copied certificate"],
   },
   "an account registers devices or claims a scope outside its grant": {
     "contracts/FleetRegistry.test.ts": [
@@ -121,109 +121,113 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
   },
   "an account has devices revoked, or keys kept, that are not its own": {
-    "validator/signing-requests.test.ts": [
+    "committee/node/signing/signing-requests.test.ts": [
       "a revocation by the registrar of every device in it, for this mesh, with a short expiry",
       "channel keys from the registrar, for its own devices, and stores them only encrypted",
     ],
   },
   "a certificate counts outside its scope": {
-    "certificate/verify.test.ts": ["is refused outside the certificate's scope"],
+    "ca/core/verify.test.ts": ["is refused outside the certificate's scope"],
     "e2e/enrolment.test.ts": [
       "is refused if the certificate is not valid, and for a scope that the fleet does not have",
     ],
   },
   "a validator signs bytes that it did not build": {
-    "protocol/issuance.test.ts": ["returns an order whose every byte follows from the request and the mesh"],
-    "protocol/votes.test.ts": ["refuses votes on a statement that it has not built"],
-    "validator/signing-requests.test.ts": ["a grant exactly as its operator approved it, and for this mesh"],
+    "ca/core/issuance.test.ts": ["returns an order whose every byte follows from the request and the mesh"],
+    "committee/core/votes.test.ts": ["refuses votes on a statement that it has not built"],
+    "committee/node/signing/signing-requests.test.ts": [
+      "a grant exactly as its operator approved it, and for this mesh",
+    ],
   },
   "a nonce is used twice": {
-    "crypto/frost.test.ts": ["nonces sign once, even if the message was refused"],
-    "protocol/sessions.test.ts": ["return the nonces of a session once"],
+    "base/crypto/frost.test.ts": ["nonces sign once, even if the message was refused"],
+    "committee/core/sessions.test.ts": ["return the nonces of a session once"],
   },
   "fewer shares of a custody key than its threshold sign, or those of two versions combine": {
-    "custody/run.test.ts": [
+    "custody/core/run.test.ts": [
       "sign with any shares that reach the threshold, and not with fewer",
       "do not combine with shares of the previous version",
     ],
-    "crypto/threshold-x25519.test.ts": [
+    "custody/core/threshold-x25519.test.ts": [
       "results in the sender's secret with any t shares, and in another one with fewer",
     ],
-    "crypto/threshold-oprf.test.ts": ["has the outputs of RFC 9497 with any t shares, and others with fewer"],
+    "custody/core/threshold-oprf.test.ts": ["has the outputs of RFC 9497 with any t shares, and others with fewer"],
   },
   "a thief of the customer's client, or of another user's, moves a custody key to its own machines": {
-    "operator/custody/replacement.test.ts": [
+    "custody/client/replacement.test.ts": [
       "is replaced only after the delay of that change, which custodians cannot hide",
       "accepts a new one in no other way",
     ],
-    "custody/policy.test.ts": [
+    "custody/core/policy.test.ts": [
       "permits new shares only of the same key, and requires an approval for all but a refresh",
     ],
   },
   "a thief of one approver of a custody key prevents its own replacement": {
-    "operator/custody/recovery.test.ts": [
+    "custody/client/recovery.test.ts": [
       "replace a stolen client, which can neither prevent that nor keep a version of its own",
       "replace a stolen file, which cannot use or delete the key, and cancels all but its own removal",
     ],
   },
   "a thief of the client destroys a custody key, or a custodian keeps a former policy in force": {
-    "operator/custody/rival-versions.test.ts": [
+    "custody/client/rival-versions.test.ts": [
       "do not let a thief of the client destroy the key by leaving each custodian with another one",
       "do not let a custodian keep a former policy in force by a refresh that it has withheld",
     ],
   },
   "a coordinator of custodians learns a secret, forges a result, or replays an order": {
-    "operator/custody/ordering.test.ts": [
+    "custody/client/ordering.test.ts": [
       "does not learn the secret that decrypts",
       "is followed by the next one if it is away or forges a result, and leaves out custodians that lie",
       "gets nothing from the others but what was ordered, as often as the client permits",
     ],
   },
   "custodians that lie evict honest ones, or a stranger has a key dealt anew": {
-    "operator/custody/repair.test.ts": [
+    "custody/client/repair.test.ts": [
       "accept no replacement without a reason of their own, and no refresh before its time",
     ],
   },
   "a message between coordinator and custodians that is lost, repeated, reordered, altered or replayed changes a result":
     {
-      "custody/messages.test.ts": ["${fault}, for ${what}", "${path}, the ${direction} ${fault}"],
+      "custody/core/messages.test.ts": ["${fault}, for ${what}", "${path}, the ${direction} ${fault}"],
     },
   "a point of small order or of the twist reveals something of a share": {
-    "crypto/threshold-x25519.test.ts": [
+    "custody/core/threshold-x25519.test.ts": [
       "refuses points of small order, of the twist and outside the subgroup before it uses a share",
     ],
-    "crypto/threshold-oprf.test.ts": [
+    "custody/core/threshold-oprf.test.ts": [
       "refuses the identity, points of small order and other encodings before it uses a share",
     ],
-    "operator/custody/decryption.test.ts": [
+    "custody/client/decryption.test.ts": [
       "refuse other clients, points outside the subgroup, exceeded quotas and expired keys",
     ],
   },
   "a custodian answers a client that the policy does not name, or a repeated request, or signs beyond the quota": {
-    "operator/custody/custody-keys.test.ts": [
+    "custody/client/custody-keys.test.ts": [
       "are refused to other clients",
       "use a session once, only for the client that started it",
       "stop at the daily quota, also after a restart, and continue on the next day",
     ],
-    "operator/custody/decryption.test.ts": [
+    "custody/client/decryption.test.ts": [
       "perform each admitted operation once, and only for its client",
       "sign nothing with it",
     ],
   },
   "f members make a record of a machine that did not ask, or a false verdict": {
-    "device/attestation.test.ts": [
+    "attestation/client/attestation.test.ts": [
       "succeeds with f members that sign something else or nothing, and not with more",
       "with evidence or a policy that the device did not sign",
     ],
   },
   "evidence of a machine counts for another subject, key, mesh or time": {
-    "certificate/attestation.test.ts": ["is about evidence for one subject, key, mesh, policy and revocation head"],
-    "attestation/policy.test.ts": ["does not judge evidence that is bound to something else"],
-    "device/attestation.test.ts": ["is refused with evidence for another nonce, before anything is sent"],
+    "attestation/core/attestation.test.ts": [
+      "is about evidence for one subject, key, mesh, policy and revocation head",
+    ],
+    "attestation/evidence/policy.test.ts": ["does not judge evidence that is bound to something else"],
+    "attestation/client/attestation.test.ts": ["is refused with evidence for another nonce, before anything is sent"],
   },
   "expired collateral or a debug build passes a policy that does not allow it": {
-    "attestation/kinds.test.ts": ["is refused if its certificates are not valid at the time"],
-    "attestation/policy.test.ts": ["refuses another image, an older firmware, a debug build and another kind"],
+    "attestation/evidence/kinds.test.ts": ["is refused if its certificates are not valid at the time"],
+    "attestation/evidence/policy.test.ts": ["refuses another image, an older firmware, a debug build and another kind"],
   },
   "two heads of the attestation log are valid at one number": {
     "contracts/AttestationLog.test.ts": ["takes one of two batches that the swarm signed for the same number"],
@@ -232,15 +236,15 @@ const LINES: Readonly<Record<string, Tries>> = {
     "contracts/AttestationHolds.test.ts": [
       "begin at a device's deadline, and not a second earlier, without a signature",
     ],
-    "validator/attestation/holds.test.ts": ["begin when a device is silent past its deadline, without another batch"],
+    "attestation/node/holds.test.ts": ["begin when a device is silent past its deadline, without another batch"],
   },
   "a share or key is written unencrypted or logged": {
-    "operator/custody/custody-keys.test.ts": ["have no unencrypted share on a disk"],
-    "cli/keys/import.test.ts": ["writes the key to no file, and prints it nowhere"],
-    "runtime/sealed-file.test.ts": ["never contain the secret, and cannot be read once the sealing key is erased"],
-    "device/keystore.test.ts": ["contains no unencrypted key"],
-    "runtime/log.test.ts": ["contain no field with the name of a secret, at any depth"],
-    "ledger/endpoint.test.ts": ["sends user and password in a header, and contains them in no error"],
+    "custody/client/custody-keys.test.ts": ["have no unencrypted share on a disk"],
+    "custody/cli/import.test.ts": ["writes the key to no file, and prints it nowhere"],
+    "base/runtime/sealed-file.test.ts": ["never contain the secret, and cannot be read once the sealing key is erased"],
+    "ca/client/device/keystore.test.ts": ["contains no unencrypted key"],
+    "base/runtime/log.test.ts": ["contain no field with the name of a secret, at any depth"],
+    "base/ledger/endpoint.test.ts": ["sends user and password in a header, and contains them in no error"],
   },
   "a verifier crash, hang or acceptance on malformed CBOR, DER, points, proofs or JSON": {
     "fuzz.test.ts": [
@@ -254,7 +258,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "a copy that cannot reach the original replaces it, and the original stops signing, also after a restart",
       "an old folder that is restored is detected, and signs nothing; the newest one continues",
     ],
-    "validator/signing/instance-lease.test.ts": [
+    "committee/node/signing/instance-lease.test.ts": [
       "detect an old folder, however often it is started, which signs again in another committee term",
       "of two processes from one folder permit at most one to sign, and the other a period after that one stopped",
       "are not settled by too few responses, and ignore one that this validator did not sign",
@@ -268,11 +272,11 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/outages.test.ts": [
       "power failure: all validators are killed at once, and return with their shares and records",
     ],
-    "validator/signature-records.test.ts": [
+    "committee/node/signing/signature-records.test.ts": [
       "allow one for each kind and number, the same again, and no other after a restart",
       "contain no vote that could not be stored, also when it is repeated",
     ],
-    "device/keystore.test.ts": ["returns identity and further keys after a restart"],
+    "ca/client/device/keystore.test.ts": ["returns identity and further keys after a restart"],
   },
 };
 

@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { quickFiles, shardFiles, unexpectedSkips } from "../scripts/test-plan.mjs";
 // @ts-expect-error scripts have no types
 import { runWatched } from "../scripts/watched-process.mjs";
-import { removeScratchFolders, scratchFolder } from "./runtime/scratch.js";
+import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
 
 const node = (code: string, silenceSeconds = 60): Promise<{ ok: boolean; text: string }> =>
   runWatched(process.execPath, ["--no-warnings", "--input-type=module", "-e", code], { silenceSeconds });

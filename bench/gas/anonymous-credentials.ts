@@ -3,7 +3,7 @@ import { network } from "hardhat";
 
 import { withCredentials } from "../../test/contracts/credentials-fixture.js";
 import { gasOf } from "../../test/contracts/mesh.js";
-import { Dealer } from "../../test/credentials/dealer.js";
+import { Dealer } from "../../test/attestation/anonymous/dealer.js";
 import type { GasFigure } from "../figure.js";
 
 export const presentationOnChain: GasFigure = {

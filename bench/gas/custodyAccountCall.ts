@@ -1,8 +1,8 @@
 /** A transfer from an account whose owner is a custody key, with its BLS signature: the complete transaction. */
 import { network } from "hardhat";
 
-import { CustodyAccountSigner, deployCustodyAccount } from "../../src/operator/custody/account-signer.js";
-import { blstBls } from "../../src/runtime/blst.js";
+import { CustodyAccountSigner, deployCustodyAccount } from "../../src/custody/ethereum/account-signer.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
 import type { GasFigure } from "../figure.js";
 
 const secret = new Uint8Array(32).fill(7);

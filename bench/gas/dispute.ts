@@ -2,7 +2,7 @@
  * A receiver proves that its share is invalid, with 17 commitments and 25 seats: decided and slashed in one
  * transaction.
  */
-import type { GroupName } from "../../src/crypto/group.js";
+import type { GroupName } from "../../src/base/crypto/group.js";
 import { deployMesh } from "../../test/contracts/ceremony-fixture.js";
 import type { GasFigure } from "../figure.js";
 

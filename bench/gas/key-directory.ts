@@ -6,16 +6,16 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { hexlify } from "ethers";
 import { network } from "hardhat";
 
-import { signHead } from "../../src/custody/audit.js";
-import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors } from "../../src/custody/audit-anchor.js";
-import { changeOf, recordChange } from "../../src/custody/directory.js";
-import { KeyTree } from "../../src/custody/key-tree.js";
-import { recordDigest } from "../../src/custody/record.js";
-import { toBytes } from "../../src/crypto/bytes.js";
+import { signHead } from "../../src/custody/core/audit.js";
+import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors } from "../../src/custody/core/audit-anchor.js";
+import { changeOf, recordChange } from "../../src/custody/core/directory.js";
+import { KeyTree } from "../../src/custody/core/key-tree.js";
+import { recordDigest } from "../../src/custody/core/record.js";
+import { toBytes } from "../../src/base/crypto/bytes.js";
 import { gasOf, word } from "../../test/contracts/mesh.js";
 import { post, updateOf, withDirectory } from "../../test/contracts/key-directory-fixture.js";
-import { custodians } from "../../test/custody/custodians.js";
-import { inventedRecord } from "../../test/custody/directory-fixture.js";
+import { custodians } from "../../test/custody/core/custodians.js";
+import { inventedRecord } from "../../test/custody/core/directory-fixture.js";
 import type { GasFigure } from "../figure.js";
 
 function updateWith(operation: string, keys: number): GasFigure {

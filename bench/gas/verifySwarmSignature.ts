@@ -4,8 +4,8 @@
  */
 import { network } from "hardhat";
 
-import { nobleBls } from "../../src/crypto/bls.js";
-import { DST } from "../../src/statements/tags.js";
+import { nobleBls } from "../../src/base/crypto/bls.js";
+import { DST } from "../../src/base/statements/tags.js";
 import { g1StructOf, g2StructOf } from "../../test/contracts/ceremony-fixture.js";
 import type { GasFigure } from "../figure.js";
 

@@ -5,12 +5,12 @@ import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { makeCertificateRequest } from "../../src/certificate/csr-proofs.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/device/identity.js";
-import type { AcmeCredential } from "../../src/operator/fleets/acme-credential.js";
-import { systemCode } from "../../src/runtime/errors.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { AcmeClient } from "../../test/validator/acme/acme-client.js";
+import { makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import type { AcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
+import { systemCode } from "../../src/base/runtime/errors.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { AcmeClient } from "../../test/ca/node/acme/acme-client.js";
 
 /** Attempts of a request that is answered with Retry-After or `badNonce`, or whose connection is closed. */
 const ATTEMPTS = 20;

@@ -2,11 +2,11 @@
  * 500 ACME clients that order at the same moment, spread over four validators, with all processes on this machine. An
  * order is lost if it ends without a valid certificate; no client orders twice.
  */
-import { meshLabel, scopeDomain } from "../../src/certificate/x509-names.js";
-import { pem } from "../../src/certificate/pem.js";
-import { DEVICE_SCOPE } from "../../src/cli/start/fleet-story.js";
-import { type LocalMesh, patiently } from "../../src/cli/start/local-mesh.js";
-import { makeAcmeCredential } from "../../src/operator/fleets/acme-credential.js";
+import { meshLabel, scopeDomain } from "../../src/base/encoding/x509/x509-names.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { DEVICE_SCOPE } from "../../src/demo/fleet-story.js";
+import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
+import { makeAcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
 import { type NameServer, startNameServer } from "../../test/e2e/name-server.js";
 import { eventually } from "../../test/e2e/waiting.js";
 import type { OffchainFigure } from "../figure.js";

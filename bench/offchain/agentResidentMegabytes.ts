@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import { createSealedKeystore } from "../../src/device/keystore.js";
-import { createDeviceStore } from "../../src/device/store.js";
+import { createSealedKeystore } from "../../src/ca/client/device/keystore.js";
+import { createDeviceStore } from "../../src/ca/client/device/store.js";
 import { PASSPHRASE, keySecret, openTestDevice } from "../../test/device/device-fixture.js";
 import { TestMesh } from "../../test/device/mesh-fixture.js";
 import type { OffchainFigure } from "../figure.js";
 
-const AGENT = new URL("../../src/device/index.js", import.meta.url).href;
+const AGENT = new URL("../../src/api/device.js", import.meta.url).href;
 const MEGABYTE = 1e6;
 
 /** Prints its resident bytes after the memory used for opening was released. */

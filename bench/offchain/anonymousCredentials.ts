@@ -1,15 +1,18 @@
 /** Processor time of the operations with anonymous credentials, as the median of several runs, and the size of a presentation. */
-import { presentToVerifier, verifyAnonymousPresentation } from "../../src/certificate/anonymous-presentation.js";
-import { claimOf } from "../../src/crypto/credential.js";
-import { blind } from "../../src/crypto/credential-issuance.js";
-import { commit, decodeScalar, g1 } from "../../src/crypto/group.js";
-import { contribute } from "../../src/protocol/credentials/key-dealing.js";
-import { encodeKeyDealings } from "../../src/protocol/credentials/messages.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { MAXIMUM_COMMITTEE, quorumOf } from "../../src/statements/quorum.js";
-import { openKey } from "../../src/validator/credentials/opening.js";
-import { NOW, seed, trust } from "../../test/certificate/fixtures.js";
-import { Dealer, POLICY, random } from "../../test/credentials/dealer.js";
+import {
+  presentToVerifier,
+  verifyAnonymousPresentation,
+} from "../../src/attestation/core/anonymous/anonymous-presentation.js";
+import { claimOf } from "../../src/attestation/core/anonymous/credential.js";
+import { blind } from "../../src/attestation/core/anonymous/credential-issuance.js";
+import { commit, decodeScalar, g1 } from "../../src/base/crypto/group.js";
+import { contribute } from "../../src/attestation/core/anonymous/key-dealing.js";
+import { encodeKeyDealings } from "../../src/attestation/core/anonymous/messages.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { MAXIMUM_COMMITTEE, quorumOf } from "../../src/base/statements/quorum.js";
+import { openKey } from "../../src/attestation/node/anonymous/opening.js";
+import { NOW, seed, trust } from "../../test/ca/core/fixtures.js";
+import { Dealer, POLICY, random } from "../../test/attestation/anonymous/dealer.js";
 import type { OffchainFigure } from "../figure.js";
 import { WARM_UP_TURNS, median } from "../ratio.js";
 

@@ -1,20 +1,20 @@
 /** The longest attestation record, and the time to verify 100,000 batches of the log from one trusted head. */
 import { hexlify, keccak256, toBeHex } from "ethers";
 
-import { headAfter } from "../../src/protocol/attestation-chain.js";
+import { headAfter } from "../../src/attestation/core/attestation-chain.js";
 import {
   MAXIMUM_RECORD_LENGTH,
   attestationPayload,
   encodeAttestationRecord,
-} from "../../src/certificate/attestation-record.js";
-import { toBytes } from "../../src/crypto/bytes.js";
-import { type LogPlace, readBatches } from "../../src/ledger/attestation-log.js";
-import { INTERFACES } from "../../src/ledger/contracts.js";
-import { Endpoint } from "../../src/ledger/endpoint.js";
-import { LedgerSource } from "../../src/ledger/source.js";
-import type { VerifiedHeader } from "../../src/ledger/state-proof.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { serve } from "../../test/ledger/support/serve.js";
+} from "../../src/attestation/core/attestation-record.js";
+import { toBytes } from "../../src/base/crypto/bytes.js";
+import { type LogPlace, readBatches } from "../../src/attestation/ledger/attestation-log.js";
+import { INTERFACES } from "../../src/base/ledger/contracts.js";
+import { Endpoint } from "../../src/base/ledger/endpoint.js";
+import { LedgerSource } from "../../src/base/ledger/source.js";
+import type { VerifiedHeader } from "../../src/base/ledger/state-proof.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { serve } from "../../test/base/ledger/support/serve.js";
 import type { OffchainFigure } from "../figure.js";
 
 export const attestationRecordBytes: OffchainFigure = {

@@ -1,10 +1,10 @@
 /** Verdicts on evidence of each kind, for each second of a member's processor time. */
-import { appraise } from "../../src/attestation/appraisal.js";
-import { EVIDENCE_KINDS } from "../../src/attestation/kinds.js";
-import { decodePolicy, encodePolicy } from "../../src/attestation/policy.js";
-import { policyFor } from "../../src/attestation/policy-file.js";
-import { NONCE, oneOfEachKind } from "../../test/attestation/made-evidence.js";
-import { NOW } from "../../test/attestation/test-vendor.js";
+import { appraise } from "../../src/attestation/evidence/appraisal.js";
+import { EVIDENCE_KINDS } from "../../src/attestation/evidence/kinds.js";
+import { decodePolicy, encodePolicy } from "../../src/attestation/evidence/policy.js";
+import { policyFor } from "../../src/attestation/evidence/policy-file.js";
+import { NONCE, oneOfEachKind } from "../../test/attestation/evidence/made-evidence.js";
+import { NOW } from "../../test/attestation/evidence/test-vendor.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeOf } from "./processor-time.js";
 

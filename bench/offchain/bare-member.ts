@@ -11,11 +11,11 @@ import type { AddressInfo } from "node:net";
 
 import { WebSocket } from "ws";
 
-import { pem } from "../../src/certificate/pem.js";
-import { generateTlsKey, tlsIdentity } from "../../src/net/tls-identity.js";
-import { writeAtomically } from "../../src/runtime/atomic-file.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { limitYoungGeneration } from "../../src/runtime/memory.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
+import { writeAtomically } from "../../src/base/runtime/atomic-file.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { limitYoungGeneration } from "../../src/base/runtime/memory.js";
 
 const OTHER_MEMBERS = 6;
 const INTERVAL_MILLISECONDS = 10_000;

@@ -2,8 +2,8 @@
  * A device certificate under the swarm's BLS signature, with the longest typical fields: a P-256 key, a large index, a
  * deep scope.
  */
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { certificateFields, issue, p256Holder } from "../../test/certificate/fixtures.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { certificateFields, issue, p256Holder } from "../../test/ca/core/fixtures.js";
 import type { OffchainFigure } from "../figure.js";
 
 export const certificateBytes: OffchainFigure = {

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { pem } from "../../src/certificate/pem.js";
-import { freePorts } from "../../src/net/free-ports.js";
-import { generateTlsKey, tlsIdentity } from "../../src/net/tls-identity.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 
 /**
  * Runs `work` with a function that requests one certificate.

@@ -4,13 +4,13 @@
  */
 import { join } from "node:path";
 
-import { createKey } from "../../src/operator/custody/custody-keys.js";
-import { CustodianClient } from "../../src/operator/custody/custodian-client.js";
-import { TrustBook } from "../../src/operator/custody/trust-book.js";
-import { systemClock } from "../../src/runtime/clock.js";
-import type { ShareOperations } from "../../src/validator/custody/share-operations.js";
-import { keysClient, newKey, startCustodians } from "../../test/operator/custody/custodian-servers.js";
-import { removeScratchFolders, scratchFolder } from "../../test/runtime/scratch.js";
+import { createKey } from "../../src/custody/client/custody-keys.js";
+import { CustodianClient } from "../../src/custody/client/custodian-client.js";
+import { TrustBook } from "../../src/custody/client/trust-book.js";
+import { systemClock } from "../../src/base/runtime/clock.js";
+import type { ShareOperations } from "../../src/custody/node/share-operations.js";
+import { keysClient, newKey, startCustodians } from "../../test/custody/client/custodian-servers.js";
+import { removeScratchFolders, scratchFolder } from "../../test/base/runtime/scratch.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 

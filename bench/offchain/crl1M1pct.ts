@@ -2,10 +2,10 @@
  * A certificate revocation list of a million devices of which one in a hundred was revoked recently. Certificates last
  * a day, with two in a period of a day, so each revoked device has two serials in each of two periods.
  */
-import { meshAuthority } from "../../src/certificate/x509-authority.js";
-import { crlToSign } from "../../src/certificate/x509-crl.js";
-import { type ListedDevice, crlEntries } from "../../src/protocol/crl.js";
-import { NOW, meshId, trust } from "../../test/certificate/fixtures.js";
+import { meshAuthority } from "../../src/ca/core/x509/x509-authority.js";
+import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
+import { type ListedDevice, crlEntries } from "../../src/ca/core/crl.js";
+import { NOW, meshId, trust } from "../../test/ca/core/fixtures.js";
 import type { OffchainFigure } from "../figure.js";
 
 const DEVICES = 1_000_000;

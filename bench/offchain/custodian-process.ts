@@ -1,7 +1,7 @@
 /** Custodians in a process of their own, with keys from a trusted dealer: each message asks for something, and gets one answer. */
-import { type KeyRecord, decodeRecord } from "../../src/custody/record.js";
-import { sharedKeys } from "../../test/crypto/shared-key-fixture.js";
-import { type CustodianServer, startCustodians } from "../../test/operator/custody/custodian-servers.js";
+import { type KeyRecord, decodeRecord } from "../../src/custody/core/record.js";
+import { sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
+import { type CustodianServer, startCustodians } from "../../test/custody/client/custodian-servers.js";
 
 /** Starts custodians in a folder for a client. */
 export interface StartRequest {

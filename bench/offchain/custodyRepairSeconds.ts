@@ -4,14 +4,14 @@
  */
 import { join } from "node:path";
 
-import { createKey } from "../../src/operator/custody/custody-keys.js";
+import { createKey } from "../../src/custody/client/custody-keys.js";
 import {
   type CustodianServer,
   keysClient,
   newKey,
   startCustodians,
-} from "../../test/operator/custody/custodian-servers.js";
-import { removeScratchFolders, scratchFolder } from "../../test/runtime/scratch.js";
+} from "../../test/custody/client/custodian-servers.js";
+import { removeScratchFolders, scratchFolder } from "../../test/base/runtime/scratch.js";
 import type { OffchainFigure } from "../figure.js";
 import { median } from "../ratio.js";
 

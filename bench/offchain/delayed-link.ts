@@ -1,7 +1,7 @@
 /** Connections with the latency of a long way, on this machine. */
 import { type AddressInfo, type Server, type Socket, connect, createServer } from "node:net";
 
-import { type Endpoint, formatEndpoint } from "../../src/net/endpoint.js";
+import { type Endpoint, formatEndpoint } from "../../src/base/net/endpoint.js";
 
 export interface Link {
   /** Its local end. */

@@ -1,13 +1,13 @@
 /** Seven validators over TLS behind slow links, and devices that know only their addresses. */
 import { type Agent, createAgent } from "../../src/device/agent.js";
-import { openSealedKeystore } from "../../src/device/keystore.js";
+import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
 import { tlsTransport } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/device/store.js";
-import { parseEndpoint } from "../../src/net/endpoint.js";
+import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { PASSPHRASE, makeDevice } from "../../test/device/device-fixture.js";
 import { checks } from "../../test/device/mesh-fixture.js";
 import { startTlsMesh } from "../../test/device/tls-mesh.js";
-import { removeScratchFolders } from "../../test/runtime/scratch.js";
+import { removeScratchFolders } from "../../test/base/runtime/scratch.js";
 import { type Link, openLink } from "./delayed-link.js";
 
 const VALIDATORS = 7;

@@ -2,7 +2,7 @@
  * The revocation proof that a device presents with its certificate: its word of the list, the path, the head and the
  * swarm's BLS signature.
  */
-import { listProof } from "../../test/certificate/fixtures.js";
+import { listProof } from "../../test/ca/core/fixtures.js";
 import type { OffchainFigure } from "../figure.js";
 
 export function drlProofBytes(devices: number, goal: number): OffchainFigure {

@@ -3,8 +3,8 @@
  * validators, relative to one TLS 1.3 handshake with one of them. Everything runs on this machine.
  */
 import { openDevice } from "../../src/device/open.js";
-import { openConnection } from "../../src/net/connection.js";
-import { parseEndpoint } from "../../src/net/endpoint.js";
+import { openConnection } from "../../src/base/net/connection.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import type { OffchainFigure } from "../figure.js";
 import { median, seconds } from "../ratio.js";
 import { withLocalMesh } from "./local-mesh.js";

@@ -6,13 +6,13 @@
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
 
-import { enrolmentAttribute, makeCertificateRequest } from "../../src/certificate/csr-proofs.js";
-import { pem } from "../../src/certificate/pem.js";
-import { type LocalMesh, patiently } from "../../src/cli/start/local-mesh.js";
-import { softwareIdentity } from "../../src/device/identity.js";
-import { range } from "../../src/operator/fleets/factory.js";
-import { inParallel } from "../../src/runtime/in-parallel.js";
-import { SwarmkeepError } from "../../src/statements/errors.js";
+import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
+import { softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { range } from "../../src/ca/client/registrar/factory.js";
+import { inParallel } from "../../src/base/runtime/in-parallel.js";
+import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import type { OffchainFigure } from "../figure.js";
 import { withCfssl } from "./cfssl.js";
 import { withMesh } from "./local-mesh.js";

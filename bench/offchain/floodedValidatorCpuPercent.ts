@@ -8,10 +8,10 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 
 import { encode } from "dns-packet";
 
-import type { LocalMesh } from "../../src/cli/start/local-mesh.js";
-import { lookUp } from "../../src/device/nearby/lookups.js";
-import { GROUP } from "../../src/net/mdns/channel.js";
-import { SERVICE_TYPE } from "../../src/net/mdns/service.js";
+import type { LocalMesh } from "../../src/local/local-mesh.js";
+import { lookUp } from "../../src/ca/nearby/lookups.js";
+import { GROUP } from "../../src/ca/nearby/mdns/channel.js";
+import { SERVICE_TYPE } from "../../src/ca/nearby/mdns/service.js";
 import type { OffchainFigure } from "../figure.js";
 import { median } from "../ratio.js";
 import { withMesh } from "./local-mesh.js";

@@ -3,10 +3,10 @@
  */
 import { randomBytes } from "node:crypto";
 
-import { FrostNonces } from "../../src/crypto/frost.js";
-import { combineFrost } from "../../src/protocol/frost-combiner.js";
-import "../../src/runtime/sodium.js";
-import { sharedKeys } from "../../test/crypto/shared-key-fixture.js";
+import { FrostNonces } from "../../src/base/crypto/frost.js";
+import { combineFrost } from "../../src/committee/core/frost-combiner.js";
+import "../../src/base/runtime/sodium.js";
+import { sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
 
 const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length));
 

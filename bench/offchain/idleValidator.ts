@@ -6,8 +6,8 @@ import { fork } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { LocalMesh } from "../../src/cli/start/local-mesh.js";
-import { PUBLIC_PARAMETERS } from "../../src/operator/mesh/parameters.js";
+import type { LocalMesh } from "../../src/local/local-mesh.js";
+import { PUBLIC_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
 import type { OffchainFigure } from "../figure.js";
 import { median } from "../ratio.js";
 import { withMesh } from "./local-mesh.js";

@@ -14,16 +14,16 @@ import { Decoder } from "../../src/explorer/decoding.js";
 import { Indexer, type IndexerOptions } from "../../src/explorer/indexer.js";
 import { CORE_TABLES } from "../../src/explorer/schema.js";
 import { loadViews } from "../../src/explorer/views/index.js";
-import { sendAll } from "../../src/ledger/batch.js";
-import { INTERFACES, type MeshAddresses } from "../../src/ledger/contracts.js";
-import { Endpoint } from "../../src/ledger/endpoint.js";
-import { LOCAL_CHAIN_ID, startLocalNode } from "../../src/ledger/local-node.js";
-import { hexNumber } from "../../src/ledger/source.js";
-import { fundFromNode } from "../../src/operator/dev-account.js";
-import { foundMesh } from "../../src/operator/mesh/founding.js";
-import { createOperatorFolder } from "../../src/operator/mesh/operator-folder.js";
-import { LOCAL_PARAMETERS } from "../../src/operator/mesh/parameters.js";
-import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
+import { sendAll } from "../../src/base/ledger/batch.js";
+import { INTERFACES, type MeshAddresses } from "../../src/base/ledger/contracts.js";
+import { Endpoint } from "../../src/base/ledger/endpoint.js";
+import { LOCAL_CHAIN_ID, startLocalNode } from "../../src/base/ledger/local-node.js";
+import { hexNumber } from "../../src/base/ledger/source.js";
+import { fundFromNode } from "../../src/committee/client/dev-account.js";
+import { foundMesh } from "../../src/committee/client/mesh/founding.js";
+import { createOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { seconds } from "../ratio.js";
 
 /** Blocks with events of the mesh, number of events in each, and blocks without events after each. */

@@ -4,17 +4,17 @@
  * limits both once all cores are busy, and which other programs on this machine affect least.
  */
 import { type Agent, createAgent } from "../../src/device/agent.js";
-import { openSealedKeystore } from "../../src/device/keystore.js";
+import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
 import { initDevice, loadChecks } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/device/store.js";
-import type { Transport } from "../../src/device/transport.js";
-import { type LocalMesh, patiently } from "../../src/cli/start/local-mesh.js";
-import { createClient } from "../../src/net/client.js";
-import { parseEndpoint } from "../../src/net/endpoint.js";
-import { range } from "../../src/operator/fleets/factory.js";
-import { makeFolder } from "../../src/runtime/atomic-file.js";
-import { inParallel } from "../../src/runtime/in-parallel.js";
-import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
+import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import type { Transport } from "../../src/ca/client/device/transport.js";
+import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
+import { createClient } from "../../src/base/net/client.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
+import { range } from "../../src/ca/client/registrar/factory.js";
+import { makeFolder } from "../../src/base/runtime/atomic-file.js";
+import { inParallel } from "../../src/base/runtime/in-parallel.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import type { OffchainFigure } from "../figure.js";
 import { type Measured, timeOf } from "./processor-time.js";
 import { withCfssl } from "./cfssl.js";

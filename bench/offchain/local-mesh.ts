@@ -4,17 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import type { Progress } from "../../src/cli/shared/progress.js";
-import { type Fleet, bringFleet } from "../../src/cli/start/fleet-story.js";
-import {
-  type LocalMesh,
-  type LocalMeshOptions,
-  ROTATING,
-  type Running,
-  bringUp,
-} from "../../src/cli/start/local-mesh.js";
-import { stopAll } from "../../src/cli/start/session.js";
-import { openWorkspace } from "../../src/cli/start/workspace.js";
-import type { MeshParameters } from "../../src/operator/mesh/parameters.js";
+import { type Fleet, bringFleet } from "../../src/demo/fleet-story.js";
+import { type LocalMesh, type LocalMeshOptions, ROTATING, type Running, bringUp } from "../../src/local/local-mesh.js";
+import { stopAll } from "../../src/local/session.js";
+import { openWorkspace } from "../../src/local/workspace.js";
+import type { MeshParameters } from "../../src/committee/client/mesh/parameters.js";
 
 const VALIDATORS = 7;
 

@@ -8,14 +8,14 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type ConnectionOptions, type TlsOptions, connect, createServer } from "node:tls";
 
-import { authorityToSign, meshAuthority } from "../../src/certificate/x509-authority.js";
-import { crlToSign } from "../../src/certificate/x509-crl.js";
-import { deviceCertificateToSign } from "../../src/certificate/x509-leaf.js";
-import { pem } from "../../src/certificate/pem.js";
+import { authorityToSign, meshAuthority } from "../../src/ca/core/x509/x509-authority.js";
+import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
+import { deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import { pem } from "../../src/base/encoding/pem.js";
 import type { Agent } from "../../src/device/agent.js";
-import { softwareIdentity } from "../../src/device/identity.js";
+import { softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { DeviceTls } from "../../src/device/tls.js";
-import { generateTlsKey, tlsIdentity } from "../../src/net/tls-identity.js";
+import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import {
   certificateFields,
   makeCrossCertificate,
@@ -23,7 +23,7 @@ import {
   meshId,
   signX509,
   trust,
-} from "../../test/certificate/fixtures.js";
+} from "../../test/ca/core/fixtures.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 

@@ -7,10 +7,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { provisionBatch } from "../../src/operator/fleets/factory.js";
-import type { MeshFile } from "../../src/runtime/mesh-file.js";
-import { openSealer } from "../../src/runtime/sealed-file.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { provisionBatch } from "../../src/ca/client/registrar/factory.js";
+import type { MeshFile } from "../../src/base/runtime/mesh-file.js";
+import { openSealer } from "../../src/base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import type { OffchainFigure } from "../figure.js";
 import { undisturbedSeconds } from "./processor-time.js";
 

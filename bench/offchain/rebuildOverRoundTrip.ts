@@ -4,24 +4,24 @@
  */
 import { createHash } from "node:crypto";
 
-import { combinedFetch } from "../../src/device/combined-fetch.js";
-import { type Client, createClient } from "../../src/net/client.js";
-import { type RunningServer, startServer } from "../../src/net/server.js";
-import { generateTlsKey, tlsIdentity } from "../../src/net/tls-identity.js";
+import { combinedFetch } from "../../src/shards/client/device/combined-fetch.js";
+import { type Client, createClient } from "../../src/base/net/client.js";
+import { type RunningServer, startServer } from "../../src/base/net/server.js";
+import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import {
   decodeShardAnswer,
   decodeShardRequest,
   encodeShardAnswer,
   encodeShardRequest,
-} from "../../src/protocol/shards.js";
-import { silentLogger } from "../../src/runtime/log.js";
-import { hmac } from "../../src/shards/bytes.js";
-import { type KeySource, deviceRoot, nextChain } from "../../src/shards/derivation.js";
-import { EntryTree, encodePlacedEntry, entryLeaf } from "../../src/shards/entry.js";
-import { generateDevice } from "../../src/shards/generate.js";
-import { fetchShards, withSeed } from "../../src/shards/reconstruct.js";
-import { SCHEME } from "../../src/shards/splitting.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+} from "../../src/shards/core/messages.js";
+import { silentLogger } from "../../src/base/runtime/log.js";
+import { hmac } from "../../src/shards/keys/bytes.js";
+import { type KeySource, deviceRoot, nextChain } from "../../src/shards/keys/derivation.js";
+import { EntryTree, encodePlacedEntry, entryLeaf } from "../../src/shards/keys/entry.js";
+import { generateDevice } from "../../src/shards/keys/generate.js";
+import { fetchShards, withSeed } from "../../src/shards/keys/reconstruct.js";
+import { SCHEME } from "../../src/shards/keys/splitting.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 

@@ -2,19 +2,19 @@
  * Time from a registrar's request to the first revocation head with which a verifier refuses the device offline: signed
  * by the swarm, on the ledger, final, and in a new head. Most of it is the wait for the next tick.
  */
-import { HeadMemory } from "../../src/certificate/head-memory.js";
-import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../src/certificate/drl.js";
-import { Refusal } from "../../src/certificate/refusal.js";
-import type { Fleet } from "../../src/cli/start/fleet-story.js";
-import { type LocalMesh, until } from "../../src/cli/start/local-mesh.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { LOCAL_PARAMETERS } from "../../src/operator/mesh/parameters.js";
-import { revokeDevices } from "../../src/operator/fleets/revocation.js";
-import type { Validators } from "../../src/operator/swarm-signature.js";
-import { PATH } from "../../src/protocol/api.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { nativeSignatures } from "../../src/runtime/device-signatures.js";
-import { REVOCATION_REASON } from "../../src/statements/cose.js";
+import { HeadMemory } from "../../src/ca/core/head-memory.js";
+import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../src/ca/core/drl.js";
+import { Refusal } from "../../src/base/encoding/refusal.js";
+import type { Fleet } from "../../src/demo/fleet-story.js";
+import { type LocalMesh, until } from "../../src/local/local-mesh.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import type { Validators } from "../../src/committee/client/swarm-signature.js";
+import { PATH } from "../../src/committee/core/api.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
+import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import type { OffchainFigure } from "../figure.js";
 import { median, seconds } from "../ratio.js";
 import { withLocalMesh } from "./local-mesh.js";

@@ -4,9 +4,9 @@
  * chain. Blocks are a second apart, and each of the five phases takes some: that is the minimum for a small committee.
  * Large committees are limited by their computations, since members share the cores of one machine.
  */
-import { until } from "../../src/cli/start/local-mesh.js";
-import type { GroupKeys } from "../../src/crypto/outcome.js";
-import { type Behaviour, World, type WorldSetup } from "../../test/protocol/ceremony/world.js";
+import { until } from "../../src/local/local-mesh.js";
+import type { GroupKeys } from "../../src/base/crypto/outcome.js";
+import { type Behaviour, World, type WorldSetup } from "../../test/committee/core/ceremony/world.js";
 import type { OffchainFigure } from "../figure.js";
 import { withLocalMesh } from "./local-mesh.js";
 

@@ -2,7 +2,7 @@
  * Processor time of all members for a rotation among seven, each in its own process, from the freeze to the next
  * committee in office: the ceremony, its transactions, and everything else that members do meanwhile.
  */
-import { until } from "../../src/cli/start/local-mesh.js";
+import { until } from "../../src/local/local-mesh.js";
 import type { OffchainFigure } from "../figure.js";
 import { withLocalMesh } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";

@@ -4,12 +4,12 @@
  */
 import { createCipheriv, createHash, createHmac, randomBytes } from "node:crypto";
 
-import { hmac } from "../../src/shards/bytes.js";
-import { type KeySource, nextChain } from "../../src/shards/derivation.js";
-import { EntryTree, entryLeaf } from "../../src/shards/entry.js";
-import { generateDevice } from "../../src/shards/generate.js";
-import { SCHEME } from "../../src/shards/splitting.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { hmac } from "../../src/shards/keys/bytes.js";
+import { type KeySource, nextChain } from "../../src/shards/keys/derivation.js";
+import { EntryTree, entryLeaf } from "../../src/shards/keys/entry.js";
+import { generateDevice } from "../../src/shards/keys/generate.js";
+import { SCHEME } from "../../src/shards/keys/splitting.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 

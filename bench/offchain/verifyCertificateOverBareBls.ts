@@ -4,10 +4,10 @@
  */
 import blst from "@chainsafe/blst";
 
-import { decodeCertificate, certificateToSign, verifyCertificate } from "../../src/certificate/certificate.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { nativeSignatures } from "../../src/runtime/device-signatures.js";
-import { NOW, externalAad, issue, trust } from "../../test/certificate/fixtures.js";
+import { decodeCertificate, certificateToSign, verifyCertificate } from "../../src/ca/core/certificate.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
+import { NOW, externalAad, issue, trust } from "../../test/ca/core/fixtures.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 

@@ -1,7 +1,7 @@
 /** Issues the certificate of a device with a P-256 key, signed by 5 of 7 on one thread (see frost-signer.ts). */
-import { meshAuthority, signedBySwarm } from "../../src/certificate/x509-authority.js";
-import { deviceCertificateToSign } from "../../src/certificate/x509-leaf.js";
-import { certificateFields, meshId, p256Holder, trust } from "../../test/certificate/fixtures.js";
+import { meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
+import { deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import { certificateFields, meshId, p256Holder, trust } from "../../test/ca/core/fixtures.js";
 import { frostSigner } from "./frost-signer.js";
 
 /** Returns the function that issues one certificate after another. */

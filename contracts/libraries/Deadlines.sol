@@ -5,7 +5,7 @@ import {IAttestationLog} from "../interfaces/IAttestationLog.sol";
 import {KeccakMerkle} from "./KeccakMerkle.sol";
 
 /// @title The times by which devices have to attest again, in a Merkle tree with a leaf for each word of 256 devices
-/// @notice Same as `src/protocol/attestation-deadlines.ts`.
+/// @notice Same as `src/attestation/core/attestation-deadlines.ts`.
 library Deadlines {
     uint256 private constant IN_ELEMENT = 8;
 

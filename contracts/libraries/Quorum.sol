@@ -2,7 +2,7 @@
 pragma solidity ^0.8.37;
 
 /// @title Committee sizes and thresholds, computed and never configured
-/// @notice Same as `src/statements/quorum.ts`. Any two quorums share an honest member, and the honest members alone can
+/// @notice Same as `src/base/statements/quorum.ts`. Any two quorums share an honest member, and the honest members alone can
 /// sign.
 library Quorum {
     /// @dev The smallest committee that tolerates a fault.

@@ -2,7 +2,7 @@
 pragma solidity ^0.8.37;
 
 /// @title Scopes: where a certificate is valid
-/// @notice Same as `src/statements/scope.ts`: `geo:` and 1 to 12 characters of the geohash alphabet, or `grp:` and a
+/// @notice Same as `src/base/statements/scope.ts`: `geo:` and 1 to 12 characters of the geohash alphabet, or `grp:` and a
 /// path of 1 to 8 segments `[a-z0-9-]+` joined by `/`; 5 to 64 bytes in total.
 library Scope {
     /// @notice `scope` is not valid: give `geo:` and a geohash, or `grp:` and a path.

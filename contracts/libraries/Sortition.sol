@@ -8,7 +8,7 @@ import {SumTree} from "./SumTree.sol";
 /// with the probability of its weight over the sum of the remaining weights. The point keccak256("swarmkeep/draw/v1" |
 /// beacon | u32 k) modulo that sum selects a leaf, with the remaining weights laid out in the order of leaves. The sum
 /// is below 2^32, so that no probability is off by more than 2^-224. A leaf without a weight is never drawn. Same as
-/// `src/protocol/sortition.ts`, which replays draws off the ledger.
+/// `src/committee/core/sortition.ts`, which replays draws off the ledger.
 library Sortition {
     /// @notice Members `from` to `from + count - 1` of the permutation, as numbers of leaves; fewer where the weights
     /// end. Later members, such as replacements, continue the same permutation, at the cost of reading the earlier ones

@@ -6,7 +6,7 @@ pragma solidity ^0.8.37;
 /// the last level are the weights. Words are stored level by level, as in a heap: the lanes of word w are the sums of
 /// words 8w + 1 to 8w + 8. So a change of weight writes five words and a draw reads five, whatever the number of
 /// candidates. The largest total, CAPACITY * MAXIMUM_WEIGHT, fits into a lane: no sum can overflow, and a large weight
-/// cannot keep others out. `src/protocol/sortition.ts` has the same tree off the ledger.
+/// cannot keep others out. `src/committee/core/sortition.ts` has the same tree off the ledger.
 library SumTree {
     /// @dev Number of leaves: 8^5.
     uint256 internal constant CAPACITY = 32_768;

@@ -3,11 +3,11 @@
  * The program `age-plugin-swarmkeep`, which age starts to decrypt files with X25519 keys in custody. Its data folder is that of
  * `swarmkeep keys`; if the environment has no passphrase, age asks for it.
  */
-import { KEYS_ROLE } from "../operator/custody/key-folder.js";
-import { unwrapForAge } from "../operator/custody/age-plugin.js";
-import { SwarmkeepError, exitCode } from "../runtime/errors.js";
+import { KEYS_ROLE } from "../custody/client/key-folder.js";
+import { unwrapForAge } from "../custody/age/age-plugin.js";
+import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { asSwarmkeepError, contextOf, renderError } from "./shared/command.js";
-import { openAccess } from "../operator/custody/access.js";
+import { openAccess } from "../custody/client/access.js";
 
 const MACHINE = "--age-plugin=";
 

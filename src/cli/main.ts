@@ -8,7 +8,7 @@ import { setMaxListeners } from "node:events";
 import { endWithOwner } from "./launcher.js";
 
 const REQUIRED_MAJOR = 20;
-/** Exit code for problems of the environment (src/runtime/errors.ts). */
+/** Exit code for problems of the environment (src/base/runtime/errors.ts). */
 const ENVIRONMENT = 3;
 /** One signal stops the requests to all members of a committee, which has up to 32 seats; Node warns from 11 on. */
 const LISTENERS = 100;

@@ -2,8 +2,8 @@
 
 import { Command, CommanderError } from "commander";
 
-import { SwarmkeepError, exitCode } from "../runtime/errors.js";
-import { packageVersion } from "../runtime/version.js";
+import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
+import { packageVersion } from "../base/runtime/version.js";
 import { type GlobalOptions, asSwarmkeepError, renderError, usageError } from "./shared/command.js";
 
 /** Interface of a command group's file. */
@@ -20,28 +20,48 @@ interface GroupEntry {
 
 /** In the order of the help. */
 const GROUPS: readonly GroupEntry[] = [
-  { name: "start", summary: "run a complete mesh on this machine", load: () => import("./start/start.js") },
-  { name: "up", summary: "run your own mesh on this machine", load: () => import("./up.js") },
-  { name: "explorer", summary: "show a mesh in a browser", load: () => import("./explorer.js") },
-  { name: "mesh", summary: "found and operate a mesh", load: () => import("./mesh/mesh.js") },
-  { name: "fleet", summary: "provision and register devices", load: () => import("./fleet/fleet.js") },
-  { name: "revoke", summary: "revoke, hold and release devices", load: () => import("./revoke.js") },
-  { name: "validator", summary: "run a member of the swarm", load: () => import("./validator/validator.js") },
-  { name: "device", summary: "enrol this device and prove its identity", load: () => import("./device/device.js") },
-  { name: "attest", summary: "show and judge what machines run", load: () => import("./attest.js") },
+  { name: "start", summary: "run a complete mesh on this machine", load: () => import("../demo/start.js") },
+  { name: "up", summary: "run your own mesh on this machine", load: () => import("../local/up.js") },
+  { name: "explorer", summary: "show a mesh in a browser", load: () => import("../explorer/cli.js") },
+  { name: "mesh", summary: "found and operate a mesh", load: () => import("../committee/cli/mesh/mesh.js") },
+  { name: "fleet", summary: "provision and register devices", load: () => import("../ca/cli/fleet/fleet.js") },
+  { name: "revoke", summary: "revoke, hold and release devices", load: () => import("../ca/cli/revoke.js") },
+  {
+    name: "validator",
+    summary: "run a member of the swarm",
+    load: () => import("../committee/cli/validator/validator.js"),
+  },
+  {
+    name: "device",
+    summary: "enrol this device and prove its identity",
+    load: () => import("../ca/cli/device/device.js"),
+  },
+  { name: "attest", summary: "show and judge what machines run", load: () => import("../attestation/cli/attest.js") },
   {
     name: "anonymous",
     summary: "prove attestation without an identity (experimental)",
-    load: () => import("./anonymous.js"),
+    load: () => import("../attestation/cli/anonymous.js"),
   },
-  { name: "shards", summary: "keys of devices in shards: generate, rotate, verify", load: () => import("./shards.js") },
-  { name: "holder", summary: "store shards on a gateway-class device", load: () => import("./holder.js") },
-  { name: "coap", summary: "run a gateway for devices without TCP", load: () => import("./coap.js") },
-  { name: "keys", summary: "keys that no machine holds: sign, log in, decrypt", load: () => import("./keys/keys.js") },
-  { name: "cert", summary: "show and verify certificates, offline", load: () => import("./cert.js") },
-  { name: "committee", summary: "show the committee and why it was drawn", load: () => import("./committee.js") },
-  { name: "beacon", summary: "verify the mesh's random values", load: () => import("./beacon.js") },
-  { name: "drl", summary: "show the revocation list and fetch proofs from it", load: () => import("./drl.js") },
+  {
+    name: "shards",
+    summary: "keys of devices in shards: generate, rotate, verify",
+    load: () => import("../shards/cli/shards.js"),
+  },
+  { name: "holder", summary: "store shards on a gateway-class device", load: () => import("../shards/cli/holder.js") },
+  { name: "coap", summary: "run a gateway for devices without TCP", load: () => import("../ca/cli/coap.js") },
+  {
+    name: "keys",
+    summary: "keys that no machine holds: sign, log in, decrypt",
+    load: () => import("../custody/cli/keys.js"),
+  },
+  { name: "cert", summary: "show and verify certificates, offline", load: () => import("../ca/cli/cert.js") },
+  {
+    name: "committee",
+    summary: "show the committee and why it was drawn",
+    load: () => import("../committee/cli/committee.js"),
+  },
+  { name: "beacon", summary: "verify the mesh's random values", load: () => import("../committee/cli/beacon.js") },
+  { name: "drl", summary: "show the revocation list and fetch proofs from it", load: () => import("../ca/cli/drl.js") },
 ];
 
 const USAGE_ERROR = 2;
@@ -81,7 +101,7 @@ async function loaded({ name, load }: GroupEntry): Promise<CommandGroup> {
   }
 }
 
-/** Runs one command line and returns the exit code (src/runtime/errors.ts). */
+/** Runs one command line and returns the exit code (src/base/runtime/errors.ts). */
 export async function run(argv: readonly string[]): Promise<number> {
   // Only without a command, since some commands have a `--version <number>` of their own.
   if (argv.length === 3 && argv[2] === "--version") {

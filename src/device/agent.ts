@@ -2,39 +2,39 @@
  * The device's agent: requests a certificate from the swarm, renews it, proves possession of it, and revokes it. It
  * needs no account, no gas and no ledger; it finds validators in the committee list of its trust bundle.
  */
-import { type Certificate, checkValidity, decodeCertificate, verifyCertificate } from "../certificate/certificate.js";
-import type { MeshTrust } from "../certificate/bundle.js";
-import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../certificate/drl.js";
-import { verifyCertificateRequest } from "../certificate/pkcs10.js";
-import { makePresentation } from "../certificate/presentation.js";
-import { Refusal } from "../certificate/refusal.js";
-import { isSameKey } from "../certificate/same-key.js";
-import { PATH } from "../protocol/api.js";
-import { GatherError } from "../protocol/gather.js";
-import { readIfPresent } from "../runtime/atomic-file.js";
-import { type Clock, seconds, systemClock } from "../runtime/clock.js";
-import { SwarmkeepError } from "../runtime/errors.js";
-import { COSE_ALG, type GroupAlgorithm, type KeyType, type RevocationReason } from "../statements/cose.js";
-import type { AnonymousCredentials } from "./anonymous.js";
-import type { EvidenceSource, ObtainedRecord } from "./attestation.js";
-import type { Activate, MachineEvidence } from "./evidence/settings.js";
-import { renewalTime } from "./backoff.js";
-import { type SignedAdmission, obtainAdmission } from "./candidacy.js";
-import { openHeadMemory } from "./head-file.js";
-import { type IssuanceOptions, obtainCertificate } from "./issuance.js";
-import type { DeviceKeystore } from "./keystore.js";
-import { Mesh } from "./mesh.js";
-import type { Nearby, NeighbourOptions } from "./nearby/nearby.js";
-import { type Transport } from "./transport.js";
-import { finalEnrolment } from "./early-delivery.js";
-import type { Provisioning } from "./provisioning.js";
-import { tooFewAnswers } from "./refusals.js";
-import { CRL_LIMITS, proofPath, revocationReaders } from "./revocation-data.js";
-import { revokeSelf } from "./revocation.js";
-import type { DeviceShards } from "./shards.js";
-import { type DeviceStore, type PemFile, damagedFile } from "./store.js";
-import type { SigningChecks } from "./swarm-signing.js";
-import { deviceCredentials, keepAuthority, namesIn, storedNames } from "./x509-files.js";
+import { type Certificate, checkValidity, decodeCertificate, verifyCertificate } from "../ca/core/certificate.js";
+import type { MeshTrust } from "../ca/core/bundle.js";
+import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../ca/core/drl.js";
+import { verifyCertificateRequest } from "../ca/core/x509/pkcs10.js";
+import { makePresentation } from "../ca/core/presentation.js";
+import { Refusal } from "../base/encoding/refusal.js";
+import { isSameKey } from "../base/encoding/same-key.js";
+import { PATH } from "../committee/core/api.js";
+import { GatherError } from "../committee/core/gather.js";
+import { readIfPresent } from "../base/runtime/atomic-file.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { COSE_ALG, type GroupAlgorithm, type KeyType, type RevocationReason } from "../base/statements/cose.js";
+import type { AnonymousCredentials } from "../attestation/client/anonymous/anonymous.js";
+import type { EvidenceSource, ObtainedRecord } from "../attestation/client/attestation.js";
+import type { Activate, MachineEvidence } from "../attestation/client/collectors/settings.js";
+import { renewalTime } from "../ca/client/device/backoff.js";
+import { type SignedAdmission, obtainAdmission } from "../ca/client/device/candidacy.js";
+import { openHeadMemory } from "../ca/client/device/head-file.js";
+import { type IssuanceOptions, obtainCertificate } from "../ca/client/device/issuance.js";
+import type { DeviceKeystore } from "../ca/client/device/keystore.js";
+import { Mesh } from "../ca/client/device/mesh.js";
+import type { Nearby, NeighbourOptions } from "../ca/nearby/nearby.js";
+import { type Transport } from "../ca/client/device/transport.js";
+import { finalEnrolment } from "../ca/client/device/early-delivery.js";
+import type { Provisioning } from "../ca/client/device/provisioning.js";
+import { tooFewAnswers } from "../ca/client/device/refusals.js";
+import { CRL_LIMITS, proofPath, revocationReaders } from "../ca/client/device/revocation-data.js";
+import { revokeSelf } from "../ca/client/device/revocation.js";
+import type { DeviceShards } from "../shards/client/device/shards.js";
+import { type DeviceStore, type PemFile, damagedFile } from "../ca/client/device/store.js";
+import type { SigningChecks } from "../ca/client/device/swarm-signing.js";
+import { deviceCredentials, keepAuthority, namesIn, storedNames } from "../ca/client/device/x509-files.js";
 
 export interface AgentOptions {
   readonly store: DeviceStore;
@@ -251,7 +251,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     } catch (error) {
       if (error instanceof SwarmkeepError && error.code === "revoked") await checkShards(terms.signal);
       if (!(error instanceof SwarmkeepError) || !TO_BE_JUDGED.has(error.code)) throw error;
-      const { obtainAttestedCertificate } = await import("./attested-issuance.js");
+      const { obtainAttestedCertificate } = await import("../attestation/client/attested-issuance.js");
       const head = (): Promise<SignedDrlHead> => agent.head(terms.signal);
       const judging = { signer: keystore.identity, evidence: agent.evidence, head };
       return obtainAttestedCertificate(context, terms, error, judging);
@@ -428,19 +428,19 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
           advice: "Open the device with `openDevice`, or give `createAgent` the option `evidence`.",
         });
       }
-      const { activated } = await import("./activation.js");
+      const { activated } = await import("../attestation/client/activation.js");
       return options.evidence((tpm, authorities, signal) =>
         activated(context, { tpm, authorities, attempts: DEFAULT_ATTEMPTS, signal }),
       );
     },
 
     async attest(source, { policy: given, attempts = DEFAULT_ATTEMPTS, signal } = {}) {
-      const { obtainRecord } = await import("./attestation.js");
-      const { encodePolicy } = await import("../attestation/policy.js");
-      const { parsePolicyFile } = await import("../attestation/policy-file.js");
+      const { obtainRecord } = await import("../attestation/client/attestation.js");
+      const { encodePolicy } = await import("../attestation/evidence/policy.js");
+      const { parsePolicyFile } = await import("../attestation/evidence/policy-file.js");
       const certificate = await needCertificate();
       const file = given ?? (await store.attestationPolicy());
-      const { policyOfRecord } = await import("./attested-issuance.js");
+      const { policyOfRecord } = await import("../attestation/client/attested-issuance.js");
       const policy =
         file === undefined
           ? await policyOfRecord(context, signal)
@@ -455,25 +455,25 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async disclose(names, { attempts = DEFAULT_ATTEMPTS, signal } = {}) {
-      const { discloseClaims } = await import("./disclosure.js");
+      const { discloseClaims } = await import("../attestation/client/anonymous/disclosure.js");
       return discloseClaims(context, { names, source: (await agent.evidence()).source, attempts, signal });
     },
 
     async anonymous() {
-      const { createAnonymousCredentials } = await import("./anonymous.js");
+      const { createAnonymousCredentials } = await import("../attestation/client/anonymous/anonymous.js");
       const attest = async (signal?: AbortSignal): Promise<unknown> =>
         agent.attest((await agent.evidence()).source, signal && { signal });
       return (anonymous ??= createAnonymousCredentials({ ...context, keystore, attest }));
     },
 
     async shards() {
-      const { createDeviceShards } = await import("./shards.js");
+      const { createDeviceShards } = await import("../shards/client/device/shards.js");
       shards ??= createDeviceShards({ store, mesh, transport, checks, clock, keystore, credentials });
       return shards;
     },
 
     async serveNeighbours(given, signal) {
-      const { serveNeighbours } = await import("./nearby/neighbour.js");
+      const { serveNeighbours } = await import("../ca/nearby/neighbour.js");
       await serveNeighbours({ ...context, readers, own: nearby?.own }, given, signal);
     },
 

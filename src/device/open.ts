@@ -1,16 +1,16 @@
 /**
  * Opens the agent with the usual implementations: sealed files for keys, TLS for the network, native code if available.
  */
-import { isSameKey } from "../certificate/same-key.js";
-import { type DeviceSignatures } from "../certificate/signatures.js";
-import { type Bls, nobleBls } from "../crypto/bls.js";
-import { createClient } from "../net/client.js";
-import { parseEndpoint } from "../net/endpoint.js";
-import { nativeSignatures } from "../runtime/device-signatures.js";
-import { SwarmkeepError } from "../runtime/errors.js";
+import { isSameKey } from "../base/encoding/same-key.js";
+import { type DeviceSignatures } from "../base/encoding/signatures.js";
+import { type Bls, nobleBls } from "../base/crypto/bls.js";
+import { createClient } from "../base/net/client.js";
+import { parseEndpoint } from "../base/net/endpoint.js";
+import { nativeSignatures } from "../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
-import { completeProvisioning } from "./early-delivery.js";
-import type * as Settings from "./evidence/settings.js";
+import { completeProvisioning } from "../ca/client/device/early-delivery.js";
+import type * as Settings from "../attestation/client/collectors/settings.js";
 import {
   type DeviceSecret,
   type SealedKeystore,
@@ -18,12 +18,12 @@ import {
   manifestKeyOf,
   openSealedKeystore,
   type KeystoreOptions,
-} from "./keystore.js";
-import type { Nearby } from "./nearby/nearby.js";
-import type { Transport } from "./transport.js";
-import type { Provisioning } from "./provisioning.js";
-import { type DeviceStore, createDeviceStore, openDeviceStore } from "./store.js";
-import type { SigningChecks } from "./swarm-signing.js";
+} from "../ca/client/device/keystore.js";
+import type { Nearby } from "../ca/nearby/nearby.js";
+import type { Transport } from "../ca/client/device/transport.js";
+import type { Provisioning } from "../ca/client/device/provisioning.js";
+import { type DeviceStore, createDeviceStore, openDeviceStore } from "../ca/client/device/store.js";
+import type { SigningChecks } from "../ca/client/device/swarm-signing.js";
 
 /**
  * HTTP over TLS 1.3.
@@ -46,7 +46,7 @@ export const tlsTransport: Transport = (endpoint, trust, credentials) =>
  * ```
  */
 export async function loadChecks(device: DeviceSignatures = nativeSignatures): Promise<SigningChecks> {
-  const bls: Bls = await import("../runtime/blst.js").then(
+  const bls: Bls = await import("../base/runtime/blst.js").then(
     ({ blstBls }) => blstBls,
     () => nobleBls,
   );
@@ -104,13 +104,13 @@ export interface OpenOptions {
  * ```
  */
 export async function openNearby({ meshId }: Provisioning, interfaces: readonly string[]): Promise<Nearby> {
-  const { openLocalNetwork } = await import("./nearby/local-network.js");
+  const { openLocalNetwork } = await import("../ca/nearby/local-network.js");
   return openLocalNetwork(interfaces, meshId);
 }
 
 const evidenceFile = ({ folder }: DeviceStore): string => folder.file("evidence.json");
 /** Loaded when needed: most devices never show evidence. */
-const loadSettings = (): Promise<typeof Settings> => import("./evidence/settings.js");
+const loadSettings = (): Promise<typeof Settings> => import("../attestation/client/collectors/settings.js");
 
 /**
  * Lets the agent collect evidence as the device's folder describes. The keystore then finds the device's key in its TPM too, if it

@@ -3,9 +3,9 @@ import type { TLSSocket } from "node:tls";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { Refusal } from "../certificate/refusal.js";
-import { decodeCrl } from "../certificate/x509-crl.js";
-import { type Clock, seconds } from "../runtime/clock.js";
+import { Refusal } from "../base/encoding/refusal.js";
+import { decodeCrl } from "../ca/core/x509/x509-crl.js";
+import { type Clock, seconds } from "../base/runtime/clock.js";
 import type { Agent } from "./agent.js";
 
 /** `revoked` includes holds. `expired` refers to the certificate of the handshake, also if the peer has a newer one. */

@@ -18,12 +18,12 @@ import {
   makeFolder,
   readIfPresent,
   writeAtomically,
-} from "../runtime/atomic-file.js";
-import { type Clock, systemClock } from "../runtime/clock.js";
-import { SwarmkeepError } from "../runtime/errors.js";
+} from "../base/runtime/atomic-file.js";
+import { type Clock, systemClock } from "../base/runtime/clock.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { Agent } from "./agent.js";
-import type { SealedKeystore } from "./keystore.js";
-import { failureOf, runShell } from "./programs.js";
+import type { SealedKeystore } from "../ca/client/device/keystore.js";
+import { failureOf, runShell } from "../ca/client/device/programs.js";
 import { tlsMaterial } from "./tls.js";
 
 /** Modes of the files, in the order of writing: a new key before its certificate. */

@@ -14,23 +14,23 @@ import {
   createSecureContext,
 } from "node:tls";
 
-import { decodeX509Certificate } from "../certificate/x509.js";
+import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 import {
   type DeviceCertificate,
   decodeDeviceCertificate,
   decodeMemberCertificate,
   isMemberCertificate,
-} from "../certificate/x509-leaf.js";
-import { parsePem, pem } from "../certificate/pem.js";
-import { peerCertificate } from "../net/peer-certificate.js";
-import { type Clock, systemClock } from "../runtime/clock.js";
-import { SwarmkeepError } from "../runtime/errors.js";
-import { Recent } from "../runtime/recent.js";
-import { scopeContains } from "../statements/scope.js";
+} from "../ca/core/x509/x509-leaf.js";
+import { parsePem, pem } from "../base/encoding/pem.js";
+import { peerCertificate } from "../base/net/peer-certificate.js";
+import { type Clock, systemClock } from "../base/runtime/clock.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { Recent } from "../base/runtime/recent.js";
+import { scopeContains } from "../base/statements/scope.js";
 import type { Agent } from "./agent.js";
-import type { SealedKeystore } from "./keystore.js";
+import type { SealedKeystore } from "../ca/client/device/keystore.js";
 import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
-import { derOfPem } from "./x509-files.js";
+import { derOfPem } from "../ca/client/device/x509-files.js";
 
 export type { DeviceTlsEvent, PeerLapse };
 

@@ -4,8 +4,8 @@
  */
 import { getBytes } from "ethers";
 
-import { pause } from "../ledger/backoff.js";
-import { BATCH_BYTES, contentWith } from "../protocol/attestation-batches.js";
+import { pause } from "../base/ledger/backoff.js";
+import { BATCH_BYTES, contentWith } from "../attestation/core/attestation-batches.js";
 import type { Database } from "./database.js";
 import { fetched } from "./requests/fetched.js";
 import { type BatchRow, addRecords, nextUnread } from "./views/attestation/table.js";

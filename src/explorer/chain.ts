@@ -1,10 +1,10 @@
 /** Reads blocks, receipts and logs from the node for the indexer, and checks their format. */
 import { ZeroHash } from "ethers";
 
-import { sendAll } from "../ledger/batch.js";
-import type { Endpoint } from "../ledger/endpoint.js";
-import { LedgerError } from "../ledger/errors.js";
-import { LedgerSource, type LedgerLog, hexNumber } from "../ledger/source.js";
+import { sendAll } from "../base/ledger/batch.js";
+import type { Endpoint } from "../base/ledger/endpoint.js";
+import { LedgerError } from "../base/ledger/errors.js";
+import { LedgerSource, type LedgerLog, hexNumber } from "../base/ledger/source.js";
 
 export interface ChainTransaction {
   readonly hash: string;

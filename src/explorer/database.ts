@@ -2,7 +2,7 @@
  * An SQLite database in one file with a write-ahead log: the index, or the record of certificate requests. The index can
  * be rebuilt from the chain, so a file with another format, mesh or chain is emptied.
  */
-import { SwarmkeepError } from "../runtime/errors.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Sqlite, type SqliteStatement, type Value, openSqlite } from "./sqlite.js";
 
 export type Row = Readonly<Record<string, Value>>;

@@ -1,5 +1,5 @@
 /** Decodes the `entries` of the revocation list's events, 36 bytes for each word, to device indexes. */
-import { WORD_BITS, drlPosition, isListed } from "../certificate/drl.js";
+import { WORD_BITS, drlPosition, isListed } from "../ca/core/drl.js";
 
 export interface Entry {
   readonly word: number;

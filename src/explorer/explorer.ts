@@ -3,9 +3,9 @@ import { fileURLToPath } from "node:url";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { Endpoint } from "../ledger/endpoint.js";
-import type { DataFolder } from "../runtime/data-folder.js";
-import { type CompanionAddresses, companionsOf } from "../runtime/mesh-file.js";
+import { Endpoint } from "../base/ledger/endpoint.js";
+import type { DataFolder } from "../base/runtime/data-folder.js";
+import { type CompanionAddresses, companionsOf } from "../base/runtime/mesh-file.js";
 import type { AlertSettings } from "./alerts/file.js";
 import { AlertWatch } from "./alerts/watch.js";
 import { AttestationReader } from "./attestation-reader.js";

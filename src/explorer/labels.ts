@@ -1,8 +1,8 @@
 /** Names that an operator gives to validators, tenants and fleets, from a file. They are not on the ledger. */
-import { readLimited } from "../runtime/atomic-file.js";
-import { SwarmkeepError } from "../runtime/errors.js";
-import { parseJsonObject } from "../statements/json.js";
-import { decodeText } from "../statements/text.js";
+import { readLimited } from "../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { parseJsonObject } from "../base/statements/json.js";
+import { decodeText } from "../base/statements/text.js";
 
 /** Names by account in lower case, or by "fleet 3". */
 export type Labels = ReadonlyMap<string, string>;

@@ -1,5 +1,5 @@
 /** Purposes of gas: each call of the mesh's contracts has one, by contract and function. */
-import type { AnyContractName } from "../ledger/contracts.js";
+import type { AnyContractName } from "../base/ledger/contracts.js";
 
 const BY_METHOD: Readonly<Record<string, string>> = {
   submitGenesis: "founding",

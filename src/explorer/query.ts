@@ -1,5 +1,5 @@
 /** Values of a request's parameters, checked by their definitions. Errors name the invalid one. */
-import { HttpError } from "../net/error-body.js";
+import { HttpError } from "../base/net/error-body.js";
 import type { Labels } from "./labels.js";
 import { type ListOptions, MAXIMUM_LENGTH, NO_LIST, type Parameters, listParameters, secondsOf } from "./parameters.js";
 

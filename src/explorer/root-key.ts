@@ -1,6 +1,6 @@
 /** The root CA's key, which no event contains. The index keeps it, so that certificates can be verified without the node. */
 import { TrustAnchor__factory } from "../../typechain-types/factories/TrustAnchor__factory.js";
-import type { Endpoint } from "../ledger/endpoint.js";
+import type { Endpoint } from "../base/ledger/endpoint.js";
 
 /** Name under which the index stores it. */
 export const ROOT_KEY = "root key";

@@ -9,10 +9,10 @@ import { Readable } from "node:stream";
 import { type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import rateLimit from "@fastify/rate-limit";
 
-import { HttpError, retryAfterOf, statusOf } from "../net/error-body.js";
-import { formatEndpoint } from "../net/endpoint.js";
-import { listenError } from "../net/server-errors.js";
-import { SwarmkeepError } from "../statements/errors.js";
+import { HttpError, retryAfterOf, statusOf } from "../base/net/error-body.js";
+import { formatEndpoint } from "../base/net/endpoint.js";
+import { listenError } from "../base/net/server-errors.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
 import type { Database } from "./database.js";
 import type { Follower } from "./follower.js";
 import { type Labels, labelled } from "./labels.js";

@@ -31,7 +31,7 @@ export function swarmkeep(
   });
 }
 
-/** Exit codes by the kind of error (src/runtime/errors.ts). */
+/** Exit codes by the kind of error (src/base/runtime/errors.ts). */
 export const EXIT = { usage: 2, environment: 3, refused: 4, network: 5 } as const;
 
 /** Checks the output of a failed command: one sentence and one advice, its code, no stack, nothing on stdout. */

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { expectSentence, swarmkeep } from "./command-line.js";
 
 describe("the option --out", () => {

@@ -5,9 +5,9 @@ import { expect } from "chai";
 
 import { contextOf, toJson } from "../../src/cli/shared/command.js";
 import { createProgram } from "../../src/cli/program.js";
-import { SwarmkeepError } from "../../src/runtime/errors.js";
-import { formatBeaconChain } from "../../src/protocol/beacon-chain.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { SwarmkeepError } from "../../src/base/runtime/errors.js";
+import { formatBeaconChain } from "../../src/committee/core/beacon-chain.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { expectSentence, swarmkeep } from "./command-line.js";
 
 describe("the command line", () => {

@@ -5,9 +5,9 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { formatMeshFile } from "../../src/runtime/mesh-file.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
-import { TEST_MESH } from "../runtime/test-mesh-file.js";
+import { formatMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
 import { swarmkeep } from "./command-line.js";
 
 async function listen(server: Server): Promise<string> {

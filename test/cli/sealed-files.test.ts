@@ -3,10 +3,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { writeOpened } from "../../src/cli/shared/sealed-files.js";
-import type { OpenedData } from "../../src/shards/sealed-data.js";
+import { writeOpened } from "../../src/sealing/cli/sealed-files.js";
+import type { OpenedData } from "../../src/sealing/keys/sealed-data.js";
 import { errorOf } from "../errors.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
 
 const unchanged = async (pieces: AsyncIterable<Uint8Array>): Promise<OpenedData> =>

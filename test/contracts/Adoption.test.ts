@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { ZeroAddress, getBytes, hexlify, keccak256, toUtf8Bytes } from "ethers";
 
-import { domainSeparator } from "../../src/statements/eip712.js";
+import { domainSeparator } from "../../src/base/statements/eip712.js";
 import {
   DAY,
   FAR,

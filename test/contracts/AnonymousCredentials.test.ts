@@ -1,12 +1,17 @@
 import { expect } from "chai";
 import { AbiCoder, ZeroHash, getBytes, hexlify, keccak256 } from "ethers";
 
-import type { HeldCredential } from "../../src/certificate/anonymous-presentation.js";
-import { concatBytes, toBytes } from "../../src/crypto/bytes.js";
-import { claimOf, decodeCredential, proofForLedger, proveCredential } from "../../src/crypto/credential.js";
-import { seed } from "../certificate/fixtures.js";
-import { Dealer, PERIOD_SECONDS, POLICY, random } from "../credentials/dealer.js";
-import { forgeries } from "../credentials/forgeries.js";
+import type { HeldCredential } from "../../src/attestation/core/anonymous/anonymous-presentation.js";
+import { concatBytes, toBytes } from "../../src/base/crypto/bytes.js";
+import {
+  claimOf,
+  decodeCredential,
+  proofForLedger,
+  proveCredential,
+} from "../../src/attestation/core/anonymous/credential.js";
+import { seed } from "../ca/core/fixtures.js";
+import { Dealer, PERIOD_SECONDS, POLICY, random } from "../attestation/anonymous/dealer.js";
+import { forgeries } from "../attestation/anonymous/forgeries.js";
 import { DEALINGS_HASH, withCredentials } from "./credentials-fixture.js";
 import {
   GROUP_SECRET,

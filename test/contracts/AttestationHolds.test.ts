@@ -2,8 +2,8 @@
 import { expect } from "chai";
 import { hexlify, solidityPacked } from "ethers";
 
-import { ENFORCED_AT_ONCE, enforceCall } from "../../src/ledger/attestation-holds.js";
-import { DeadlineTable, type Heartbeat, passedIn } from "../../src/protocol/attestation-deadlines.js";
+import { ENFORCED_AT_ONCE, enforceCall } from "../../src/attestation/ledger/attestation-holds.js";
+import { DeadlineTable, type Heartbeat, passedIn } from "../../src/attestation/core/attestation-deadlines.js";
 import { numbers } from "../fuzz-inputs.js";
 import { enforce, fullTable, logDeadlines, withLog } from "./attestation-log-fixture.js";
 import { FAR, connection, gasOf } from "./mesh.js";

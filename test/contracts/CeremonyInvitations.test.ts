@@ -4,7 +4,7 @@
 import { expect } from "chai";
 import { getBytes, hexlify, id, Wallet } from "ethers";
 
-import { drawMembers } from "../../src/protocol/sortition.js";
+import { drawMembers } from "../../src/committee/core/sortition.js";
 import { STAKE, register, type CeremonyMesh } from "./ceremony-fixture.js";
 import { deployInOffice, startResharing, takeTurn } from "./rotation-fixture.js";
 

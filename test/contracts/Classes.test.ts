@@ -4,8 +4,8 @@
  */
 import { expect } from "chai";
 
-import { type Measures, qualitiesOf } from "../../src/protocol/quality.js";
-import { packClasses } from "../../src/statements/classes.js";
+import { type Measures, qualitiesOf } from "../../src/committee/core/quality.js";
+import { packClasses } from "../../src/base/statements/classes.js";
 import { connection } from "./mesh.js";
 
 const { ethers } = connection;

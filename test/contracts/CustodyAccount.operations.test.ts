@@ -5,11 +5,11 @@ import {
   type AccountOwner,
   CustodyAccountSigner,
   deployCustodyAccount,
-} from "../../src/operator/custody/account-signer.js";
-import { type UserOperation, packUserOperation, userOperationHash } from "../../src/operator/custody/user-operation.js";
-import { blstBls } from "../../src/runtime/blst.js";
+} from "../../src/custody/ethereum/account-signer.js";
+import { type UserOperation, packUserOperation, userOperationHash } from "../../src/custody/ethereum/user-operation.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
 import { CustodyAccount__factory, type EntryPointStandIn } from "../../typechain-types/index.js";
-import { codeOf } from "../operator/custody/custodian-servers.js";
+import { codeOf } from "../custody/client/custodian-servers.js";
 import { type Signer, blsPublicKey, connection, secretOf } from "./mesh.js";
 import { release2 } from "./releases.js";
 

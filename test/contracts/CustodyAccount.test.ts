@@ -1,14 +1,14 @@
 import { expect } from "chai";
 import { TypedDataEncoder, ZeroAddress, getBytes, hashMessage, hexlify } from "ethers";
 
-import { g2ForLedger } from "../../src/crypto/points.js";
-import { publicKeyStruct } from "../../src/ledger/points.js";
+import { g2ForLedger } from "../../src/base/crypto/points.js";
+import { publicKeyStruct } from "../../src/base/ledger/points.js";
 import {
   type AccountOwner,
   CustodyAccountSigner,
   deployCustodyAccount,
-} from "../../src/operator/custody/account-signer.js";
-import { blstBls } from "../../src/runtime/blst.js";
+} from "../../src/custody/ethereum/account-signer.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
 import { CustodyAccount__factory, type EntryPointStandIn } from "../../typechain-types/index.js";
 import { type Signer, connection, secretOf } from "./mesh.js";
 

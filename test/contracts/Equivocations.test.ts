@@ -2,8 +2,8 @@ import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { AbiCoder, ZeroAddress, getBytes, hexlify } from "ethers";
 
-import { evidenceDigest } from "../../src/protocol/evidence.js";
-import { domainSeparator, type StatementName } from "../../src/statements/eip712.js";
+import { evidenceDigest } from "../../src/committee/core/evidence.js";
+import { domainSeparator, type StatementName } from "../../src/base/statements/eip712.js";
 import {
   DAY,
   PARAMETERS,

@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { AbiCoder, dataSlice, getBytes, keccak256, type ParamType } from "ethers";
 
-import { DrlTree } from "../../src/certificate/drl-tree.js";
-import { MAXIMUM_INDEXES } from "../../src/operator/proposals/kinds/grant.js";
+import { DrlTree } from "../../src/ca/core/drl-tree.js";
+import { MAXIMUM_INDEXES } from "../../src/committee/client/proposals/kinds/grant.js";
 import { FAR, NO_SIGNATURE, SCOPES, addressBytes, connection, gasOf, opened, word, type Mesh } from "./mesh.js";
 
 const { ethers, networkHelpers } = connection;

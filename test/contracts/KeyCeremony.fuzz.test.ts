@@ -2,15 +2,15 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
 import fc from "fast-check";
 
-import { bytesToNumberBE } from "../../src/crypto/bytes.js";
-import { makeDealing } from "../../src/crypto/dealing.js";
-import { commit, ed, g1, randomScalar } from "../../src/crypto/group.js";
-import { edWitness, g1Witness } from "../../src/crypto/malformation.js";
-import { merklePath, merkleRoot } from "../../src/crypto/merkle.js";
-import { verificationPath, verificationRoot } from "../../src/crypto/outcome.js";
-import { sealedLeaves } from "../../src/crypto/sealing.js";
+import { bytesToNumberBE } from "../../src/base/crypto/bytes.js";
+import { makeDealing } from "../../src/base/crypto/dealing.js";
+import { commit, ed, g1, randomScalar } from "../../src/base/crypto/group.js";
+import { edWitness, g1Witness } from "../../src/base/crypto/malformation.js";
+import { merklePath, merkleRoot } from "../../src/base/crypto/merkle.js";
+import { verificationPath, verificationRoot } from "../../src/base/crypto/outcome.js";
+import { sealedLeaves } from "../../src/base/crypto/sealing.js";
 import type { CeremonyHarness } from "../../typechain-types/index.js";
-import { makeReceivers, seeded } from "../crypto/ceremony-fixture.js";
+import { makeReceivers, seeded } from "../base/crypto/ceremony-fixture.js";
 import { deployMesh, present, type CeremonyMesh } from "./ceremony-fixture.js";
 import { succeeds } from "../errors.js";
 

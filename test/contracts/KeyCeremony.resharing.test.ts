@@ -2,8 +2,8 @@
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
-import { bytesToNumberBE } from "../../src/crypto/bytes.js";
-import { drawMembers } from "../../src/protocol/sortition.js";
+import { bytesToNumberBE } from "../../src/base/crypto/bytes.js";
+import { drawMembers } from "../../src/committee/core/sortition.js";
 import { Defect, Phase, STAKE, openingStruct, present, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
 import {
   deployInOffice,

@@ -2,9 +2,9 @@ import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { expect } from "chai";
 import { ZeroAddress } from "ethers";
 
-import { commit, ed, g1, randomScalar } from "../../src/crypto/group.js";
-import { quorumOf } from "../../src/statements/quorum.js";
-import { EIGHT_TORSION } from "../crypto/ceremony-fixture.js";
+import { commit, ed, g1, randomScalar } from "../../src/base/crypto/group.js";
+import { quorumOf } from "../../src/base/statements/quorum.js";
+import { EIGHT_TORSION } from "../base/crypto/ceremony-fixture.js";
 import {
   Defect,
   deployMesh,

@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import { AbiCoder, ZeroHash, getBytes, keccak256 } from "ethers";
 
-import { sampleOf } from "../../src/protocol/measurement-round.js";
-import { candidateWeight } from "../../src/protocol/weight.js";
-import { packClasses as packed, unpackClasses as unpacked } from "../../src/statements/classes.js";
-import { MINIMUM_OPEN_COMMITTEE, quorumOf } from "../../src/statements/quorum.js";
+import { sampleOf } from "../../src/committee/core/measurement-round.js";
+import { candidateWeight } from "../../src/base/statements/weight.js";
+import { packClasses as packed, unpackClasses as unpacked } from "../../src/base/statements/classes.js";
+import { MINIMUM_OPEN_COMMITTEE, quorumOf } from "../../src/base/statements/quorum.js";
 import {
   FAR,
   PARAMETERS,

@@ -4,8 +4,8 @@
 import { expect } from "chai";
 import { AbiCoder, concat, getBytes, id, keccak256, toUtf8Bytes } from "ethers";
 
-import { recoveryDigest } from "../../src/operator/mesh/recovery.js";
-import { domainSeparator } from "../../src/statements/eip712.js";
+import { recoveryDigest } from "../../src/committee/client/mesh/recovery.js";
+import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory, Recovery__factory } from "../../typechain-types/index.js";
 import { Phase, STAKE, present, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
 import {

@@ -1,11 +1,11 @@
 import { expect } from "chai";
 import { getBytes, keccak256 } from "ethers";
 
-import { g2ForLedger } from "../../src/crypto/points.js";
-import { nobleBls } from "../../src/crypto/bls.js";
-import { drawMembers } from "../../src/protocol/sortition.js";
-import { candidateWeight } from "../../src/protocol/weight.js";
-import { WEIGHT } from "../../src/statements/sortition.js";
+import { g2ForLedger } from "../../src/base/crypto/points.js";
+import { nobleBls } from "../../src/base/crypto/bls.js";
+import { drawMembers } from "../../src/committee/core/sortition.js";
+import { candidateWeight } from "../../src/base/statements/weight.js";
+import { WEIGHT } from "../../src/base/statements/sortition.js";
 import {
   DAY,
   FAR,

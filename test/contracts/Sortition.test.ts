@@ -3,8 +3,8 @@ import { keccak256, toUtf8Bytes } from "ethers";
 
 import { updateWeightOf10000 } from "../../bench/gas/updateWeightOf10000.js";
 import { draw16of10000 } from "../../bench/gas/draw16of10000.js";
-import { drawMembers } from "../../src/protocol/sortition.js";
-import { SORTITION } from "../../src/statements/sortition.js";
+import { drawMembers } from "../../src/committee/core/sortition.js";
+import { SORTITION } from "../../src/base/statements/sortition.js";
 import { deploySortition, weightsOf } from "./sortition-fixture.js";
 
 const beacons = Array.from({ length: 12 }, (_, i) => keccak256(toUtf8Bytes(`beacon ${i}`)));

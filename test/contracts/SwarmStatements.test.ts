@@ -7,7 +7,7 @@ import {
   statementDigest,
   type StatementName,
   type StatementValues,
-} from "../../src/statements/eip712.js";
+} from "../../src/base/statements/eip712.js";
 import { mapHash, mapOf } from "./shard-map-fixture.js";
 import {
   FAR,

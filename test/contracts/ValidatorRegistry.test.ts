@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import { getBytes, keccak256 } from "ethers";
 
-import { nobleBls, provePossession } from "../../src/crypto/bls.js";
-import { g1ForLedger, g2ForLedger } from "../../src/crypto/points.js";
-import { deviceOperator } from "../../src/statements/device-operator.js";
+import { nobleBls, provePossession } from "../../src/base/crypto/bls.js";
+import { g1ForLedger, g2ForLedger } from "../../src/base/crypto/points.js";
+import { deviceOperator } from "../../src/base/statements/device-operator.js";
 import {
   DAY,
   FAR,

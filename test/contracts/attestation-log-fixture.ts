@@ -1,8 +1,8 @@
 /** Statements of the swarm for an AttestationLog. */
 import { getBytes, hexlify } from "ethers";
 
-import { enforceCall } from "../../src/ledger/attestation-holds.js";
-import { DeadlineTable } from "../../src/protocol/attestation-deadlines.js";
+import { enforceCall } from "../../src/attestation/ledger/attestation-holds.js";
+import { DeadlineTable } from "../../src/attestation/core/attestation-deadlines.js";
 import type { AttestationLog } from "../../typechain-types/index.js";
 import { type Connection, type Mesh, word } from "./mesh.js";
 import { withFleet } from "./shard-map-fixture.js";

@@ -13,13 +13,21 @@ import {
 } from "ethers";
 import { network } from "hardhat";
 
-import { provePossession } from "../../src/crypto/bls.js";
-import { bytesToNumberBE, concatBytes, toBytes, type Randomness } from "../../src/crypto/bytes.js";
-import { encodeDealing, makeDealing, parseDealing, sealedRoot, type Dealing } from "../../src/crypto/dealing.js";
-import { commit, decodeScalar, ed, g1, randomScalar, type G1Point, type GroupName } from "../../src/crypto/group.js";
-import { judgeDealing, decodeCommitments, type Commitments } from "../../src/crypto/judging.js";
-import { showMalformed } from "../../src/crypto/malformation.js";
-import { openShare, splitCommitments, type Opening } from "../../src/crypto/opening.js";
+import { provePossession } from "../../src/base/crypto/bls.js";
+import { bytesToNumberBE, concatBytes, toBytes, type Randomness } from "../../src/base/crypto/bytes.js";
+import { encodeDealing, makeDealing, parseDealing, sealedRoot, type Dealing } from "../../src/base/crypto/dealing.js";
+import {
+  commit,
+  decodeScalar,
+  ed,
+  g1,
+  randomScalar,
+  type G1Point,
+  type GroupName,
+} from "../../src/base/crypto/group.js";
+import { judgeDealing, decodeCommitments, type Commitments } from "../../src/base/crypto/judging.js";
+import { showMalformed } from "../../src/base/crypto/malformation.js";
+import { openShare, splitCommitments, type Opening } from "../../src/base/crypto/opening.js";
 import {
   combineShares,
   deriveGroupKeys,
@@ -28,14 +36,14 @@ import {
   verificationPath,
   verificationRoot,
   type GroupKeys as Keys,
-} from "../../src/crypto/outcome.js";
-import type { CeremonyKind, CeremonyContext } from "../../src/crypto/transcript.js";
-import { blsKeyHash, decodeG2, g1ToEip2537, g2ToEip2537, xHint, yHint } from "../../src/crypto/points.js";
-import type { SharePair } from "../../src/crypto/sealing.js";
-import { combinePartials } from "../../src/crypto/threshold-bls.js";
-import { domainSeparator, statementDigest } from "../../src/statements/eip712.js";
-import { quorumOf, type Quorum } from "../../src/statements/quorum.js";
-import { blstBls } from "../../src/runtime/blst.js";
+} from "../../src/base/crypto/outcome.js";
+import type { CeremonyKind, CeremonyContext } from "../../src/base/crypto/transcript.js";
+import { blsKeyHash, decodeG2, g1ToEip2537, g2ToEip2537, xHint, yHint } from "../../src/base/crypto/points.js";
+import type { SharePair } from "../../src/base/crypto/sealing.js";
+import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
+import { domainSeparator, statementDigest } from "../../src/base/statements/eip712.js";
+import { quorumOf, type Quorum } from "../../src/base/statements/quorum.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
 import type {
   CeremonyJudge,
   GroupKeys,
@@ -45,7 +53,7 @@ import type {
   TrustAnchor,
   ValidatorRegistry,
 } from "../../typechain-types/index.js";
-import { seeded } from "../crypto/ceremony-fixture.js";
+import { seeded } from "../base/crypto/ceremony-fixture.js";
 import { tlsKeyStruct, tlsPinOf } from "./tls-key.js";
 
 export const PHASE = 600;

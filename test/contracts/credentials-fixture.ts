@@ -1,11 +1,11 @@
 /** AnonymousCredentials with a key from a dealer, and a contract of another project that uses it. */
 import { getBytes } from "ethers";
 
-import { type HeldCredential, presentToContract } from "../../src/certificate/anonymous-presentation.js";
-import { credentialKeyHash } from "../../src/crypto/credential.js";
-import { setKeyData } from "../../src/ledger/anonymous-credentials.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { type Dealer, PERIOD_SECONDS, POLICY, random } from "../credentials/dealer.js";
+import { type HeldCredential, presentToContract } from "../../src/attestation/core/anonymous/anonymous-presentation.js";
+import { credentialKeyHash } from "../../src/attestation/core/anonymous/credential.js";
+import { setKeyData } from "../../src/attestation/ledger/anonymous-credentials.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { type Dealer, PERIOD_SECONDS, POLICY, random } from "../attestation/anonymous/dealer.js";
 import { type Connection, GROUP_SECRET, openMesh } from "./mesh.js";
 
 export const DEALINGS_HASH = new Uint8Array(32).fill(5);

@@ -9,8 +9,8 @@ import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { type Contract, type InterfaceAbi, getBytes, hexlify, keccak256 } from "ethers";
 
-import { type CertificateFields, certificatePayload, certificateToSign } from "../../src/certificate/certificate.js";
-import { COSE_ALG, KEY_TYPE } from "../../src/statements/cose.js";
+import { type CertificateFields, certificatePayload, certificateToSign } from "../../src/ca/core/certificate.js";
+import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { GROUP_SECRET, SCOPES, blsSign, connection, opened, secretOf, word } from "./mesh.js";
 
 const { ethers, networkHelpers } = connection;

@@ -1,8 +1,8 @@
 /** Re-keys on the contracts, with both signatures that new keys require. */
 import { getBytes } from "ethers";
 
-import { successionDigest } from "../../src/certificate/succession.js";
-import { domainSeparator } from "../../src/statements/eip712.js";
+import { successionDigest } from "../../src/ca/core/succession.js";
+import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory } from "../../typechain-types/index.js";
 import { present, type CeremonyMesh, type Derived, type Incumbents } from "./ceremony-fixture.js";
 import { seatsUpTo, joinNewKeyCeremony, swarmSign } from "./rotation-fixture.js";

@@ -2,7 +2,7 @@
 import { AbiCoder, keccak256 } from "ethers";
 import { network } from "hardhat";
 
-import { packClasses } from "../../src/statements/classes.js";
+import { packClasses } from "../../src/base/statements/classes.js";
 import {
   PARAMETERS,
   deployMesh,

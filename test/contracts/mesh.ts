@@ -1,22 +1,22 @@
 /**
  * A mesh for tests: its contracts, with a root key and a complete group key in the test, in office without a ceremony.
- * Signatures are created by @noble/curves, over digests of `src/statements`.
+ * Signatures are created by @noble/curves, over digests of `src/base/statements`.
  */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { p256 } from "@noble/curves/nist.js";
 import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, keccak256, toBeHex, zeroPadValue } from "ethers";
 import { network } from "hardhat";
 
-import { provePossession } from "../../src/crypto/bls.js";
-import { g1ForLedger, g2ForLedger } from "../../src/crypto/points.js";
+import { provePossession } from "../../src/base/crypto/bls.js";
+import { g1ForLedger, g2ForLedger } from "../../src/base/crypto/points.js";
 import {
   domainSeparator,
   isForContract,
   statementDigest,
   type StatementName,
   type StatementValues,
-} from "../../src/statements/eip712.js";
-import { blstBls } from "../../src/runtime/blst.js";
+} from "../../src/base/statements/eip712.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
 import type { ITrustAnchor } from "../../typechain-types/interfaces/ITrustAnchor.js";
 import { TrustAnchor__factory } from "../../typechain-types/index.js";
 import { setNextTick } from "./ticks.js";

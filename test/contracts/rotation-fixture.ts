@@ -1,14 +1,14 @@
 /** Turns of a mesh with real shares: weights, freeze, beacon, resharing, activation and the heads of a probation. */
 import { getBytes } from "ethers";
 
-import { quorumOf } from "../../src/statements/quorum.js";
+import { quorumOf } from "../../src/base/statements/quorum.js";
 import {
   domainSeparator,
   isForContract,
   statementDigest,
   type StatementName,
   type StatementValues,
-} from "../../src/statements/eip712.js";
+} from "../../src/base/statements/eip712.js";
 import { deployMesh, EPOCH, present, type CeremonyMesh, type Derived } from "./ceremony-fixture.js";
 import { setNextTick } from "./ticks.js";
 

@@ -10,22 +10,22 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { enrolmentOf } from "../../src/certificate/csr-proofs.js";
-import { requestedNames } from "../../src/certificate/csr-names.js";
-import { verifyCertificateRequest } from "../../src/certificate/pkcs10.js";
-import { nobleSignatures } from "../../src/certificate/signatures.js";
-import { PRE_SHARED_KEY_LENGTH, preSharedKeyIdentity } from "../../src/protocol/pre-shared-key.js";
-import { type DeviceSecret, readShardRoot, sealShardRoot, writeDelivery } from "../../src/device/keystore.js";
+import { enrolmentOf } from "../../src/ca/core/x509/csr-proofs.js";
+import { requestedNames } from "../../src/ca/core/x509/csr-names.js";
+import { verifyCertificateRequest } from "../../src/ca/core/x509/pkcs10.js";
+import { nobleSignatures } from "../../src/base/encoding/signatures.js";
+import { PRE_SHARED_KEY_LENGTH, preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
+import { type DeviceSecret, readShardRoot, sealShardRoot, writeDelivery } from "../../src/ca/client/device/keystore.js";
 import { initDevice } from "../../src/device/open.js";
-import { encodeProvisioning } from "../../src/device/provisioning.js";
-import { EXCLUSION_FILE, shardStanding } from "../../src/device/shard-standing.js";
-import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { generateDeviceKey } from "../../src/device/identity.js";
-import { meshId } from "../certificate/fixtures.js";
+import { encodeProvisioning } from "../../src/ca/client/device/provisioning.js";
+import { EXCLUSION_FILE, shardStanding } from "../../src/shards/client/device/shard-standing.js";
+import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
+import { meshId } from "../ca/core/fixtures.js";
 import { MAIN } from "../cli/command-line.js";
 import { eventually } from "../e2e/waiting.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
 
 const PASSPHRASE = "correct horse";

@@ -2,20 +2,20 @@
 import { expect } from "chai";
 
 import { type Agent, createAgent } from "../../src/device/agent.js";
-import { generateDeviceKey } from "../../src/device/identity.js";
+import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import {
   type DeviceSecret,
   type SealedKeystore,
   createSealedKeystore,
   openSealedKeystore,
-} from "../../src/device/keystore.js";
-import type { Nearby } from "../../src/device/nearby/nearby.js";
+} from "../../src/ca/client/device/keystore.js";
+import type { Nearby } from "../../src/ca/nearby/nearby.js";
 import { withStoredEvidence } from "../../src/device/open.js";
-import type { Provisioning } from "../../src/device/provisioning.js";
-import { type DeviceStore, createDeviceStore, openDeviceStore } from "../../src/device/store.js";
-import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { scratchFolder } from "../runtime/scratch.js";
+import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
+import { type DeviceStore, createDeviceStore, openDeviceStore } from "../../src/ca/client/device/store.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { type TestMesh, checks } from "./mesh-fixture.js";
 
 export const PASSPHRASE = "correct horse";

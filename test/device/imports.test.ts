@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-const entry = fileURLToPath(new URL("../../src/device/index.ts", import.meta.url));
+const entry = fileURLToPath(new URL("../../src/api/device.ts", import.meta.url));
 
 /** Returns the packages that a file loads directly or indirectly. */
 function packagesOf(file: string, seen = new Set<string>(), packages = new Set<string>()): Set<string> {
@@ -44,17 +44,9 @@ describe("the agent of a device", () => {
     const source = join(dirname(entry), "..");
     const seen = new Set<string>();
     packagesOf(entry, seen);
-    const folders = new Set([...seen].map((file) => file.slice(source.length + 1).split("/")[0]));
-    expect([...folders].sort()).to.deep.equal([
-      "attestation",
-      "certificate",
-      "crypto",
-      "device",
-      "net",
-      "protocol",
-      "runtime",
-      "shards",
-      "statements",
-    ]);
+    const paths = [...seen].map((file) => file.slice(source.length + 1));
+    expect(paths).to.include("device/agent.ts");
+    const foreign = /^(cli|daemon|demo|explorer|local|custody)\/|^\w+\/(cli|ledger|node|store)\/|\/registrar\//;
+    expect(paths.filter((path) => foreign.test(path))).to.deep.equal([]);
   });
 });

@@ -1,13 +1,13 @@
 import { expect } from "chai";
 
-import { verifyCertificate } from "../../src/certificate/certificate.js";
-import { decodeDrlProof } from "../../src/certificate/drl.js";
-import { decodeCrl } from "../../src/certificate/x509-crl.js";
-import { HeadMemory } from "../../src/certificate/head-memory.js";
-import { verifyPresentation } from "../../src/certificate/verify.js";
-import { backoffMilliseconds, renewalTime } from "../../src/device/backoff.js";
-import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/statements/cose.js";
-import { removeScratchFolders } from "../runtime/scratch.js";
+import { verifyCertificate } from "../../src/ca/core/certificate.js";
+import { decodeDrlProof } from "../../src/ca/core/drl.js";
+import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
+import { HeadMemory } from "../../src/ca/core/head-memory.js";
+import { verifyPresentation } from "../../src/ca/core/verify.js";
+import { backoffMilliseconds, renewalTime } from "../../src/ca/client/device/backoff.js";
+import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "./device-fixture.js";
 import { LIFETIME_SECONDS, TestMesh, checks } from "./mesh-fixture.js";
 

@@ -7,12 +7,8 @@ import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, t
 import { sha256 } from "@noble/hashes/sha2.js";
 import { hexlify, solidityPacked } from "ethers";
 
-import { decodeBundle, encodeBundle } from "../../src/certificate/bundle.js";
-import {
-  committeeListPayload,
-  committeeListToSign,
-  encodeCommitteeList,
-} from "../../src/certificate/committee-list.js";
+import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
+import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "../../src/ca/core/committee-list.js";
 import {
   type DrlHead,
   decodeDrlProof,
@@ -20,26 +16,26 @@ import {
   drlPosition,
   encodeDrlProof,
   encodeSignedDrlHead,
-} from "../../src/certificate/drl.js";
-import { DerReader } from "../../src/certificate/der.js";
-import { ManifestTree, manifestLeaf } from "../../src/certificate/manifest.js";
-import { readSubjectPublicKeyInfo } from "../../src/certificate/public-key-info.js";
-import { Refusal } from "../../src/certificate/refusal.js";
-import { verifyDeviceRevocation } from "../../src/certificate/revocation-request.js";
-import { REQUEST_KIND, decodeRequest } from "../../src/certificate/request.js";
-import { nobleSignatures } from "../../src/certificate/signatures.js";
-import { successionDigest } from "../../src/certificate/succession.js";
-import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/certificate/x509-authority.js";
-import { crlToSign } from "../../src/certificate/x509-crl.js";
-import { memberCertificateToSign } from "../../src/certificate/x509-leaf.js";
-import { FrostNonces, type NonceCommitment, aggregateShares } from "../../src/crypto/frost.js";
-import { combinePartials } from "../../src/crypto/threshold-bls.js";
-import { type DeviceSecret, manifestKeyOf } from "../../src/device/keystore.js";
-import type { Transport } from "../../src/device/transport.js";
-import type { Provisioning } from "../../src/device/provisioning.js";
-import type { Trust } from "../../src/net/client.js";
-import { HttpError, decodeError, encodeError, statusOf } from "../../src/net/error-body.js";
-import { AHEAD, decodeAhead, encodeAheadAnswer, encodeIntroduction } from "../../src/protocol/ahead.js";
+} from "../../src/ca/core/drl.js";
+import { DerReader } from "../../src/base/encoding/der.js";
+import { ManifestTree, manifestLeaf } from "../../src/ca/core/manifest.js";
+import { readSubjectPublicKeyInfo } from "../../src/base/encoding/public-key-info.js";
+import { Refusal } from "../../src/base/encoding/refusal.js";
+import { verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
+import { REQUEST_KIND, decodeRequest } from "../../src/ca/core/request.js";
+import { nobleSignatures } from "../../src/base/encoding/signatures.js";
+import { successionDigest } from "../../src/ca/core/succession.js";
+import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
+import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
+import { memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import { FrostNonces, type NonceCommitment, aggregateShares } from "../../src/base/crypto/frost.js";
+import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
+import { type DeviceSecret, manifestKeyOf } from "../../src/ca/client/device/keystore.js";
+import type { Transport } from "../../src/ca/client/device/transport.js";
+import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
+import type { Trust } from "../../src/base/net/client.js";
+import { HttpError, decodeError, encodeError, statusOf } from "../../src/base/net/error-body.js";
+import { AHEAD, decodeAhead, encodeAheadAnswer, encodeIntroduction } from "../../src/ca/core/ahead.js";
 import {
   type CommitmentAnswer,
   PATH,
@@ -51,25 +47,25 @@ import {
   encodeIssueAnswer,
   encodePartialAnswer,
   encodeShareAnswer,
-} from "../../src/protocol/api.js";
-import { crlEntries } from "../../src/protocol/crl.js";
-import { coseStatementDigest, evidenceDigest, evidenceDomain, frostDigest } from "../../src/protocol/evidence.js";
-import type { IssuanceLedger } from "../../src/protocol/issuance-rules.js";
-import { judgeIssuance } from "../../src/protocol/issuance.js";
-import { indexOfIdentity, validatorPreSharedKey } from "../../src/protocol/pre-shared-key.js";
-import { revocationDigest, revocationEntries } from "../../src/protocol/revocation.js";
-import { SessionBook } from "../../src/protocol/sessions.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import type { Clock } from "../../src/runtime/clock.js";
-import { SwarmkeepError } from "../../src/runtime/errors.js";
-import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../../src/statements/cose.js";
-import { sharedKeys } from "../crypto/shared-key-fixture.js";
-import * as certificates from "../certificate/fixtures.js";
-import { type TestFleet, ledgerEvent, registerFleet } from "../ledger/support/events.js";
-import type { LedgerEvent } from "../../src/ledger/events.js";
-import { publicKeyStruct } from "../../src/ledger/points.js";
-import { Projection } from "../../src/ledger/projection.js";
-import { issuanceLedger } from "../../src/validator/issuing/issuing.js";
+} from "../../src/committee/core/api.js";
+import { crlEntries } from "../../src/ca/core/crl.js";
+import { coseStatementDigest, evidenceDigest, evidenceDomain, frostDigest } from "../../src/committee/core/evidence.js";
+import type { IssuanceLedger } from "../../src/ca/core/issuance-rules.js";
+import { judgeIssuance } from "../../src/ca/core/issuance.js";
+import { indexOfIdentity, validatorPreSharedKey } from "../../src/ca/core/pre-shared-key.js";
+import { revocationDigest, revocationEntries } from "../../src/ca/core/revocation.js";
+import { SessionBook } from "../../src/committee/core/sessions.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import type { Clock } from "../../src/base/runtime/clock.js";
+import { SwarmkeepError } from "../../src/base/runtime/errors.js";
+import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../../src/base/statements/cose.js";
+import { sharedKeys } from "../custody/core/shared-key-fixture.js";
+import * as certificates from "../ca/core/fixtures.js";
+import { type TestFleet, ledgerEvent, registerFleet } from "../base/ledger/support/events.js";
+import type { LedgerEvent } from "../../src/base/ledger/events.js";
+import { publicKeyStruct } from "../../src/base/ledger/points.js";
+import { Projection } from "../../src/base/ledger/projection.js";
+import { issuanceLedger } from "../../src/ca/node/issuing/issuing.js";
 
 const { NOW, anchor, chainId, externalAad, facts, meshId, registry, revocations, seed } = certificates;
 export const checks = { bls: blstBls, device: nobleSignatures };

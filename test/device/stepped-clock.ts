@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/runtime/clock.js";
+import type { Clock } from "../../src/base/runtime/clock.js";
 
 /** A clock with the real time, whose sleeper sleeps until the test wakes it. */
 export class SteppedClock implements Clock {

@@ -12,9 +12,9 @@ import {
   runHook,
   writeTlsFolder,
 } from "../../src/device/tls-folder.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { SwarmkeepError } from "../../src/statements/errors.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { SwarmkeepError } from "../../src/base/statements/errors.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
 import { SteppedClock } from "./stepped-clock.js";

@@ -1,13 +1,13 @@
 /** The test mesh over real TLS 1.3 on loopback, at the time of the real clock. */
-import { MAXIMUM_ATTESTATION_LENGTH } from "../../src/certificate/attestation-request.js";
-import { AHEAD } from "../../src/protocol/ahead.js";
-import { PATH } from "../../src/protocol/api.js";
-import { type RunningServer, type Route, startServer } from "../../src/net/server.js";
-import { type TlsIdentity, tlsIdentity } from "../../src/net/tls-identity.js";
-import { silentLogger } from "../../src/runtime/log.js";
-import { Refusal } from "../../src/certificate/refusal.js";
-import { SwarmkeepError } from "../../src/runtime/errors.js";
-import { UNHURRIED } from "../net/unhurried.js";
+import { MAXIMUM_ATTESTATION_LENGTH } from "../../src/attestation/core/attestation-request.js";
+import { AHEAD } from "../../src/ca/core/ahead.js";
+import { PATH } from "../../src/committee/core/api.js";
+import { type RunningServer, type Route, startServer } from "../../src/base/net/server.js";
+import { type TlsIdentity, tlsIdentity } from "../../src/base/net/tls-identity.js";
+import { silentLogger } from "../../src/base/runtime/log.js";
+import { Refusal } from "../../src/base/encoding/refusal.js";
+import { SwarmkeepError } from "../../src/base/runtime/errors.js";
+import { UNHURRIED } from "../base/net/unhurried.js";
 import { LeapingClock, TestMesh, type Validator } from "./mesh-fixture.js";
 
 /** A clock with the real time, whose sleeps take no time. */

@@ -7,10 +7,10 @@ import { type ConnectionOptions, type Server, type TLSSocket, connect, createSer
 
 import { expect } from "chai";
 
-import { generateDeviceKey } from "../../src/device/identity.js";
+import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../src/device/tls.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { removeScratchFolders } from "../runtime/scratch.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { type TestDevice, type TestDeviceOptions, expectFailure, makeDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
 import { SteppedClock } from "./stepped-clock.js";

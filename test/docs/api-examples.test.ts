@@ -3,18 +3,18 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import * as verify from "../../src/certificate/index.js";
-import * as device from "../../src/device/index.js";
-import * as contracts from "../../src/ledger/index.js";
-import * as keys from "../../src/operator/custody/index.js";
-import * as sealing from "../../src/operator/shards/index.js";
-import * as shards from "../../src/shards/index.js";
+import * as verify from "../../src/api/verify.js";
+import * as device from "../../src/api/device.js";
+import * as contracts from "../../src/api/contracts.js";
+import * as keys from "../../src/api/keys.js";
+import * as sealing from "../../src/api/sealing.js";
+import * as shards from "../../src/api/shards.js";
 import { connection } from "../contracts/mesh.js";
 import { withFleet } from "../contracts/shard-map-fixture.js";
-import { DIGEST, postSigningDevice } from "../ledger/signing-device.js";
+import { DIGEST, postSigningDevice } from "../shards/client/signing-device.js";
 import { PASSPHRASE } from "../cli/command-line.js";
-import { openSealingWorld } from "../device/sealing-world.js";
-import { scratchFolder } from "../runtime/scratch.js";
+import { openSealingWorld } from "../sealing/client/sealing-world.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { examplesOf, runExample } from "./api-examples.js";
 import { deviceValues, keysValues, shardsValues, verifyValues } from "./api-values.js";
 
@@ -48,16 +48,16 @@ async function keysOnChain(): Promise<Record<string, unknown>> {
   return { ...(await keysValues()), payer };
 }
 
-for (const { name, index, module, valuesOf } of [
-  { name: "./verify", index: "certificate", module: { ...verify, ...verify.read }, valuesOf: verifyValues },
-  { name: "./device", index: "device", module: device, valuesOf: deviceValues },
-  { name: "./shards", index: "shards", module: shards, valuesOf: shardsValues },
-  { name: "./sealing", index: "operator/shards", module: sealing, valuesOf: sealingValues },
-  { name: "./keys", index: "operator/custody", module: keys, valuesOf: keysOnChain },
-  { name: "./contracts", index: "ledger", module: contracts, valuesOf: contractsValues },
+for (const { name, module, valuesOf } of [
+  { name: "./verify", module: { ...verify, ...verify.read }, valuesOf: verifyValues },
+  { name: "./device", module: device, valuesOf: deviceValues },
+  { name: "./shards", module: shards, valuesOf: shardsValues },
+  { name: "./sealing", module: sealing, valuesOf: sealingValues },
+  { name: "./keys", module: keys, valuesOf: keysOnChain },
+  { name: "./contracts", module: contracts, valuesOf: contractsValues },
 ]) {
   describe(`examples of ${name}`, () => {
-    const examples = examplesOf(fileURLToPath(new URL(`../../src/${index}/index.ts`, import.meta.url)));
+    const examples = examplesOf(fileURLToPath(new URL(`../../src/api/${name}.ts`, import.meta.url)));
     const functions = Object.entries(module).filter(([, value]) => typeof value === "function");
     let values: Record<string, unknown>;
 

@@ -4,19 +4,23 @@ import { join } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { presentToVerifier } from "../../src/certificate/anonymous-presentation.js";
-import { commitmentsPayload, commitmentsToSign, encodeDisclosure } from "../../src/certificate/claim-disclosure.js";
-import * as verify from "../../src/certificate/index.js";
-import { openCustodyKeys } from "../../src/operator/custody/index.js";
-import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
-import * as shards from "../../src/shards/index.js";
-import * as fixtures from "../certificate/fixtures.js";
-import { Dealer, POLICY, random } from "../credentials/dealer.js";
+import { presentToVerifier } from "../../src/attestation/core/anonymous/anonymous-presentation.js";
+import {
+  commitmentsPayload,
+  commitmentsToSign,
+  encodeDisclosure,
+} from "../../src/attestation/core/anonymous/claim-disclosure.js";
+import * as verify from "../../src/api/verify.js";
+import { openCustodyKeys } from "../../src/api/keys.js";
+import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
+import * as shards from "../../src/api/shards.js";
+import * as fixtures from "../ca/core/fixtures.js";
+import { Dealer, POLICY, random } from "../attestation/anonymous/dealer.js";
 import { PASSPHRASE, keySecret, makeDevice } from "../device/device-fixture.js";
 import { TestMesh } from "../device/mesh-fixture.js";
-import { PASSPHRASE as CLIENT_PASSPHRASE, keysClient, startCustodians } from "../operator/custody/custodian-servers.js";
-import { scratchFolder } from "../runtime/scratch.js";
-import { sampleTerms } from "../shards/fuzz-targets.js";
+import { PASSPHRASE as CLIENT_PASSPHRASE, keysClient, startCustodians } from "../custody/client/custodian-servers.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
+import { sampleTerms } from "../shards/keys/fuzz-targets.js";
 
 const { NOW, checks, externalAad, meshId, seed } = fixtures;
 const bls = -65_601;

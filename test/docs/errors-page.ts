@@ -160,10 +160,10 @@ function placesOfTable(source: string, table: string): Place[] {
 }
 
 const TABLES: readonly (readonly [file: string, table: string])[] = [
-  ["certificate/refusal.ts", "ADVICE"],
-  ["ledger/errors.ts", "CODES"],
-  ["shards/errors.ts", "ADVICE"],
-  ["attestation/errors.ts", "ADVICE"],
+  ["base/encoding/refusal.ts", "ADVICE"],
+  ["base/ledger/errors.ts", "CODES"],
+  ["shards/core/errors.ts", "ADVICE"],
+  ["attestation/evidence/errors.ts", "ADVICE"],
 ];
 
 function cell(text: string): string {

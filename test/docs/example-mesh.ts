@@ -9,20 +9,20 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { getBytes, hexlify } from "ethers";
 
-import { nobleBls } from "../../src/crypto/bls.js";
-import { makeDealing, parseDealing } from "../../src/crypto/dealing.js";
-import { FrostNonces, aggregateShares } from "../../src/crypto/frost.js";
-import { commit, g1, randomScalar } from "../../src/crypto/group.js";
-import { type Commitments, decodeCommitments, judgeDealing } from "../../src/crypto/judging.js";
-import { combineShares, deriveGroupKeys, qualifiedHash, verificationRoot } from "../../src/crypto/outcome.js";
-import type { SharePair } from "../../src/crypto/sealing.js";
-import { combinePartials } from "../../src/crypto/threshold-bls.js";
-import { allAddresses } from "../../src/ledger/contracts.js";
-import { evidenceDigest } from "../../src/protocol/evidence.js";
-import { COSE_ALG, type GroupAlgorithm, KEY_TYPE } from "../../src/statements/cose.js";
-import { domainSeparator } from "../../src/statements/eip712.js";
-import { quorumOf } from "../../src/statements/quorum.js";
-import { seeded } from "../crypto/ceremony-fixture.js";
+import { nobleBls } from "../../src/base/crypto/bls.js";
+import { makeDealing, parseDealing } from "../../src/base/crypto/dealing.js";
+import { FrostNonces, aggregateShares } from "../../src/base/crypto/frost.js";
+import { commit, g1, randomScalar } from "../../src/base/crypto/group.js";
+import { type Commitments, decodeCommitments, judgeDealing } from "../../src/base/crypto/judging.js";
+import { combineShares, deriveGroupKeys, qualifiedHash, verificationRoot } from "../../src/base/crypto/outcome.js";
+import type { SharePair } from "../../src/base/crypto/sealing.js";
+import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
+import { allAddresses } from "../../src/base/ledger/contracts.js";
+import { evidenceDigest } from "../../src/committee/core/evidence.js";
+import { COSE_ALG, type GroupAlgorithm, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { domainSeparator } from "../../src/base/statements/eip712.js";
+import { quorumOf } from "../../src/base/statements/quorum.js";
+import { seeded } from "../base/crypto/ceremony-fixture.js";
 
 export const seed = (label: string): Uint8Array => sha256(utf8ToBytes(`example ${label}`));
 export const address = (label: string): Uint8Array => seed(label).slice(12);

@@ -4,18 +4,18 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { verifyAttestationRecord } from "../../src/certificate/attestation-record.js";
-import { decodeCertificate, verifyCertificate } from "../../src/certificate/certificate.js";
-import { HeadMemory } from "../../src/certificate/head-memory.js";
-import { checkRequest } from "../../src/certificate/request-check.js";
-import { decodeRequest } from "../../src/certificate/request.js";
-import { verifyDeviceRevocation } from "../../src/certificate/revocation-request.js";
-import { nobleSignatures } from "../../src/certificate/signatures.js";
-import { verifyBundle } from "../../src/certificate/bundle.js";
-import { verifyPresentation } from "../../src/certificate/verify.js";
-import { nobleBls } from "../../src/crypto/bls.js";
-import { parseDealing, verifyDealingProof } from "../../src/crypto/dealing.js";
-import { decodeSignedRevocation } from "../../src/protocol/api.js";
+import { verifyAttestationRecord } from "../../src/attestation/core/attestation-record.js";
+import { decodeCertificate, verifyCertificate } from "../../src/ca/core/certificate.js";
+import { HeadMemory } from "../../src/ca/core/head-memory.js";
+import { checkRequest } from "../../src/ca/core/request-check.js";
+import { decodeRequest } from "../../src/ca/core/request.js";
+import { verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
+import { nobleSignatures } from "../../src/base/encoding/signatures.js";
+import { verifyBundle } from "../../src/ca/core/bundle.js";
+import { verifyPresentation } from "../../src/ca/core/verify.js";
+import { nobleBls } from "../../src/base/crypto/bls.js";
+import { parseDealing, verifyDealingProof } from "../../src/base/crypto/dealing.js";
+import { decodeSignedRevocation } from "../../src/committee/core/api.js";
 import { examples, formatExample } from "./examples.js";
 
 const folder = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "docs", "examples");

@@ -8,29 +8,25 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { concatBytes } from "@noble/hashes/utils.js";
 
-import { recordPayload } from "../../src/attestation/appraisal.js";
-import { SOFTWARE, signSoftware } from "../../src/attestation/kinds/software.js";
-import { encodePolicy } from "../../src/attestation/policy.js";
-import { attestationToSign, encodeAttestationRecord } from "../../src/certificate/attestation-record.js";
-import { attestationNonce } from "../../src/certificate/attestation-request.js";
-import { encodeBundle } from "../../src/certificate/bundle.js";
+import { recordPayload } from "../../src/attestation/evidence/appraisal.js";
+import { SOFTWARE, signSoftware } from "../../src/attestation/evidence/kinds/software.js";
+import { encodePolicy } from "../../src/attestation/evidence/policy.js";
+import { attestationToSign, encodeAttestationRecord } from "../../src/attestation/core/attestation-record.js";
+import { attestationNonce } from "../../src/attestation/core/attestation-request.js";
+import { encodeBundle } from "../../src/ca/core/bundle.js";
 import {
   type CertificateFields,
   certificatePayload,
   certificateToSign,
   encodeCertificate,
-} from "../../src/certificate/certificate.js";
-import {
-  committeeListPayload,
-  committeeListToSign,
-  encodeCommitteeList,
-} from "../../src/certificate/committee-list.js";
-import { type DeviceKey, coseKey } from "../../src/certificate/cose-key.js";
-import { encodeCbor } from "../../src/certificate/cbor.js";
-import { DrlTree } from "../../src/certificate/drl-tree.js";
-import { type DrlHead, drlHeadToSign, encodeDrlProof } from "../../src/certificate/drl.js";
-import { ManifestTree, manifestLeaf } from "../../src/certificate/manifest.js";
-import { makePresentation } from "../../src/certificate/presentation.js";
+} from "../../src/ca/core/certificate.js";
+import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "../../src/ca/core/committee-list.js";
+import { type DeviceKey, coseKey } from "../../src/base/encoding/cose-key.js";
+import { encodeCbor } from "../../src/base/encoding/cbor.js";
+import { DrlTree } from "../../src/ca/core/drl-tree.js";
+import { type DrlHead, drlHeadToSign, encodeDrlProof } from "../../src/ca/core/drl.js";
+import { ManifestTree, manifestLeaf } from "../../src/ca/core/manifest.js";
+import { makePresentation } from "../../src/ca/core/presentation.js";
 import {
   type IssuanceRequest,
   REQUEST_KIND,
@@ -38,32 +34,36 @@ import {
   encodeRequestPayload,
   requestedCertificate,
   signRequest,
-} from "../../src/certificate/request.js";
-import { signDeviceRevocation } from "../../src/certificate/revocation-request.js";
-import { type MeshFacts, createCrossCertificate, createRootCertificate } from "../../src/certificate/x509-root.js";
-import { nobleBls, provePossession } from "../../src/crypto/bls.js";
-import { sealedRoot } from "../../src/crypto/dealing.js";
-import { encodeScalar } from "../../src/crypto/group.js";
-import { outcomeHash } from "../../src/crypto/outcome.js";
-import { blsKeyHash, g1ToEip2537 } from "../../src/crypto/points.js";
+} from "../../src/ca/core/request.js";
+import { signDeviceRevocation } from "../../src/ca/core/revocation-request.js";
+import {
+  type MeshFacts,
+  createCrossCertificate,
+  createRootCertificate,
+} from "../../src/base/encoding/x509/x509-root.js";
+import { nobleBls, provePossession } from "../../src/base/crypto/bls.js";
+import { sealedRoot } from "../../src/base/crypto/dealing.js";
+import { encodeScalar } from "../../src/base/crypto/group.js";
+import { outcomeHash } from "../../src/base/crypto/outcome.js";
+import { blsKeyHash, g1ToEip2537 } from "../../src/base/crypto/points.js";
 import {
   encodeCommitmentAnswer,
   encodeFrostSignRequest,
   encodePartialAnswer,
   encodeShareAnswer,
   encodeSignedRevocation,
-} from "../../src/protocol/api.js";
-import { coseStatementDigest, frostDigest } from "../../src/protocol/evidence.js";
+} from "../../src/committee/core/api.js";
+import { coseStatementDigest, frostDigest } from "../../src/committee/core/evidence.js";
 import {
   preSharedIdentitySeed,
   preSharedKeyIdentity,
   validatorPreSharedKey,
-} from "../../src/protocol/pre-shared-key.js";
-import { encodeProbe, encodeProbeAnswer, signSteps, stepToSign } from "../../src/protocol/probe.js";
-import { revocationDigest, revocationEntries, revocationEntriesHash } from "../../src/protocol/revocation.js";
-import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD, KEY_TYPE } from "../../src/statements/cose.js";
-import { statementDigest, typeHash } from "../../src/statements/eip712.js";
-import { probeWork } from "../../src/validator/measuring/probe-work.js";
+} from "../../src/ca/core/pre-shared-key.js";
+import { encodeProbe, encodeProbeAnswer, signSteps, stepToSign } from "../../src/committee/core/probe.js";
+import { revocationDigest, revocationEntries, revocationEntriesHash } from "../../src/ca/core/revocation.js";
+import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { statementDigest, typeHash } from "../../src/base/statements/eip712.js";
+import { probeWork } from "../../src/committee/node/measuring/probe-work.js";
 
 import {
   NOW,

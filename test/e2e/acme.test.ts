@@ -8,10 +8,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { pem } from "../../src/certificate/pem.js";
-import { meshLabel, scopeDomain } from "../../src/certificate/x509-names.js";
-import { type AcmeCredential, makeAcmeCredential } from "../../src/operator/fleets/acme-credential.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { meshLabel, scopeDomain } from "../../src/base/encoding/x509/x509-names.js";
+import { type AcmeCredential, makeAcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { type Fleet, SCOPE, makeFleet } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";

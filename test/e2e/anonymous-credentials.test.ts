@@ -6,8 +6,8 @@ import { expect } from "chai";
 import { Contract, ContractFactory, Wallet } from "ethers";
 import { artifacts } from "hardhat";
 
-import { withSender } from "../../src/operator/ledger.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";

@@ -1,6 +1,6 @@
 /** Devices that enrol or renew repeatedly, with statistics of their requests. */
 import type { Agent } from "../../src/device/agent.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
 import type { LocalMesh } from "./harness.js";
 

@@ -4,15 +4,15 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { SOFTWARE } from "../../src/attestation/kinds/software.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../../src/attestation/policy-file.js";
-import { encodePolicy } from "../../src/attestation/policy.js";
-import { ATTESTATION_REASON } from "../../src/certificate/attestation-record.js";
-import { softwareSource } from "../../src/device/evidence/software.js";
-import { setAppraisalPolicy, withAttestationLog } from "../../src/operator/attestation-log.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { readBatches } from "../../src/ledger/attestation-log.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
+import { formatPolicyFile, parsePolicyFile, policyFor } from "../../src/attestation/evidence/policy-file.js";
+import { encodePolicy } from "../../src/attestation/evidence/policy.js";
+import { ATTESTATION_REASON } from "../../src/attestation/core/attestation-record.js";
+import { softwareSource } from "../../src/attestation/client/collectors/software.js";
+import { setAppraisalPolicy, withAttestationLog } from "../../src/attestation/client/attestation-log.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { readBatches } from "../../src/attestation/ledger/attestation-log.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";

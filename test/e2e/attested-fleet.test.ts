@@ -3,11 +3,11 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { type DemoMachine, createDemoMachine } from "../../src/cli/start/demo-machine.js";
+import { type DemoMachine, createDemoMachine } from "../../src/demo/demo-machine.js";
 import { openDevice } from "../../src/device/open.js";
-import { setAppraisalPolicy } from "../../src/operator/attestation-log.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { setAppraisalPolicy } from "../../src/attestation/client/attestation-log.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { expectFailure } from "../device/device-fixture.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";

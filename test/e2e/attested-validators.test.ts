@@ -4,16 +4,16 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { SOFTWARE } from "../../src/attestation/kinds/software.js";
-import { encodePolicy } from "../../src/attestation/policy.js";
-import { policyFor } from "../../src/attestation/policy-file.js";
-import { softwareSource } from "../../src/device/evidence/software.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/device/identity.js";
+import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
+import { encodePolicy } from "../../src/attestation/evidence/policy.js";
+import { policyFor } from "../../src/attestation/evidence/policy-file.js";
+import { softwareSource } from "../../src/attestation/client/collectors/software.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { openDevice } from "../../src/device/open.js";
-import { freePorts } from "../../src/net/free-ports.js";
-import { setAppraisalPolicy } from "../../src/operator/attestation-log.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { setAppraisalPolicy } from "../../src/attestation/client/attestation-log.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";

@@ -3,8 +3,8 @@
  */
 import { expect } from "chai";
 
-import { encodeDealing } from "../../src/crypto/dealing.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { encodeDealing } from "../../src/base/crypto/dealing.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Cheat, type RunningCheat, startCheat, withBadShare } from "./cheating-member.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";

@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 
 import { expect } from "chai";
 
-import { decodeCertsOnly } from "../../src/certificate/cms.js";
+import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
 import {
   type CsrEnrolment,
   enrolmentAttribute,
@@ -19,30 +19,30 @@ import {
   makeCertificateRequest,
   renewalAttribute,
   renewedKeyProof,
-} from "../../src/certificate/csr-proofs.js";
-import { pem } from "../../src/certificate/pem.js";
-import { decodeCertificateRequest } from "../../src/certificate/pkcs10.js";
-import { decodeDeviceCertificate } from "../../src/certificate/x509-leaf.js";
-import { writeCoapFiles } from "../../src/device/coap-files.js";
+} from "../../src/ca/core/x509/csr-proofs.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { decodeCertificateRequest } from "../../src/ca/core/x509/pkcs10.js";
+import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
+import { writeCoapFiles } from "../../src/ca/coap/device-files.js";
 import {
   type DeviceIdentity,
   generateDeviceKey,
   preSharedIdentityKey,
   softwareIdentity,
-} from "../../src/device/identity.js";
-import { readDelivery } from "../../src/device/keystore.js";
-import { EstServers } from "../../src/gateway/est-servers.js";
-import { writeGatewayKeys } from "../../src/gateway/folder.js";
-import { formatEndpoint, parseEndpoint } from "../../src/net/endpoint.js";
-import { RemoteError } from "../../src/net/error-body.js";
-import { gatewayKeys } from "../../src/operator/fleets/gateway-keys.js";
-import { silentLogger } from "../../src/runtime/log.js";
-import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+} from "../../src/ca/client/device/identity.js";
+import { readDelivery } from "../../src/ca/client/device/keystore.js";
+import { EstServers } from "../../src/ca/coap/est-servers.js";
+import { writeGatewayKeys } from "../../src/ca/coap/folder.js";
+import { formatEndpoint, parseEndpoint } from "../../src/base/net/endpoint.js";
+import { RemoteError } from "../../src/base/net/error-body.js";
+import { gatewayKeys } from "../../src/ca/client/registrar/gateway-keys.js";
+import { silentLogger } from "../../src/base/runtime/log.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { MAIN } from "../cli/command-line.js";
 import { errorOf } from "../errors.js";
-import { type CoapOutcome, buildExample, coapClient, posting, withHeaders, withMbedTls } from "../gateway/clients.js";
-import { removeScratchFolders } from "../runtime/scratch.js";
+import { type CoapOutcome, buildExample, coapClient, posting, withHeaders, withMbedTls } from "../ca/coap/clients.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run, withTool } from "../tools.js";
 import { type Fleet, makeFleet, provisioningOf } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";

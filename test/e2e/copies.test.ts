@@ -5,10 +5,10 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { freePorts } from "../../src/net/free-ports.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { LeaseBook } from "../../src/validator/signing/lease-book.js";
-import { SETTINGS_FILE } from "../../src/validator/settings.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { LeaseBook } from "../../src/committee/node/signing/lease-book.js";
+import { SETTINGS_FILE } from "../../src/daemon/settings.js";
 import { type Device, type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { type Health, ValidatorProcess } from "./validator-process.js";

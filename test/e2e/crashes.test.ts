@@ -1,8 +1,8 @@
 /** Scenario: validators lose power at each write, signature or transmission, and continue after their restart. */
 import { expect } from "chai";
 
-import { blstBls } from "../../src/runtime/blst.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import {
   FOUNDING_FAILPOINTS,
   ISSUING_FAILPOINTS,

@@ -1,4 +1,4 @@
-/** Kills validators at named places in sequence (src/runtime/failpoint.ts) while their mesh is founded. */
+/** Kills validators at named places in sequence (src/base/runtime/failpoint.ts) while their mesh is founded. */
 import { readFileSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
@@ -28,8 +28,8 @@ export const ROTATION_FAILPOINTS = [
 ] as const;
 
 /**
- * Failpoints that a validator does not reach within a day; test/runtime/kill.test.ts and
- * test/operator/fleets/killed-factory.test.ts kill a process at each.
+ * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts and
+ * test/ca/client/registrar/killed-factory.test.ts kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
   "atomic-file.before-erase",

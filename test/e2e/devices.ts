@@ -2,38 +2,38 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
-import { certificatePayload, certificateToSign } from "../../src/certificate/certificate.js";
-import type { MeshTrust } from "../../src/certificate/bundle.js";
-import type { CommitteeMember } from "../../src/certificate/committee-list.js";
-import type { DeviceKey } from "../../src/certificate/cose-key.js";
-import { decodeDrlProof } from "../../src/certificate/drl.js";
-import { HeadMemory } from "../../src/certificate/head-memory.js";
-import { type EnrolRequest, REQUEST_KIND, requestedCertificate, signRequest } from "../../src/certificate/request.js";
-import { type Accepted, verifyPresentation } from "../../src/certificate/verify.js";
+import { certificatePayload, certificateToSign } from "../../src/ca/core/certificate.js";
+import type { MeshTrust } from "../../src/ca/core/bundle.js";
+import type { CommitteeMember } from "../../src/ca/core/committee-list.js";
+import type { DeviceKey } from "../../src/base/encoding/cose-key.js";
+import { decodeDrlProof } from "../../src/ca/core/drl.js";
+import { HeadMemory } from "../../src/ca/core/head-memory.js";
+import { type EnrolRequest, REQUEST_KIND, requestedCertificate, signRequest } from "../../src/ca/core/request.js";
+import { type Accepted, verifyPresentation } from "../../src/ca/core/verify.js";
 import type { Agent } from "../../src/device/agent.js";
-import type { DeviceIdentity } from "../../src/device/identity.js";
-import { type SealedKeystore, readDelivery } from "../../src/device/keystore.js";
+import type { DeviceIdentity } from "../../src/ca/client/device/identity.js";
+import { type SealedKeystore, readDelivery } from "../../src/ca/client/device/keystore.js";
 import { initDevice, openDevice } from "../../src/device/open.js";
-import type { Provisioning } from "../../src/device/provisioning.js";
-import { readProvisioning } from "../../src/device/store.js";
-import { type Client, createClient } from "../../src/net/client.js";
-import { parseEndpoint } from "../../src/net/endpoint.js";
-import { RemoteError } from "../../src/net/error-body.js";
-import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../../src/operator/fleets/factory.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { LOCAL_PARAMETERS } from "../../src/operator/mesh/parameters.js";
+import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
+import { readProvisioning } from "../../src/ca/client/device/store.js";
+import { type Client, createClient } from "../../src/base/net/client.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
+import { RemoteError } from "../../src/base/net/error-body.js";
+import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../../src/ca/client/registrar/factory.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
 import {
   type FleetPolicy,
   type Registered,
   nextBase,
   registerFleet,
   uploadChannelKeys,
-} from "../../src/operator/fleets/registrar.js";
-import { PATH, type PartialAnswer, decodePartialAnswer } from "../../src/protocol/api.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { nativeSignatures } from "../../src/runtime/device-signatures.js";
-import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
-import { COSE_ALG, JOIN_METHOD } from "../../src/statements/cose.js";
+} from "../../src/ca/client/registrar/registrar.js";
+import { PATH, type PartialAnswer, decodePartialAnswer } from "../../src/committee/core/api.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
+import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
+import { COSE_ALG, JOIN_METHOD } from "../../src/base/statements/cose.js";
 import type { LocalMesh } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 

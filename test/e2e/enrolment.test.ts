@@ -6,10 +6,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { makePresentation } from "../../src/certificate/presentation.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/device/identity.js";
+import { makePresentation } from "../../src/ca/core/presentation.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { initDevice, openDevice } from "../../src/device/open.js";
-import { COSE_ALG, KEY_TYPE } from "../../src/statements/cose.js";
+import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { withTool } from "../tools.js";
 import {
   OfflineVerifier,

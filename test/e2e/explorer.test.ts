@@ -8,10 +8,10 @@ import { expect } from "chai";
 import type { Browser, BrowserContext } from "playwright-core";
 
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
-import { encodeCertificate } from "../../src/certificate/certificate.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { revokeDevices } from "../../src/operator/fleets/revocation.js";
-import { KEY_TYPE, REVOCATION_REASON } from "../../src/statements/cose.js";
+import { encodeCertificate } from "../../src/ca/core/certificate.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import {
   DESK,
   PHONE,
@@ -25,7 +25,7 @@ import {
   startBrowser,
   until,
 } from "../explorer/browser.js";
-import { Proxy } from "../ledger/support/proxy.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";

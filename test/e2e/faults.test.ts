@@ -4,25 +4,30 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { encodeCertificate, verifyCertificate } from "../../src/certificate/certificate.js";
-import { combinePartials } from "../../src/crypto/threshold-bls.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/device/identity.js";
-import { askPartial } from "../../src/device/member-answers.js";
-import { Mesh } from "../../src/device/mesh.js";
+import { encodeCertificate, verifyCertificate } from "../../src/ca/core/certificate.js";
+import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { askPartial } from "../../src/ca/client/device/member-answers.js";
+import { Mesh } from "../../src/ca/client/device/mesh.js";
 import { tlsTransport } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/device/store.js";
-import { createClient } from "../../src/net/client.js";
-import { parseEndpoint } from "../../src/net/endpoint.js";
-import { channelKeys } from "../../src/operator/fleets/factory.js";
-import { evidenceDigest, evidenceDomain, coseStatementDigest, verifyEvidence } from "../../src/protocol/evidence.js";
-import { decodeState, encodeState } from "../../src/protocol/ceremony/state.js";
-import { preSharedKeyIdentity } from "../../src/protocol/pre-shared-key.js";
-import { PATH } from "../../src/protocol/api.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { systemClock } from "../../src/runtime/clock.js";
-import { LIGHT_KDF, openSealer } from "../../src/runtime/sealed-file.js";
-import { COSE_ALG, JOIN_METHOD, KEY_TYPE } from "../../src/statements/cose.js";
-import { certifiedKeyProof, signRequest } from "../../src/certificate/request.js";
+import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import { createClient } from "../../src/base/net/client.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
+import { channelKeys } from "../../src/ca/client/registrar/factory.js";
+import {
+  evidenceDigest,
+  evidenceDomain,
+  coseStatementDigest,
+  verifyEvidence,
+} from "../../src/committee/core/evidence.js";
+import { decodeState, encodeState } from "../../src/committee/core/ceremony/state.js";
+import { preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
+import { PATH } from "../../src/committee/core/api.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { systemClock } from "../../src/base/runtime/clock.js";
+import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
+import { COSE_ALG, JOIN_METHOD, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { certifiedKeyProof, signRequest } from "../../src/ca/core/request.js";
 import {
   type Device,
   type Fleet,

@@ -8,11 +8,11 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { revokeDevices } from "../../src/operator/fleets/revocation.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { LOCAL_PARAMETERS } from "../../src/operator/mesh/parameters.js";
-import { fittingTimes } from "../../src/protocol/mesh-times.js";
-import { KEY_TYPE, REVOCATION_REASON } from "../../src/statements/cose.js";
+import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { fittingTimes } from "../../src/base/statements/mesh-times.js";
+import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { EXIT } from "../cli/command-line.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";

@@ -8,19 +8,24 @@ import { join } from "node:path";
 
 import { Wallet } from "ethers";
 
-import { Endpoint } from "../../src/ledger/endpoint.js";
-import { timedBlock } from "../../src/ledger/finality.js";
-import { LOCAL_CHAIN_ID, type LocalNode, type LocalNodeOptions, startLocalNode } from "../../src/ledger/local-node.js";
-import { freePorts } from "../../src/net/free-ports.js";
-import { fundFromNode } from "../../src/operator/dev-account.js";
-import { type MeshLedger, openMeshLedger } from "../../src/operator/ledger.js";
-import { createOperatorFolder } from "../../src/operator/mesh/operator-folder.js";
-import { LOCAL_PARAMETERS, type MeshParameters } from "../../src/operator/mesh/parameters.js";
-import { type Validators, openValidators } from "../../src/operator/swarm-signature.js";
-import { openDataFolder } from "../../src/runtime/data-folder.js";
-import { type MeshFile, readMeshFile, writeMeshFile } from "../../src/runtime/mesh-file.js";
-import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
-import { type ValidatorSettings, initialiseValidator, writeMemberFile } from "../../src/validator/settings.js";
+import { Endpoint } from "../../src/base/ledger/endpoint.js";
+import { timedBlock } from "../../src/base/ledger/finality.js";
+import {
+  LOCAL_CHAIN_ID,
+  type LocalNode,
+  type LocalNodeOptions,
+  startLocalNode,
+} from "../../src/base/ledger/local-node.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { fundFromNode } from "../../src/committee/client/dev-account.js";
+import { type MeshLedger, openMeshLedger } from "../../src/committee/client/ledger.js";
+import { createOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS, type MeshParameters } from "../../src/committee/client/mesh/parameters.js";
+import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
+import { openDataFolder } from "../../src/base/runtime/data-folder.js";
+import { type MeshFile, readMeshFile, writeMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { type ValidatorSettings, initialiseValidator, writeMemberFile } from "../../src/daemon/settings.js";
 import { startWithCrashes } from "./crashes.js";
 import type { SlowNetwork } from "./network/slow-network.js";
 import { forgetPid, succeed, watchPid } from "./processes.js";

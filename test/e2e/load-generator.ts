@@ -10,29 +10,29 @@ import {
   decodeCertificate,
   encodeCertificate,
   verifyCertificate,
-} from "../../src/certificate/certificate.js";
-import type { CommitteeMember } from "../../src/certificate/committee-list.js";
-import type { ManifestTree } from "../../src/certificate/manifest.js";
+} from "../../src/ca/core/certificate.js";
+import type { CommitteeMember } from "../../src/ca/core/committee-list.js";
+import type { ManifestTree } from "../../src/ca/core/manifest.js";
+import { type IssuanceRequest, REQUEST_KIND, requestedCertificate, signRequest } from "../../src/ca/core/request.js";
+import { g1 } from "../../src/base/crypto/group.js";
+import { lagrangeAtZero } from "../../src/base/crypto/lagrange.js";
+import { type DeviceIdentity, preSharedIdentityKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { type Connection, openConnection } from "../../src/base/net/connection.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
+import { decodeError } from "../../src/base/net/error-body.js";
 import {
-  type IssuanceRequest,
-  REQUEST_KIND,
-  requestedCertificate,
-  signRequest,
-} from "../../src/certificate/request.js";
-import { g1 } from "../../src/crypto/group.js";
-import { lagrangeAtZero } from "../../src/crypto/lagrange.js";
-import { type DeviceIdentity, preSharedIdentityKey, softwareIdentity } from "../../src/device/identity.js";
-import { type Connection, openConnection } from "../../src/net/connection.js";
-import { parseEndpoint } from "../../src/net/endpoint.js";
-import { decodeError } from "../../src/net/error-body.js";
-import { type BatchFolder, decodeRecord, manifestOf, openBatchFolder } from "../../src/operator/fleets/batch-folder.js";
-import { openMeshLedger } from "../../src/operator/ledger.js";
-import { type Validators, openValidators } from "../../src/operator/swarm-signature.js";
-import { PATH, decodePartialAnswer } from "../../src/protocol/api.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { nativeSignatures } from "../../src/runtime/device-signatures.js";
-import { readMeshFile } from "../../src/runtime/mesh-file.js";
-import { COSE_ALG, JOIN_METHOD } from "../../src/statements/cose.js";
+  type BatchFolder,
+  decodeRecord,
+  manifestOf,
+  openBatchFolder,
+} from "../../src/ca/client/registrar/batch-folder.js";
+import { openMeshLedger } from "../../src/committee/client/ledger.js";
+import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
+import { PATH, decodePartialAnswer } from "../../src/committee/core/api.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
+import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { COSE_ALG, JOIN_METHOD } from "../../src/base/statements/cose.js";
 
 export interface LoadOrder {
   readonly kind: "enrol" | "renew";

@@ -8,9 +8,9 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import type { CommitteeMember } from "../../src/certificate/committee-list.js";
-import type { RemoteError } from "../../src/net/error-body.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import type { CommitteeMember } from "../../src/ca/core/committee-list.js";
+import type { RemoteError } from "../../src/base/net/error-body.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { type LoadOrder, type LoadResult, loadIdentity } from "./load-generator.js";

@@ -12,8 +12,8 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { encodeProvisioning } from "../../src/device/provisioning.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { encodeProvisioning } from "../../src/ca/client/device/provisioning.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import type { Host } from "./network/host.js";

@@ -8,17 +8,17 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { createAgent } from "../../src/device/agent.js";
-import { openSealedKeystore } from "../../src/device/keystore.js";
+import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
 import { tlsTransport } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/device/store.js";
-import type { Transport } from "../../src/device/transport.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { holdDevices } from "../../src/operator/fleets/revocation.js";
-import { PATH } from "../../src/protocol/api.js";
-import { blstBls } from "../../src/runtime/blst.js";
-import { SwarmkeepError } from "../../src/runtime/errors.js";
-import { COSE_ALG, KEY_TYPE } from "../../src/statements/cose.js";
-import { Proxy } from "../ledger/support/proxy.js";
+import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import type { Transport } from "../../src/ca/client/device/transport.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
+import { PATH } from "../../src/committee/core/api.js";
+import { blstBls } from "../../src/base/runtime/blst.js";
+import { SwarmkeepError } from "../../src/base/runtime/errors.js";
+import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
 import {
   type Device,
   type Fleet,

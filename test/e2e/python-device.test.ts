@@ -10,13 +10,13 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import type { CommitteeMember } from "../../src/certificate/committee-list.js";
-import { decodePresentation, encodePresentation } from "../../src/certificate/presentation.js";
-import { withSender } from "../../src/operator/ledger.js";
-import { readPublicKeys } from "../../src/operator/fleets/public-keys.js";
-import { revokeDevices } from "../../src/operator/fleets/revocation.js";
-import { PATH } from "../../src/protocol/api.js";
-import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/statements/cose.js";
+import type { CommitteeMember } from "../../src/ca/core/committee-list.js";
+import { decodePresentation, encodePresentation } from "../../src/ca/core/presentation.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { readPublicKeys } from "../../src/ca/client/registrar/public-keys.js";
+import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { PATH } from "../../src/committee/core/api.js";
+import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { type Ran, run } from "../tools.js";
 import { type Fleet, OfflineVerifier, SCOPE, makeFleet, openFrom } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";

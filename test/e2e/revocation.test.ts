@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 
 import { expect } from "chai";
 
-import { withSender } from "../../src/operator/ledger.js";
-import { holdDevices, revokeDevices } from "../../src/operator/fleets/revocation.js";
-import { KEY_TYPE, REVOCATION_REASON } from "../../src/statements/cose.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { holdDevices, revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";

@@ -7,14 +7,14 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { freePorts } from "../../src/net/free-ports.js";
-import { createRegistrarFolder } from "../../src/operator/fleets/registrar-folder.js";
-import { writeAccountKeystore } from "../../src/runtime/account-keystore.js";
-import { silentLogger } from "../../src/runtime/log.js";
-import { LIGHT_KDF } from "../../src/runtime/sealed-file.js";
-import { KEY_TYPE } from "../../src/statements/cose.js";
-import { parseNetworkKey, startIpfsNode } from "../../src/store/ipfs-node.js";
-import { shardTopic } from "../../src/store/ipfs-store.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
+import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
+import { silentLogger } from "../../src/base/runtime/log.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { parseNetworkKey, startIpfsNode } from "../../src/shards/store/ipfs-node.js";
+import { shardTopic } from "../../src/shards/store/ipfs-store.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { command, daemon, succeed } from "./processes.js";

@@ -4,7 +4,7 @@
  */
 import { expect } from "chai";
 
-import { KEY_TYPE } from "../../src/statements/cose.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { describeInNamespace } from "./network/own-namespace.js";

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { expect } from "chai";
 
 import type { Agent } from "../../src/device/agent.js";
-import { REVOCATION_REASON } from "../../src/statements/cose.js";
+import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { AskingDevices, type Requests } from "./asking-devices.js";
 import { ISSUING_FAILPOINTS, ROTATION_FAILPOINTS } from "./crashes.js";
 import type { LocalMesh } from "./harness.js";

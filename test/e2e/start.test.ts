@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { command, processesOf } from "./processes.js";
 import { eventually } from "./waiting.js";
 

@@ -7,9 +7,9 @@ import { readFile, writeFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
-import { takeNumbers } from "../../src/device/shard-counters.js";
-import { NEWEST_RELEASE } from "../../src/ledger/release.js";
-import { removeScratchFolders } from "../runtime/scratch.js";
+import { takeNumbers } from "../../src/shards/client/device/shard-counters.js";
+import { NEWEST_RELEASE } from "../../src/base/ledger/release.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
 import type { Ended } from "./processes.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";

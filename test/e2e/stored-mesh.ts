@@ -6,12 +6,12 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../src/ledger/local-node.js";
-import { areFree } from "../../src/net/free-ports.js";
-import { fundFromNode } from "../../src/operator/dev-account.js";
-import { openMeshLedger } from "../../src/operator/ledger.js";
-import { readMeshFile } from "../../src/runtime/mesh-file.js";
-import { scratchFolder } from "../runtime/scratch.js";
+import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../src/base/ledger/local-node.js";
+import { areFree } from "../../src/base/net/free-ports.js";
+import { fundFromNode } from "../../src/committee/client/dev-account.js";
+import { openMeshLedger } from "../../src/committee/client/ledger.js";
+import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
 import { type Ended, command, daemon, forgetPid, succeed, watchPid } from "./processes.js";
 import { eventually } from "./waiting.js";

@@ -3,8 +3,8 @@ import { readFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
-import { freePorts } from "../../src/net/free-ports.js";
-import { removeScratchFolders } from "../runtime/scratch.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { StoredMesh } from "./stored-mesh.js";
 
 describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {

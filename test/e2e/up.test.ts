@@ -7,8 +7,8 @@ import { createInterface } from "node:readline";
 
 import { expect } from "chai";
 
-import { freePorts } from "../../src/net/free-ports.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { type Command, command, pasted, processesOf } from "./processes.js";
 import { eventually } from "./waiting.js";
 

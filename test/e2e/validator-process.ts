@@ -33,7 +33,7 @@ export interface ValidatorPlace {
 }
 
 export interface StartOptions {
-  /** Failpoint that kills it (src/runtime/failpoint.ts). */
+  /** Failpoint that kills it (src/base/runtime/failpoint.ts). */
   readonly failpoint?: string;
   /** Replaces the mesh file of the mesh. */
   readonly meshFile?: string;

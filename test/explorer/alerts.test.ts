@@ -22,13 +22,13 @@ import { type AlertSettings, readAlerts } from "../../src/explorer/alerts/file.j
 import { type Condition, type RuleName, conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { AlertWatch } from "../../src/explorer/alerts/watch.js";
 import type { IndexStatus } from "../../src/explorer/status.js";
-import { freePorts } from "../../src/net/free-ports.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
 import { openMesh } from "../contracts/mesh.js";
 import { MAIN, guarded } from "../e2e/processes.js";
 import { eventually } from "../e2e/waiting.js";
-import { Proxy } from "../ledger/support/proxy.js";
-import { type Served, serve } from "../ledger/support/serve.js";
-import { scratchFolder } from "../runtime/scratch.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
+import { type Served, serve } from "../base/ledger/support/serve.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { accountOf } from "./large-chain.js";
 import { StagedMesh, openStage } from "./staged.js";
 

@@ -5,9 +5,9 @@ import type { AddressInfo } from "node:net";
 
 import { expect } from "chai";
 
-import { SOFTWARE } from "../../src/attestation/kinds/software.js";
-import { TPM2 } from "../../src/attestation/kinds/tpm2.js";
-import { encodePolicy, policyDigest } from "../../src/attestation/policy.js";
+import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
+import { TPM2 } from "../../src/attestation/evidence/kinds/tpm2.js";
+import { encodePolicy, policyDigest } from "../../src/attestation/evidence/policy.js";
 import { AttestationReader } from "../../src/explorer/attestation-reader.js";
 import { Database } from "../../src/explorer/database.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
@@ -21,16 +21,16 @@ import type {
 } from "../../src/explorer/views/attestation/view.js";
 import type { DeviceDetail } from "../../src/explorer/views/fleets/view.js";
 import type { RevocationSummary } from "../../src/explorer/views/revocation/view.js";
-import type { HttpListener } from "../../src/net/http-listener.js";
-import { startSideServer } from "../../src/net/side-server.js";
-import { DeadlineTable } from "../../src/protocol/attestation-deadlines.js";
-import { createMetrics } from "../../src/runtime/metrics.js";
+import type { HttpListener } from "../../src/base/net/http-listener.js";
+import { startSideServer } from "../../src/base/net/side-server.js";
+import { DeadlineTable } from "../../src/attestation/core/attestation-deadlines.js";
+import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { enforce, logDeadlines } from "../contracts/attestation-log-fixture.js";
 import { BATCH } from "../contracts/shard-map-fixture.js";
 import { eventually } from "../e2e/waiting.js";
-import { Proxy } from "../ledger/support/proxy.js";
-import { removeScratchFolders } from "../runtime/scratch.js";
-import { LogWorld } from "../validator/attestation/log-world.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { LogWorld } from "../attestation/node/log-world.js";
 import { getFrom, untilIndexed } from "./api.js";
 import {
   DESK,

@@ -9,13 +9,13 @@ import { network } from "hardhat";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { Trust } from "../../src/explorer/views/certificates/view.js";
 import type { ComparedContracts } from "../../src/explorer/views/contracts/view.js";
-import { decodeDrlProof, isListed, verifyDrlHead } from "../../src/certificate/drl.js";
-import { HeadMemory } from "../../src/certificate/head-memory.js";
-import { nobleSignatures } from "../../src/certificate/signatures.js";
-import { DrlTree } from "../../src/certificate/drl-tree.js";
-import { nobleBls } from "../../src/crypto/bls.js";
-import { freePorts } from "../../src/net/free-ports.js";
-import { domainSeparator } from "../../src/statements/eip712.js";
+import { decodeDrlProof, isListed, verifyDrlHead } from "../../src/ca/core/drl.js";
+import { HeadMemory } from "../../src/ca/core/head-memory.js";
+import { nobleSignatures } from "../../src/base/encoding/signatures.js";
+import { DrlTree } from "../../src/ca/core/drl-tree.js";
+import { nobleBls } from "../../src/base/crypto/bls.js";
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { domainSeparator } from "../../src/base/statements/eip712.js";
 import {
   GROUP_SECRET,
   PARAMETERS,
@@ -29,10 +29,10 @@ import {
 } from "../contracts/mesh.js";
 import { contractsOf, hold, member } from "../contracts/measurement-fixture.js";
 import { awaitTick } from "../contracts/ticks.js";
-import { serve, type Served } from "../ledger/support/serve.js";
+import { serve, type Served } from "../base/ledger/support/serve.js";
 import { getFrom, untilIndexed } from "./api.js";
-import { Proxy } from "../ledger/support/proxy.js";
-import { scratchFolder } from "../runtime/scratch.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 
 const POLICY = { scopes: ["grp:city/lamps"], maximumLifetime: 3600, quota: 4, joinMethods: 3, graceSeconds: 60 };
@@ -349,7 +349,7 @@ describe("explorer", () => {
   it("keeps its index after a restart, and rebuilds it if it belongs to another mesh", async () => {
     const { Database } = await import("../../src/explorer/database.js");
     const { Follower } = await import("../../src/explorer/follower.js");
-    const { Endpoint } = await import("../../src/ledger/endpoint.js");
+    const { Endpoint } = await import("../../src/base/ledger/endpoint.js");
     const { loadViews } = await import("../../src/explorer/views/index.js");
     const database = await Database.open(":memory:");
     const views = await loadViews();

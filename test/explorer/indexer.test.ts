@@ -7,7 +7,7 @@ import { Decoder } from "../../src/explorer/decoding.js";
 import { Indexer } from "../../src/explorer/indexer.js";
 import { CORE_TABLES } from "../../src/explorer/schema.js";
 import { loadViews } from "../../src/explorer/views/index.js";
-import { endpointOf, startChain } from "../ledger/support/chain.js";
+import { endpointOf, startChain } from "../base/ledger/support/chain.js";
 import { ADDRESSES } from "./large-chain.js";
 import { StagedMesh } from "./staged.js";
 

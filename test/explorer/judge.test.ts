@@ -1,10 +1,10 @@
 /** The explorer's verification of X.509 with the verifier's code, under the keys of the ledger. */
 import { expect } from "chai";
 
-import { decodeDrlProof } from "../../src/certificate/drl.js";
-import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/certificate/x509-authority.js";
-import { crlToSign } from "../../src/certificate/x509-crl.js";
-import { deviceCertificateToSign, memberCertificateToSign } from "../../src/certificate/x509-leaf.js";
+import { decodeDrlProof } from "../../src/ca/core/drl.js";
+import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
+import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
+import { deviceCertificateToSign, memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import type { Trust } from "../../src/explorer/views/certificates/view.js";
 import { meshOf, tryRevocation } from "../../src/explorer/web/judge-trust.js";
 import { judgeCrl, judgeX509 } from "../../src/explorer/web/judge-x509.js";
@@ -29,7 +29,7 @@ import {
   rootHolder,
   signX509,
   trust as group,
-} from "../certificate/fixtures.js";
+} from "../ca/core/fixtures.js";
 
 const authority = meshAuthority({ meshId, keys: facts.keys, crlUrl: undefined });
 

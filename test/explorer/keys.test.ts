@@ -3,19 +3,19 @@ import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 import { network } from "hardhat";
 
-import { KeyTree } from "../../src/custody/key-tree.js";
-import { changeOf, policyDigest, recordChange } from "../../src/custody/directory.js";
-import { type KeyRecord, recordDigest } from "../../src/custody/record.js";
-import { x25519PublicKey } from "../../src/custody/age-format.js";
+import { KeyTree } from "../../src/custody/core/key-tree.js";
+import { changeOf, policyDigest, recordChange } from "../../src/custody/core/directory.js";
+import { type KeyRecord, recordDigest } from "../../src/custody/core/record.js";
+import { x25519PublicKey } from "../../src/custody/core/age-format.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { Page } from "../../src/explorer/lines.js";
 import type { ContractLine } from "../../src/explorer/views/contracts/view.js";
 import type { KeyLine, KeyTotals } from "../../src/explorer/views/keys/view.js";
 import { post, updateOf, withDirectory } from "../contracts/key-directory-fixture.js";
 import { PARAMETERS, type Mesh, registrationOf, secretOf } from "../contracts/mesh.js";
-import { inventedRecord } from "../custody/directory-fixture.js";
-import { Proxy } from "../ledger/support/proxy.js";
-import { type Served, serve } from "../ledger/support/serve.js";
+import { inventedRecord } from "../custody/core/directory-fixture.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
+import { type Served, serve } from "../base/ledger/support/serve.js";
 import { getFrom, untilIndexed } from "./api.js";
 
 describe("the explorer's keys in custody", () => {

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { type Labels, readLabels } from "../../src/explorer/labels.js";
 import type { RunningExplorerServer } from "../../src/explorer/server.js";
-import { scratchFolder } from "../runtime/scratch.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { REGISTRAR, accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 

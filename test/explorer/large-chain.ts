@@ -4,11 +4,11 @@
  */
 import { type ParamType, ZeroAddress, getBytes, id as keccakOf, toBeHex, zeroPadValue } from "ethers";
 
-import { encodeHolders } from "../../src/certificate/shard-map.js";
+import { encodeHolders } from "../../src/shards/core/shard-map.js";
 import type { ChainBlock, Receipt } from "../../src/explorer/chain.js";
 import type { IndexerOptions } from "../../src/explorer/indexer.js";
-import { type ContractName, INTERFACES, type MeshAddresses, CONTRACT_NAMES } from "../../src/ledger/contracts.js";
-import type { LedgerLog } from "../../src/ledger/source.js";
+import { type ContractName, INTERFACES, type MeshAddresses, CONTRACT_NAMES } from "../../src/base/ledger/contracts.js";
+import type { LedgerLog } from "../../src/base/ledger/source.js";
 
 export interface Sizes {
   readonly blocks: number;

@@ -5,7 +5,7 @@ import { Database } from "../../src/explorer/database.js";
 import type { IndexedEvent } from "../../src/explorer/view.js";
 import { TABLES as LIST_TABLES, applyToList } from "../../src/explorer/views/revocation/table.js";
 import { TABLES, applyToValidators, obstacleAt } from "../../src/explorer/views/validators/table.js";
-import { deviceOperator } from "../../src/statements/device-operator.js";
+import { deviceOperator } from "../../src/base/statements/device-operator.js";
 
 const [gateway, other] = [`0x${"1".repeat(40)}`, `0x${"2".repeat(40)}`] as const;
 const DEVICE = 258;

@@ -7,14 +7,14 @@ import { getBytes } from "ethers";
 import { network } from "hardhat";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 
-import { certificatePayload, certificateToSign, encodeCertificate } from "../../src/certificate/certificate.js";
-import { pem } from "../../src/certificate/pem.js";
-import { meshAuthority, signedBySwarm } from "../../src/certificate/x509-authority.js";
-import { deviceCertificateToSign } from "../../src/certificate/x509-leaf.js";
-import { nobleBls } from "../../src/crypto/bls.js";
+import { certificatePayload, certificateToSign, encodeCertificate } from "../../src/ca/core/certificate.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
+import { deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import { nobleBls } from "../../src/base/crypto/bls.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
-import { COSE_ALG, KEY_TYPE } from "../../src/statements/cose.js";
-import { domainSeparator } from "../../src/statements/eip712.js";
+import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { domainSeparator } from "../../src/base/statements/eip712.js";
 import {
   GROUP_SECRET,
   PARAMETERS,
@@ -26,8 +26,8 @@ import {
   secretOf,
 } from "../contracts/mesh.js";
 import { eventually } from "../e2e/waiting.js";
-import { Proxy } from "../ledger/support/proxy.js";
-import { serve, type Served } from "../ledger/support/serve.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
+import { serve, type Served } from "../base/ledger/support/serve.js";
 import { EPOCH_SHOWN, skipWithoutBrowser, openPage, overflow, settled, startBrowser, until } from "./browser.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));

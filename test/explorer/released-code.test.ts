@@ -3,8 +3,8 @@ import { expect } from "chai";
 import { network } from "hardhat";
 
 import { earlierReleaseOf, isCompiledHere } from "../../src/explorer/views/contracts/sources.js";
-import type { AnyContractName } from "../../src/ledger/contracts.js";
-import { NEWEST_RELEASE } from "../../src/ledger/release.js";
+import type { AnyContractName } from "../../src/base/ledger/contracts.js";
+import { NEWEST_RELEASE } from "../../src/base/ledger/release.js";
 import { deployMesh } from "../contracts/mesh.js";
 import { ALL_RELEASES } from "../contracts/releases.js";
 

@@ -7,10 +7,10 @@ import { expect } from "chai";
 
 import { RequestRecord } from "../../src/explorer/requests/record.js";
 import { addedSince, countersIn } from "../../src/explorer/requests/samples.js";
-import { createMetrics } from "../../src/runtime/metrics.js";
+import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { eventually } from "../e2e/waiting.js";
 
-/** Metrics of a validator's server (`src/net/server.ts`). */
+/** Metrics of a validator's server (`src/base/net/server.ts`). */
 function validator() {
   const metrics = createMetrics(false);
   const answers = metrics.counter("swarmkeep_http_answers_total", "Answers", ["route", "status"]);

@@ -22,10 +22,10 @@ import { readStaticFiles } from "../../src/explorer/static-files.js";
 import type { IndexStatus } from "../../src/explorer/status.js";
 import type { ViewContext, ViewServer } from "../../src/explorer/view.js";
 import { loadViews } from "../../src/explorer/views/index.js";
-import { type ContractName, INTERFACES } from "../../src/ledger/contracts.js";
-import type { LedgerLog } from "../../src/ledger/source.js";
-import { packClasses } from "../../src/statements/classes.js";
-import { quorumOf } from "../../src/statements/quorum.js";
+import { type ContractName, INTERFACES } from "../../src/base/ledger/contracts.js";
+import type { LedgerLog } from "../../src/base/ledger/source.js";
+import { packClasses } from "../../src/base/statements/classes.js";
+import { quorumOf } from "../../src/base/statements/quorum.js";
 import { ADDRESSES, REGISTRAR, accountOf, valuesOf } from "./large-chain.js";
 
 type Values = Readonly<Record<string, unknown>>;

@@ -13,8 +13,8 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { guarded } from "../e2e/processes.js";
-import { withMbedTls } from "../gateway/clients.js";
-import { removeScratchFolders, scratchFolder } from "../runtime/scratch.js";
+import { withMbedTls } from "../ca/coap/clients.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
 const SYSTEM_PATH = (process.env["PATH"] ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"));

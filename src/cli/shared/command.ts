@@ -4,15 +4,15 @@ import { join } from "node:path";
 
 import type { Command, CommanderError } from "commander";
 
-import { Refusal } from "../../certificate/refusal.js";
-import { readLimited } from "../../runtime/atomic-file.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
-import { readStream } from "../../runtime/limited-stream.js";
-import type { DurationLimits } from "../../runtime/option-values.js";
-import { isStandardOutput } from "../../runtime/output.js";
-import { type GivenPassphrase, givenPassphrase } from "../../runtime/passphrase.js";
-import { parseEther } from "../../statements/ether.js";
-import { shellWord } from "../../statements/shell.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { readLimited } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readStream } from "../../base/runtime/limited-stream.js";
+import type { DurationLimits } from "../../base/runtime/option-values.js";
+import { isStandardOutput } from "../../base/runtime/output.js";
+import { type GivenPassphrase, givenPassphrase } from "../../base/runtime/passphrase.js";
+import { parseEther } from "../../base/statements/ether.js";
+import { shellWord } from "../../base/statements/shell.js";
 
 /** Options that every command accepts, before or after its name. */
 export interface GlobalOptions {
@@ -41,7 +41,7 @@ export interface CommandContext {
   /**
    * The passphrase for a new folder, or for the existing `folder`. The passphrase file is read once, since it may be a
    * pipe.
-   * @throws SwarmkeepError `passphrase-missing` and others of src/runtime/passphrase.ts
+   * @throws SwarmkeepError `passphrase-missing` and others of src/base/runtime/passphrase.ts
    */
   passphrase(folder?: string): Promise<string>;
   /** The command line of another command on the same data folder, with the caller's global options. */

@@ -1,30 +1,30 @@
 /** Descriptions of signed objects for `cert show` and other commands. Decoding verifies nothing. */
-import { kindName, verdictInWords } from "../../attestation/words.js";
+import { kindName, verdictInWords } from "../../attestation/evidence/words.js";
 import {
   ATTESTATION_REASON,
   type AttestationRecord,
   decodeAttestationRecord,
-} from "../../certificate/attestation-record.js";
-import { decodeBundle } from "../../certificate/bundle.js";
-import { type CertificateFields, decodeCertificate } from "../../certificate/certificate.js";
-import { type CommitteeList, decodeCommitteeList } from "../../certificate/committee-list.js";
-import type { DeviceKey } from "../../certificate/cose-key.js";
-import { type DrlHead, decodeDrlProof, decodeSignedDrlHead, drlPosition, isListed } from "../../certificate/drl.js";
-import { isPem, parsePem } from "../../certificate/pem.js";
-import { decodeAnswer, decodePresentation } from "../../certificate/presentation.js";
-import { Refusal } from "../../certificate/refusal.js";
-import { derOid } from "../../certificate/der.js";
-import { decodeX509Certificate } from "../../certificate/x509.js";
-import { decodeCrl } from "../../certificate/x509-crl.js";
-import { decodeDeviceCertificate, decodeMemberCertificate } from "../../certificate/x509-leaf.js";
-import { verifyCrossCertificate, verifyRootCertificate } from "../../certificate/x509-root.js";
-import { nativeSignatures } from "../../runtime/device-signatures.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
-import { COSE_ALG, KEY_TYPE } from "../../statements/cose.js";
-import { X509_OID } from "../../statements/x509.js";
+} from "../../attestation/core/attestation-record.js";
+import { decodeBundle } from "../../ca/core/bundle.js";
+import { type CertificateFields, decodeCertificate } from "../../ca/core/certificate.js";
+import { type CommitteeList, decodeCommitteeList } from "../../ca/core/committee-list.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { type DrlHead, decodeDrlProof, decodeSignedDrlHead, drlPosition, isListed } from "../../ca/core/drl.js";
+import { isPem, parsePem } from "../../base/encoding/pem.js";
+import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { derOid } from "../../base/encoding/der.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
+import { decodeDeviceCertificate, decodeMemberCertificate } from "../../ca/core/x509/x509-leaf.js";
+import { verifyCrossCertificate, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
+import { X509_OID } from "../../base/statements/x509.js";
 import { sha256 } from "@noble/hashes/sha2.js";
-import { decodeText } from "../../statements/text.js";
-import { when } from "../../statements/time.js";
+import { decodeText } from "../../base/statements/text.js";
+import { when } from "../../base/statements/time.js";
 import { type Printable } from "./command.js";
 
 type Fields = { readonly [key: string]: Printable };

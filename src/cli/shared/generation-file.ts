@@ -2,9 +2,9 @@
  * Stores the newest generation of group keys that a verifier has seen, so that replaced keys are not accepted again
  * from an older bundle.
  */
-import { Refusal } from "../../certificate/refusal.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
-import { HighMark } from "../../runtime/high-mark.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { HighMark } from "../../base/runtime/high-mark.js";
 
 /**
  * Records the newest generation of a verified bundle.

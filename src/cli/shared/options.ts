@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 
 import { type Command, Option } from "commander";
 
-import { SwarmkeepError } from "../../runtime/errors.js";
-import type { TokenPlace } from "../../runtime/pkcs11.js";
-import { type KdfCost, LIGHT_KDF, STRONG_KDF } from "../../runtime/sealed-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { TokenPlace } from "../../base/runtime/pkcs11.js";
+import { type KdfCost, LIGHT_KDF, STRONG_KDF } from "../../base/runtime/sealed-file.js";
 import {
   COSE_ALG,
   type GroupAlgorithm,
@@ -13,9 +13,9 @@ import {
   type KeyType,
   REVOCATION_REASON,
   type RevocationReason,
-} from "../../statements/cose.js";
-import type { CustodySettings } from "../../validator/custody/settings.js";
-import type { HolderSettings } from "../../validator/shards/holder-folder.js";
+} from "../../base/statements/cose.js";
+import type { CustodySettings } from "../../custody/node/settings.js";
+import type { HolderSettings } from "../../daemon/holder-folder.js";
 import { parseHex } from "./command.js";
 
 /** Looks up `text` in `names`. @throws SwarmkeepError `bad-choice` */

@@ -2,18 +2,18 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import type { TransactionSender } from "../../ledger/sender.js";
-import { type MeshLedger, formerPlace, withLedger, withSender } from "../../operator/ledger.js";
-import { type OperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
+import type { TransactionSender } from "../../base/ledger/sender.js";
+import { type MeshLedger, formerPlace, withLedger, withSender } from "../../committee/client/ledger.js";
+import { type OperatorFolder, openOperatorFolder } from "../../committee/client/mesh/operator-folder.js";
 import {
   type RegistrarFolder,
   openRegistrarFolder,
   openSharedRegistrar,
-} from "../../operator/fleets/registrar-folder.js";
-import { type Validators, openValidators } from "../../operator/swarm-signature.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
-import { type MeshFile, readMeshFile } from "../../runtime/mesh-file.js";
-import { readAccount } from "../../validator/settings.js";
+} from "../../ca/client/registrar/registrar-folder.js";
+import { type Validators, openValidators } from "../../committee/client/swarm-signature.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
+import { readAccount } from "../../daemon/settings.js";
 import type { CommandContext } from "./command.js";
 
 /**
@@ -100,4 +100,4 @@ export async function asValidator<T>(
   );
 }
 
-export { decodeText as text } from "../../statements/text.js";
+export { decodeText as text } from "../../base/statements/text.js";

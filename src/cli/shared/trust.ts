@@ -1,20 +1,20 @@
 /** Loads the trust bundle of a command, verified under a pinned root: from a file, a device's folder or a validator. */
 import { basename, dirname, join } from "node:path";
 
-import { type MeshTrust, verifyBundle } from "../../certificate/bundle.js";
-import type { HeadMemory } from "../../certificate/head-memory.js";
-import { Refusal } from "../../certificate/refusal.js";
-import { equalBytes } from "../../crypto/bytes.js";
-import { openHeadMemory } from "../../device/head-file.js";
+import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import type { HeadMemory } from "../../ca/core/head-memory.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { openHeadMemory } from "../../ca/client/device/head-file.js";
 import { loadChecks, tlsTransport } from "../../device/open.js";
-import type { Provisioning } from "../../device/provisioning.js";
-import { readDeviceFiles } from "../../device/store.js";
-import type { SigningChecks } from "../../device/swarm-signing.js";
-import { PATH } from "../../protocol/api.js";
-import { makeFolder } from "../../runtime/atomic-file.js";
-import { hasDataFolder } from "../../runtime/data-folder.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
-import { decodeText } from "../../statements/text.js";
+import type { Provisioning } from "../../ca/client/device/provisioning.js";
+import { readDeviceFiles } from "../../ca/client/device/store.js";
+import type { SigningChecks } from "../../ca/client/device/swarm-signing.js";
+import { PATH } from "../../committee/core/api.js";
+import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { decodeText } from "../../base/statements/text.js";
 import { type CommandContext, parseHex, readInput } from "./command.js";
 import { keepGeneration } from "./generation-file.js";
 

@@ -1,11 +1,11 @@
 /** The operator's file with rules of alerts, and the addresses to which alerts are sent. */
 import { parseEther } from "ethers";
 
-import { withoutCredentials } from "../../ledger/endpoint.js";
-import { readLimited } from "../../runtime/atomic-file.js";
-import { SwarmkeepError } from "../../runtime/errors.js";
-import { parseJsonObject } from "../../statements/json.js";
-import { decodeText, wholeNumber } from "../../statements/text.js";
+import { withoutCredentials } from "../../base/ledger/endpoint.js";
+import { readLimited } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { parseJsonObject } from "../../base/statements/json.js";
+import { decodeText, wholeNumber } from "../../base/statements/text.js";
 import { type Limits, RULES, type RuleName } from "./rules.js";
 
 export interface ConfiguredRule {

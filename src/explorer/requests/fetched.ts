@@ -1,5 +1,5 @@
 /** Requests to the addresses of validators that the operator gives. */
-import { readStream } from "../../runtime/limited-stream.js";
+import { readStream } from "../../base/runtime/limited-stream.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 

@@ -1,5 +1,5 @@
 /** Reads the counters of answered certificate requests from a validator's metrics, in Prometheus' text format. */
-import { PATH } from "../../protocol/api.js";
+import { PATH } from "../../committee/core/api.js";
 
 export interface Counters {
   /** Requests that were answered with a signature. */

@@ -4,12 +4,12 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { trustFrom } from "../../certificate/bundle.js";
-import { type DrlProof, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../certificate/drl.js";
-import { HeadMemory } from "../../certificate/head-memory.js";
-import { Refusal } from "../../certificate/refusal.js";
-import { type SignatureChecks, nobleSignatures } from "../../certificate/signatures.js";
-import { nobleBls } from "../../crypto/bls.js";
+import { trustFrom } from "../../ca/core/bundle.js";
+import { type DrlProof, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../ca/core/drl.js";
+import { HeadMemory } from "../../ca/core/head-memory.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { type SignatureChecks, nobleSignatures } from "../../base/encoding/signatures.js";
+import { nobleBls } from "../../base/crypto/bls.js";
 import type { Trust } from "../views/certificates/view.js";
 import type { Proof } from "../views/revocation/view.js";
 import type { Trial } from "./trial.js";

@@ -5,29 +5,29 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { checkValidity } from "../../certificate/certificate.js";
-import { equalBytes } from "../../crypto/bytes.js";
-import { derOid } from "../../certificate/der.js";
-import { Refusal } from "../../certificate/refusal.js";
-import { nobleSignatures } from "../../certificate/signatures.js";
-import { type X509Certificate, decodeX509Certificate } from "../../certificate/x509.js";
-import { checkSignedBySwarm, meshAuthority, verifyAuthority } from "../../certificate/x509-authority.js";
-import { decodeCrl, verifyCrl } from "../../certificate/x509-crl.js";
+import { checkValidity } from "../../ca/core/certificate.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { derOid } from "../../base/encoding/der.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { nobleSignatures } from "../../base/encoding/signatures.js";
+import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { checkSignedBySwarm, meshAuthority, verifyAuthority } from "../../ca/core/x509/x509-authority.js";
+import { decodeCrl, verifyCrl } from "../../ca/core/x509/x509-crl.js";
 import {
   type DeviceCertificate,
   type MemberCertificate,
   decodeDeviceCertificate,
   decodeMemberCertificate,
-} from "../../certificate/x509-leaf.js";
-import { meshLabel } from "../../certificate/x509-names.js";
-import { GROUP_KEYS, readMeshFacts, verifyRootCertificate } from "../../certificate/x509-root.js";
-import { when } from "../../statements/time.js";
-import { X509_OID } from "../../statements/x509.js";
+} from "../../ca/core/x509/x509-leaf.js";
+import { meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { GROUP_KEYS, readMeshFacts, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
+import { when } from "../../base/statements/time.js";
+import { X509_OID } from "../../base/statements/x509.js";
 import type { Trust } from "../views/certificates/view.js";
 import { type Mesh, expectRoot, proofFor, tryRevocation } from "./judge-trust.js";
 import { type Facts, Trial } from "./trial.js";
 import type { Verdict } from "./verdict.js";
-import { checkGeneration } from "../../certificate/succession.js";
+import { checkGeneration } from "../../ca/core/succession.js";
 
 export async function judgeX509(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Promise<Verdict> {
   const { extensions } = decodeX509Certificate(encoded, "certificate");

@@ -1,19 +1,19 @@
 /**
- * Verifies signed objects in a worker, with the same code as devices and verifiers (src/certificate), under the keys on
+ * Verifies signed objects in a worker, with the same code as devices and verifiers (src/ca/core), under the keys on
  * the ledger. Reports each check, and the reason for the first failure. X.509 is in judge-x509.ts.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { decodeBundle, verifyBundle } from "../../certificate/bundle.js";
+import { decodeBundle, verifyBundle } from "../../ca/core/bundle.js";
 import {
   type Certificate,
   type CertificateFields,
   checkCertificateSignature,
   checkValidity,
   decodeCertificate,
-} from "../../certificate/certificate.js";
-import { type CommitteeList, decodeCommitteeList, verifyCommitteeList } from "../../certificate/committee-list.js";
+} from "../../ca/core/certificate.js";
+import { type CommitteeList, decodeCommitteeList, verifyCommitteeList } from "../../ca/core/committee-list.js";
 import {
   type DrlHead,
   type DrlProof,
@@ -23,22 +23,22 @@ import {
   drlPosition,
   isListed,
   verifyDrlHead,
-} from "../../certificate/drl.js";
-import { decodeAnswer, decodePresentation } from "../../certificate/presentation.js";
-import { Refusal } from "../../certificate/refusal.js";
-import { nobleSignatures } from "../../certificate/signatures.js";
-import { verifyPresentation } from "../../certificate/verify.js";
-import { decodeX509Certificate } from "../../certificate/x509.js";
-import { decodeCrl } from "../../certificate/x509-crl.js";
-import { verifyRootCertificate } from "../../certificate/x509-root.js";
-import { nobleBls } from "../../crypto/bls.js";
-import { COSE_ALG, KEY_TYPE } from "../../statements/cose.js";
+} from "../../ca/core/drl.js";
+import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { nobleSignatures } from "../../base/encoding/signatures.js";
+import { verifyPresentation } from "../../ca/core/verify.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
+import { verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
+import { nobleBls } from "../../base/crypto/bls.js";
+import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
 import type { Trust } from "../views/certificates/view.js";
 import { CHECKS, type Mesh, expectRoot, memory, meshOf, proofFor, tryRevocation } from "./judge-trust.js";
 import { judgeCrl, judgeX509 } from "./judge-x509.js";
 import { type Facts, Trial, capital, none } from "./trial.js";
 import type { Case, Verdict } from "./verdict.js";
-import { checkGeneration } from "../../certificate/succession.js";
+import { checkGeneration } from "../../ca/core/succession.js";
 
 const CLASSES = ["sensor", "actuator", "gateway"];
 

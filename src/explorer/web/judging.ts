@@ -1,7 +1,7 @@
 /** Runs the verification in a worker, which is stopped when it takes too long and started again for the next object. */
-import { isPem, parsePem } from "../../certificate/pem.js";
+import { isPem, parsePem } from "../../base/encoding/pem.js";
 import type { Trust } from "../views/certificates/view.js";
-import { decodeText } from "../../statements/text.js";
+import { decodeText } from "../../base/statements/text.js";
 import { ask } from "./data.js";
 import type { Case, Verdict } from "./verdict.js";
 

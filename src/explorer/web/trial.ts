@@ -1,5 +1,5 @@
 /** Runs the checks of an object in order, and derives the verdict. */
-import { Refusal } from "../../certificate/refusal.js";
+import { Refusal } from "../../base/encoding/refusal.js";
 import type { Check, Verdict } from "./verdict.js";
 
 export type Facts = (readonly [string, string])[];

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { keepGeneration } from "../../../src/cli/shared/generation-file.js";
-import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 
 describe("the generation seen by a verifier", () => {
   after(removeScratchFolders);

@@ -1,11 +1,11 @@
 /** Batches and policies from the events of the attestation log, and records from the members that keep the batches. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { decodePolicy } from "../../../attestation/policy.js";
-import { kindName } from "../../../attestation/words.js";
-import { type AttestationReason, decodeAttestationPayload } from "../../../certificate/attestation-record.js";
-import { Refusal } from "../../../certificate/refusal.js";
-import { INTERFACES } from "../../../ledger/contracts.js";
+import { decodePolicy } from "../../../attestation/evidence/policy.js";
+import { kindName } from "../../../attestation/evidence/words.js";
+import { type AttestationReason, decodeAttestationPayload } from "../../../attestation/core/attestation-record.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Database } from "../../database.js";
 import type { Source } from "../../lines.js";
 import { numberOf, textOf } from "../../records.js";

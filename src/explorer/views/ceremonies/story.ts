@@ -3,7 +3,7 @@
  * attempt; who failed or did not respond; and the stake slashed in the same transaction. A transaction may end one
  * attempt and start the next: events before the first one of the next attempt belong to the previous attempt.
  */
-import { quorumOf } from "../../../statements/quorum.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Args } from "../../json.js";
 import type { Database } from "../../database.js";
 import type { Source } from "../../lines.js";

@@ -1,5 +1,5 @@
 /** Expiry of the root CA's certificate for the group keys, from the ledger's event. */
-import { decodeX509Certificate } from "../../../certificate/x509.js";
+import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { Args } from "../../json.js";
 import { textOf } from "../../records.js";
 

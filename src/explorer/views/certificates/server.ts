@@ -2,8 +2,8 @@
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { isHexString, toBeHex } from "ethers";
 
-import { decodeX509Certificate } from "../../../certificate/x509.js";
-import { g1FromEip2537 } from "../../../crypto/points.js";
+import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { Chain } from "../../chain.js";
 import type { Database } from "../../database.js";
 import type { Args } from "../../json.js";

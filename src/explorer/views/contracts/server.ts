@@ -4,11 +4,11 @@
  */
 import type { FunctionFragment, ParamType } from "ethers";
 
-import { type AnyContractName, INTERFACES } from "../../../ledger/contracts.js";
-import { LedgerError } from "../../../ledger/errors.js";
-import { revertError } from "../../../ledger/reverts.js";
-import { hexNumber } from "../../../ledger/source.js";
-import { inParallel } from "../../../runtime/in-parallel.js";
+import { type AnyContractName, INTERFACES } from "../../../base/ledger/contracts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { revertError } from "../../../base/ledger/reverts.js";
+import { hexNumber } from "../../../base/ledger/source.js";
+import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { argumentName } from "../../abi.js";
 import { fieldsOf } from "../../decoding.js";
 import { words } from "../../purposes.js";

@@ -9,10 +9,10 @@ import { createRequire } from "node:module";
 import { posix } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 
-import type { AnyContractName } from "../../../ledger/contracts.js";
-import { NEWEST_RELEASE } from "../../../ledger/release.js";
+import type { AnyContractName } from "../../../base/ledger/contracts.js";
+import { NEWEST_RELEASE } from "../../../base/ledger/release.js";
 import type { SourceFile } from "./view.js";
-import { PACKAGE_FOLDER } from "../../../runtime/package-folder.js";
+import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
 
 /** Names of the contracts in Solidity. */
 const TITLES: Readonly<Record<AnyContractName, string>> = {

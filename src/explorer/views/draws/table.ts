@@ -4,7 +4,7 @@
  */
 import { getBytes } from "ethers";
 
-import { permutation } from "../../../protocol/sortition.js";
+import { permutation } from "../../../committee/core/sortition.js";
 import type { Database } from "../../database.js";
 import { type EventRow, argsOf, numberOf, textOf } from "../../records.js";
 import type { IndexedEvent } from "../../view.js";

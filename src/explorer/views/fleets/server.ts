@@ -1,5 +1,5 @@
 /** Lists fleets and grants, and shows a single tenant, fleet or device. */
-import { drlPosition } from "../../../certificate/drl.js";
+import { drlPosition } from "../../../ca/core/drl.js";
 import type { Page } from "../../lines.js";
 import { DEVICE, FLEET, GRANT, TENANT, wholeNumber } from "../../parameters.js";
 import { type Query, notFound, numberIn } from "../../query.js";

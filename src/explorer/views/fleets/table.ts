@@ -1,5 +1,5 @@
 /** Grants, fleets and batches from their events; they never change. */
-import { RELEASES } from "../../../ledger/release.js";
+import { RELEASES } from "../../../base/ledger/release.js";
 import type { Database } from "../../database.js";
 import { field, listOf, numberOf, sourceOf, textOf } from "../../records.js";
 import type { Args } from "../../json.js";

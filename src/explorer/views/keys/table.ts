@@ -1,10 +1,10 @@
 /** Versions of custody keys from the events of the directory: the current one of each key has no end. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { Refusal } from "../../../certificate/refusal.js";
-import { montgomeryCoordinate } from "../../../crypto/threshold-x25519.js";
-import { type ShortRecord, decodeShortRecords } from "../../../custody/directory.js";
-import { INTERFACES } from "../../../ledger/contracts.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { montgomeryCoordinate } from "../../../custody/core/threshold-x25519.js";
+import { type ShortRecord, decodeShortRecords } from "../../../custody/core/directory.js";
+import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Database } from "../../database.js";
 import type { Source } from "../../lines.js";
 import { textOf } from "../../records.js";

@@ -1,5 +1,5 @@
 /** Keys in custody: public keys, versions, custodians and policies, as the directory on the ledger lists them. */
-import type { KeyKind } from "../../../custody/plan.js";
+import type { KeyKind } from "../../../custody/core/plan.js";
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 

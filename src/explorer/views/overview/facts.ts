@@ -1,6 +1,6 @@
 /** Collects the evidence for the state of the mesh from the index. */
-import { placeInTurn } from "../../../protocol/turns.js";
-import { quorumOf } from "../../../statements/quorum.js";
+import { placeInTurn } from "../../../committee/core/turns.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
 import type { Labels } from "../../labels.js";
 import type { Seen } from "../../lines.js";

@@ -1,12 +1,12 @@
 /** Returns the list's state and history, and creates proofs for devices under the newest head on the ledger. */
-import { WORD_BITS, encodeDrlProof, isListed, drlPosition } from "../../../certificate/drl.js";
-import { DrlTree, MAXIMUM_WORDS } from "../../../certificate/drl-tree.js";
+import { WORD_BITS, encodeDrlProof, isListed, drlPosition } from "../../../ca/core/drl.js";
+import { DrlTree, MAXIMUM_WORDS } from "../../../ca/core/drl-tree.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { toBeHex } from "ethers";
 
-import { g2FromEip2537 } from "../../../crypto/points.js";
-import { HttpError } from "../../../net/error-body.js";
-import { COSE_ALG } from "../../../statements/cose.js";
+import { g2FromEip2537 } from "../../../base/crypto/points.js";
+import { HttpError } from "../../../base/net/error-body.js";
+import { COSE_ALG } from "../../../base/statements/cose.js";
 import type { Database } from "../../database.js";
 import { type Entry, bitsOf, isIn } from "../../entries.js";
 import type { Args } from "../../json.js";

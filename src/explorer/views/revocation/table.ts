@@ -1,5 +1,5 @@
 /** The bitmap with its history: each version of a word, and each change with its transaction. */
-import { WORD_BITS, drlPosition } from "../../../certificate/drl.js";
+import { WORD_BITS, drlPosition } from "../../../ca/core/drl.js";
 import type { Database } from "../../database.js";
 import { type Entry, bitsOf, entriesOf, isIn } from "../../entries.js";
 import type { Source } from "../../lines.js";

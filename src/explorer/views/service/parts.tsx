@@ -1,7 +1,7 @@
 /** Performance data on the pages of validators and epochs. */
 import type { JSX } from "preact";
 
-import { CLASSES } from "../../../statements/classes.js";
+import { CLASSES } from "../../../base/statements/classes.js";
 import { presentViews, useData } from "../../web/data.js";
 import { ether } from "../../web/format.js";
 import { Badge, Card, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";

@@ -1,6 +1,6 @@
 /** Performance of candidates: rounds of measurements, quality and reputation, and the reward pool. */
-import { paysRewards } from "../../../ledger/reward-projection.js";
-import { CLASSES, classAt } from "../../../statements/classes.js";
+import { paysRewards } from "../../../base/ledger/reward-projection.js";
+import { CLASSES, classAt } from "../../../base/statements/classes.js";
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { eventsNamed } from "../../lists.js";

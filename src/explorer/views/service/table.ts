@@ -2,8 +2,8 @@
  * Quality and reputation of each candidate with their history, and the totals of the reward pool after each of its
  * events.
  */
-import { CLASSES, classAt } from "../../../statements/classes.js";
-import { WEIGHT } from "../../../statements/sortition.js";
+import { CLASSES, classAt } from "../../../base/statements/classes.js";
+import { WEIGHT } from "../../../base/statements/sortition.js";
 import type { Database } from "../../database.js";
 import { argsOf, newestAbout, numberOf, textOf } from "../../records.js";
 import type { IndexedEvent } from "../../view.js";

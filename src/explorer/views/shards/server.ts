@@ -4,8 +4,8 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import type { Holder } from "../../../certificate/shard-map.js";
-import { holdersOf } from "../../../shards/placement.js";
+import type { Holder } from "../../../shards/core/shard-map.js";
+import { holdersOf } from "../../../shards/keys/placement.js";
 import type { Database } from "../../database.js";
 import type { Found } from "../../found.js";
 import type { EventLine, Page } from "../../lines.js";

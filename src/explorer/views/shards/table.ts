@@ -1,6 +1,6 @@
 /** Versions of shard maps, limits and offered holders with their history: the current state of each has no end. */
-import { type Holder, decodeHolders } from "../../../certificate/shard-map.js";
-import { INTERFACES } from "../../../ledger/contracts.js";
+import { type Holder, decodeHolders } from "../../../shards/core/shard-map.js";
+import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Database } from "../../database.js";
 import type { Args } from "../../json.js";
 import type { Source } from "../../lines.js";

@@ -2,8 +2,8 @@
  * Lists the mesh's transactions, newest first, shows a single one with its events, and any other of the chain as raw
  * data.
  */
-import { LedgerError } from "../../../ledger/errors.js";
-import { revertError } from "../../../ledger/reverts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { revertError } from "../../../base/ledger/reverts.js";
 import type { Page, TransactionLine } from "../../lines.js";
 import { TRANSACTION } from "../../parameters.js";
 import { notFound } from "../../query.js";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 
-import { deviceOfOperator } from "../../../statements/device-operator.js";
+import { deviceOfOperator } from "../../../base/statements/device-operator.js";
 import type { HistoryLine } from "../addresses/view.js";
 import { presentViews, useData, useTable } from "../../web/data.js";
 import { count, ether } from "../../web/format.js";

@@ -19,7 +19,7 @@ import type { ViewContext, ViewServer } from "../../view.js";
 import { isNobody, short } from "../../wording.js";
 import { ether, offenceName } from "../../words.js";
 import { isRated } from "../service/table.js";
-import { deviceOfOperator } from "../../../statements/device-operator.js";
+import { deviceOfOperator } from "../../../base/statements/device-operator.js";
 import { ceremonyOf } from "../ceremonies/story.js";
 import type { CeremonyStory } from "../ceremonies/view.js";
 import { type BatchRow, batchOfDevice } from "../fleets/table.js";

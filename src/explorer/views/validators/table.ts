@@ -1,5 +1,5 @@
 /** Validators with their history: the current version of each has no end. */
-import { deviceOfOperator } from "../../../statements/device-operator.js";
+import { deviceOfOperator } from "../../../base/statements/device-operator.js";
 import { inGwei } from "../../fees.js";
 import type { Database } from "../../database.js";
 import { newest, numberOf, textOf } from "../../records.js";

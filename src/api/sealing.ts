@@ -1,0 +1,15 @@
+/**
+ * Opens the sealed data of devices on a backend: the package export `swarmkeep/sealing`. Needs no connection.
+ *
+ * In the examples, `registrar` is a registrar's folder with its `passphrase`, `delegated` the content of a file from
+ * `swarmkeep shards delegate`, and `sealedByDevice` that of one from `swarmkeep device seal` on `context.device`.
+ */
+export { ShardError } from "../shards/core/errors.js";
+export { type FleetKey, type OpenOptions, decodeFleetKey, openWithFleetKey } from "../sealing/keys/fleet-key.js";
+export type { OpenedData } from "../sealing/keys/sealed-data.js";
+export {
+  type Delegation,
+  type SealingMaster,
+  type SealingMasterOptions,
+  openSealingMaster,
+} from "../sealing/client/shard-opening.js";

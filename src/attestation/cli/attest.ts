@@ -1,0 +1,253 @@
+/** `attest`: evidence of what machines run, the policies for it, and the records that the committee signs. */
+import { randomBytes } from "node:crypto";
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import type { Command } from "commander";
+
+import { ENDORSEMENT_AUTHORITY, type Claims } from "../evidence/evidence.js";
+import { MAXIMUM_EVIDENCE_FILE, encodeEvidenceFile } from "../evidence/evidence-file.js";
+import { evidenceKind } from "../evidence/kinds.js";
+import { encodePolicy, policyDigest, RECORD_AGE } from "../evidence/policy.js";
+import { formatPolicyFile, parsePolicyFile, policyFor } from "../evidence/policy-file.js";
+import { evidenceFromFiles } from "../evidence/vendor-files.js";
+import { kindName } from "../evidence/words.js";
+import { ATTESTATION_REASON, decodeAttestationRecord, verifyAttestationRecord } from "../core/attestation-record.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { expectSatisfied } from "../client/attestation.js";
+import { sourceOf } from "../client/collectors/settings.js";
+import { generateDeviceKey, softwareIdentity } from "../../ca/client/device/identity.js";
+import { batchWith, withAttestationLog } from "../client/attestation-log.js";
+import { PATH } from "../../committee/core/api.js";
+import { LEAVES_BYTES } from "../core/attestation-chain.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../../base/runtime/output.js";
+import { systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { HANDOVER_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
+import { refused } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
+import { registerClaims } from "./claims.js";
+import { registerEnforce } from "./enforce.js";
+import { registerFleetPolicy, registerLog } from "./ledger.js";
+import { withDevice } from "../../ca/cli/device/device.js";
+import { withTrustOptions } from "../../ca/cli/drl.js";
+import {
+  type CommandContext,
+  action,
+  asSwarmkeepError,
+  describe,
+  readInput,
+  renderError,
+} from "../../cli/shared/command.js";
+import { describeRecord } from "../../cli/shared/describe-objects.js";
+import {
+  type EvidenceOptions,
+  evidenceSettings,
+  readCertificates,
+  withEndorsementOption,
+  withEvidenceOptions,
+} from "./evidence-options.js";
+import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../../cli/shared/trust.js";
+
+interface RunOptions extends EvidenceOptions {
+  readonly policy?: string;
+  readonly watch?: boolean;
+}
+
+/** Minimum seconds between attempts with `--watch`. */
+const RETRY_SECONDS = 60;
+
+export function register(group: Command): void {
+  withEndorsementOption(withEvidenceOptions(group.command("run", { isDefault: true })))
+    // A misspelt command arrives here, as an argument of the default one.
+    .allowExcessArguments()
+    .hook("preAction", (_, { args: [name] }) => {
+      if (name !== undefined) group.error(`error: unknown command '${name}'`, { code: "commander.unknownCommand" });
+    })
+    .description("have the committee judge what this machine runs, and store its record; `run` may be omitted")
+    .option("--policy <file>", "appraisal policy of the registrar; by default the one used last, or else the fleet's")
+    .option("--watch", "keep the record up to date until stopped")
+    .action(action(run));
+
+  withEvidenceOptions(group.command("evidence"))
+    .description("collect evidence of this machine, to make a policy from")
+    .requiredOption("--out <file>", "file for the evidence")
+    .action(action(collect));
+
+  withTrustOptions(group.command("verify"))
+    .description("verify a record offline; exits with 0 if the machine satisfied the policy, else 4")
+    .argument("<record>", "the record; - is the standard input")
+    .option("--policy <file>", "accept only records under this policy")
+    .option("--index <number>", "accept only records of this device")
+    .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
+    .action(action(verify));
+  registerClaims(group);
+  registerLog(group);
+  registerEnforce(group);
+
+  const policy = group.command("policy").description("write and check appraisal policies");
+  policy
+    .command("init")
+    .description("make a policy from a machine that is known to be good")
+    .requiredOption(
+      "--from <file...>",
+      "evidence from `swarmkeep attest evidence`, or a vendor's report or quote with its certificates or collateral",
+    )
+    .option("--age <time>", "how long a record is valid", "24h")
+    .option("--accept-debug", "accept machines whose memory the owner of the host can read")
+    .option(
+      "--endorsement-authority <file>",
+      "certificate of an authority: accept each TPM that it certifies, instead of only this machine's",
+    )
+    .option("--out <file>", "write the policy to this file instead of the standard output")
+    .action(action(initPolicy));
+  policy
+    .command("check")
+    .description("check a policy, and print its digest, which records contain")
+    .argument("<file>", "the policy")
+    .action(
+      action(async (context, _options, file) => {
+        const parsed = parsePolicyFile(await readInput(file as string), file as string);
+        const digest = policyDigest(encodePolicy(parsed));
+        const kinds = parsed.kinds.map(({ kind }) => kindName(kind));
+        const facts = { digest, maximumAgeSeconds: parsed.maximumAge };
+        context.print({ ...facts, kinds }, describe({ ...facts, kinds: kinds.join(", ") }));
+      }),
+    );
+  registerFleetPolicy(policy);
+}
+
+async function run(context: CommandContext, options: RunOptions): Promise<void> {
+  const policy = options.policy === undefined ? undefined : await readInput(options.policy);
+  const evidence = await evidenceSettings(options);
+  await withDevice(context, { evidence }, async ({ agent }, signal) => {
+    const { source } = await agent.evidence();
+    /** Time of the last record with a failure, which counts before a good record of the same time. */
+    let failed = 0;
+    /** Returns the seconds until the record has to be renewed. */
+    const once = async (): Promise<number> => {
+      const record = await agent.attest(source, { signal, ...(policy && { policy }) });
+      if (record.reason !== ATTESTATION_REASON.accepted) failed = record.issued;
+      expectSatisfied(record);
+      const facts = describeRecord(record);
+      context.print(facts, `device ${record.index} until ${when(record.expires)}: ${facts.verdict}`);
+      if (record.issued <= failed) return RETRY_SECONDS;
+      // After a re-key, a record is valid only until the end of the handover.
+      const lifetime = Math.min(record.expires - record.issued, HANDOVER_SECONDS);
+      return Math.max(RETRY_SECONDS, record.issued + lifetime / 2 - nowSeconds());
+    };
+    if (options.watch !== true) return void (await once());
+    while (!signal.aborted) {
+      const seconds = await once().catch((error: unknown) => {
+        if (!signal.aborted) process.stderr.write(renderError(asSwarmkeepError(error), context.globals.json === true));
+        // A machine that fails is judged again soon, since it may have been repaired.
+        return RETRY_SECONDS;
+      });
+      // An interruption is the normal end.
+      await systemClock.sleep(1_000 * seconds, signal).catch(() => undefined);
+    }
+  });
+}
+
+async function collect(context: CommandContext, options: EvidenceOptions & { readonly out: string }): Promise<void> {
+  const settings = (await evidenceSettings(options)) ?? { kind: "tpm2" };
+  const source = sourceOf(settings, softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519)));
+  const { kind, evidence } = await source(new Uint8Array(randomBytes(32)));
+  evidenceKind(kind).verify(evidence, nowSeconds());
+  await writeOutput(options.out, encodeEvidenceFile({ kind, evidence }), PUBLIC_FILE);
+  const text = `evidence of this machine is in ${options.out}: \`swarmkeep attest policy init --from\` makes a policy of it`;
+  context.print({ file: options.out, kind: kindName(kind), bytes: evidence.length }, text);
+}
+
+interface VerifyOptions extends TrustOptions {
+  readonly policy?: string;
+  readonly index?: string;
+  readonly log?: string;
+}
+
+async function verify(context: CommandContext, options: VerifyOptions, file?: string): Promise<void> {
+  const index = options.index === undefined ? undefined : parseCount(options.index, "--index");
+  const encoded = await readObject(file as string);
+  const { trust, checks, endpoints } = await commandTrust(context, options);
+  const record = verifyAttestationRecord(encoded, trust, nowSeconds(), checks.bls);
+  if (index !== undefined && index !== record.index) {
+    throw refused(
+      "other-device",
+      `the record is about device ${record.index}, not about device ${index}`,
+      "Ask the machine for its own record.",
+      { expected: index, found: record.index },
+    );
+  }
+  if (options.policy !== undefined) {
+    const wanted = policyDigest(encodePolicy(parsePolicyFile(await readInput(options.policy), options.policy)));
+    if (!equalBytes(wanted, record.policy)) {
+      throw refused(
+        "other-policy",
+        `the record of device ${record.index} is under another policy than ${options.policy}`,
+        "Have the machine attest with this policy.",
+        { expected: Buffer.from(wanted).toString("hex"), found: Buffer.from(record.policy).toString("hex") },
+      );
+    }
+  }
+  const { payload } = decodeAttestationRecord(encoded);
+  const batch =
+    options.log === undefined
+      ? undefined
+      : await withAttestationLog(await readMeshFile(options.log), (log) =>
+          batchWith(log, record, payload, (number, read) =>
+            fetchFromAny(endpoints, `${PATH.attestationLeaves}/${number}`, read, LEAVES_BYTES),
+          ),
+        );
+  expectSatisfied(record);
+  const facts = { ...describeRecord(record), ...(batch && { batch: batch.number, block: batch.blockNumber }) };
+  context.print(facts, `accepted\n${describe(facts, "  ")}`);
+}
+
+interface InitOptions {
+  readonly from: readonly string[];
+  readonly age: string;
+  readonly acceptDebug?: boolean;
+  readonly endorsementAuthority?: string;
+  readonly out?: string;
+}
+
+/** Replaces the machine's own attestation key by the authority that certifies its TPM. */
+async function endorsedBy(file: string, claims: Claims): Promise<Claims> {
+  const [authority = new Uint8Array()] = await readCertificates([file]);
+  const others = [...claims.measurements].filter(([name]) => name !== "attestationKey");
+  return { ...claims, measurements: new Map([[ENDORSEMENT_AUTHORITY, sha256(authority)], ...others]) };
+}
+
+async function initPolicy(context: CommandContext, options: InitOptions): Promise<void> {
+  const { from, age, acceptDebug, endorsementAuthority, out } = options;
+  const maximumAge = parseDuration(age, "--age", RECORD_AGE);
+  const files = await Promise.all(from.map((file) => readInput(file, MAXIMUM_EVIDENCE_FILE)));
+  const { kind: number, evidence } = evidenceFromFiles(files);
+  const kind = evidenceKind(number);
+  const claims = kind.verify(evidence, nowSeconds());
+  if (claims.isDebug && acceptDebug !== true) {
+    throw refused(
+      "machine-in-debug",
+      "the owner of the machine's host can read its memory, so that its measurements prove nothing",
+      "Start it without debug mode, or accept this with --accept-debug, for tests.",
+    );
+  }
+  const approved = endorsementAuthority === undefined ? claims : await endorsedBy(endorsementAuthority, claims);
+  const policy = policyFor(kind, approved, maximumAge);
+  const text = formatPolicyFile(policy);
+  const digest = policyDigest(encodePolicy(policy));
+  if (out === undefined) return context.print({ digest, policy: text }, text.trimEnd());
+  // Values are added by hand, and must not be lost.
+  const existing = await readReplaced(out);
+  if (existing !== undefined && !equalBytes(existing, Buffer.from(text))) {
+    throw new SwarmkeepError(`${out} already exists, and differs from this machine's policy`, {
+      kind: "usage",
+      code: "policy-exists",
+      advice: "Write the policy to another file, and copy its new values, or delete the existing one first.",
+    });
+  }
+  await writeOutput(out, text, PUBLIC_FILE);
+  context.print({ digest, file: out }, `the policy is in ${out}: check each line, and give the file to the machines`);
+}

@@ -1,0 +1,69 @@
+/** `attest enforce`: holds devices that have failed or missed their deadline, and releases those that have recovered. */
+import type { Command } from "commander";
+
+import { isRefusedWith } from "../ledger/attestation-holds.js";
+import { type DeadlineSource, type Enforcement, dueEnforcement } from "../client/attestation-holds.js";
+import { type MeshLedger, withLedger, withSender } from "../../committee/client/ledger.js";
+import { askPatiently, contactsOf } from "../../committee/client/swarm-signature.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { type CommandContext, action, describe } from "../../cli/shared/command.js";
+import { meshFileOf, withSharedRegistrar } from "../../cli/shared/sessions.js";
+import { fetchFromAny } from "../../cli/shared/trust.js";
+
+/** Milliseconds for one page, including waits that a validator demands. */
+const PAGE_TIMEOUT = 60_000;
+
+interface EnforceOptions {
+  readonly mesh?: string;
+  readonly validator?: readonly string[];
+  readonly dryRun?: boolean;
+}
+
+export function registerEnforce(group: Command): void {
+  group
+    .command("enforce")
+    .description(
+      "hold devices that failed or missed their deadline, and release recovered ones, from a registrar's account",
+    )
+    .option("--mesh <file>", "the mesh file; by default that of the data folder")
+    .option("--validator <host:port...>", "validators to ask for the deadlines; by default the committee")
+    .option("--dry-run", "send nothing; with --json print the transactions, which any account may send")
+    .action(action(enforce));
+}
+
+async function dueOn(ledger: MeshLedger, { validator }: EnforceOptions): Promise<Enforcement> {
+  const endpoints = validator ?? (await contactsOf(ledger)).map(({ endpoint }) => endpoint);
+  const sources = endpoints.map(
+    (endpoint): DeadlineSource =>
+      (path) =>
+        askPatiently(() => fetchFromAny([endpoint], path, (body) => body), AbortSignal.timeout(PAGE_TIMEOUT)),
+  );
+  return dueEnforcement(ledger, sources);
+}
+
+async function enforce(context: CommandContext, options: EnforceOptions): Promise<void> {
+  if (options.dryRun === true) {
+    const mesh = await meshFileOf(context, options.mesh);
+    const { calls, ...facts } = await withLedger(mesh, (ledger) => dueOn(ledger, options));
+    return context.print({ ...facts, transactions: calls }, describe({ ...facts, transactions: calls.length }));
+  }
+  await withSharedRegistrar(context, async (registrar) => {
+    const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
+    await withLedger(mesh, async (ledger) => {
+      const { calls, toHold, toRelease } = await dueOn(ledger, options);
+      let gas = 0n;
+      await withSender(ledger.endpoint, registrar, async (sender) => {
+        for (const call of calls) {
+          try {
+            gas += (await sender.send({ ...call, action: "enforce deadlines of attestations" })).gasUsed;
+          } catch (error) {
+            // A member was faster.
+            if (!isRefusedWith(error, "NothingToEnforce")) throw error;
+          }
+        }
+      });
+      const facts = { held: toHold, released: toRelease, gas };
+      context.print(facts, describe(facts));
+    });
+  });
+}

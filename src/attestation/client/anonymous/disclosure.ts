@@ -1,0 +1,77 @@
+/** Discloses single measurements of this machine's attestation record, with the swarm's signature (docs/protocol.md, section 26.5). */
+import { randomBytes } from "node:crypto";
+
+import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
+import { evidenceKind } from "../../evidence/kinds.js";
+import { verifyActivation } from "../../evidence/tpm/activation.js";
+import { decodeAttestationRecord } from "../../core/attestation-record.js";
+import {
+  type Measurement,
+  commitmentsPayload,
+  commitmentsToSign,
+  encodeDisclosure,
+} from "../../core/anonymous/claim-disclosure.js";
+import { PATH } from "../../../committee/core/api.js";
+import { encodeClaimRequest, openingsOf } from "../../core/anonymous/claim-request.js";
+import { coseStatementDigest } from "../../../committee/core/evidence.js";
+import { seconds } from "../../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { type EvidenceSource, activationTrust } from "../attestation.js";
+import type { IssuanceContext } from "../../../ca/client/device/issuance.js";
+import { type RoundsOptions, askInRounds } from "../../../ca/client/device/rounds.js";
+import { signByBls } from "../../../ca/client/device/swarm-signing.js";
+
+export interface DisclosureOptions extends RoundsOptions {
+  readonly names: readonly string[];
+  readonly source: EvidenceSource;
+}
+
+/** Measures the machine again, since a record has only the digest. The result is by ascending name. */
+async function measure(context: IssuanceContext, { source, signal }: DisclosureOptions): Promise<Measurement[]> {
+  const { kind, evidence } = await source(new Uint8Array(randomBytes(32)), signal);
+  const { measurements, endorsement } = evidenceKind(kind).verify(evidence, seconds(context.clock));
+  const all = new Map(measurements);
+  if (endorsement)
+    all.set(ENDORSEMENT_AUTHORITY, verifyActivation(endorsement.activation, activationTrust(context)).authority);
+  return [...all].map(([name, value]) => ({ name, value })).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/**
+ * Returns a disclosure for `verifyClaimDisclosure`. Members sign commitments to all measurements, and do not learn which are opened.
+ * @throws SwarmkeepError `no-record`, `unknown-claim`, `too-few-validators`, or the validators' reason; errors of the source
+ */
+export async function discloseClaims(context: IssuanceContext, options: DisclosureOptions): Promise<Uint8Array> {
+  const { store, mesh, checks } = context;
+  const { names, signal } = options;
+  const record = await store.attestation();
+  if (record === undefined) {
+    throw new SwarmkeepError("this device has no attestation record", {
+      kind: "usage",
+      code: "no-record",
+      advice: "Run `swarmkeep attest` first.",
+    });
+  }
+  await mesh.ensureCurrent([], signal);
+  const request = { record, seed: new Uint8Array(randomBytes(32)), measurements: await measure(context, options) };
+  const openings = openingsOf(request);
+  const known = openings.map(({ name }) => name);
+  const unknown = names.length === 0 ? "" : names.find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw new SwarmkeepError(`this machine has no measurement ${JSON.stringify(unknown)}`, {
+      kind: "usage",
+      code: "unknown-claim",
+      advice: `Name one or more of its measurements: ${known.join(", ")}.`,
+      details: { name: unknown, known },
+    });
+  }
+  const body = (): Promise<Uint8Array> => Promise.resolve(encodeClaimRequest(request));
+  return askInRounds(context, options, async () => {
+    const { externalAad } = mesh.trust;
+    const payload = commitmentsPayload(decodeAttestationRecord(record), openings);
+    const message = commitmentsToSign(externalAad, payload);
+    const signed = { message, digest: coseStatementDigest(message) };
+    const signature = await signByBls(mesh, PATH.credentialClaims, { signed, body, signal }, checks);
+    const chosen = openings.filter(({ name }) => names.includes(name));
+    return encodeDisclosure(payload, signature, chosen);
+  });
+}

@@ -1,0 +1,85 @@
+/** Enforces devices' deadlines without the committee: any account may (docs/protocol.md, section 22.7). */
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { ZeroHash, getBytes } from "ethers";
+
+import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { WORD_BITS } from "../../ca/core/drl.js";
+import { type DueWord, ENFORCED_AT_ONCE, dueWords, enforceCall } from "../ledger/attestation-holds.js";
+import { PATH } from "../../committee/core/api.js";
+import { type DeadlineTable, readDeadlineTable } from "../core/attestation-deadlines.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type MeshLedger, acceptingAddress } from "../../committee/client/ledger.js";
+
+/** Calls to the ledger at once. */
+const CONCURRENCY = 64;
+
+/** Requests a path from one validator. */
+export type DeadlineSource = (path: string) => Promise<Uint8Array>;
+
+/** Transactions that bring the holds on the ledger into line with the deadlines. */
+export interface Enforcement {
+  /** Numbers of devices. */
+  readonly toHold: number;
+  readonly toRelease: number;
+  readonly calls: readonly { readonly to: string; readonly data: string }[];
+}
+
+/** @throws SwarmkeepError `no-deadlines` if no source has the table of the newest batch */
+async function tableFrom(sources: readonly DeadlineSource[], root: Uint8Array, words: number): Promise<DeadlineTable> {
+  let cause: unknown;
+  for (const get of sources) {
+    try {
+      return await readDeadlineTable(root, words, (from) =>
+        get(`${PATH.attestationDeadlines}/${bytesToHex(root)}?from=${from}`),
+      );
+    } catch (error) {
+      cause = error;
+    }
+  }
+  throw new SwarmkeepError(`none of ${sources.length} validators returns the deadlines of the newest batch`, {
+    kind: "network",
+    code: "no-deadlines",
+    advice: "Try again when the batch is final. Each validator has them then, also one that is not in office.",
+    cause,
+  });
+}
+
+const count = (due: readonly DueWord[], bits: "toHold" | "toRelease"): number =>
+  due.reduce((sum, one) => sum + one[bits].toString(2).replaceAll("0", "").length, 0);
+
+/**
+ * Compares the deadlines with the holds in the newest block. The sources need not be trusted.
+ * @throws SwarmkeepError `no-attestation-log`, `no-deadlines`
+ */
+export async function dueEnforcement(ledger: MeshLedger, sources: readonly DeadlineSource[]): Promise<Enforcement> {
+  const { provider } = ledger.endpoint;
+  const to = acceptingAddress(ledger, "attestations");
+  const log = AttestationLog__factory.connect(to, provider);
+  const root = await log.deadlines();
+  if (root === ZeroHash) return { toHold: 0, toRelease: 0, calls: [] };
+  const words = Math.ceil(Number(await ledger.contracts.fleets.nextIndex()) / WORD_BITS);
+  const table = await tableFrom(sources, getBytes(root), words);
+
+  const held = await readEach(
+    table.words.map(({ word }) => word),
+    (word) => log.held(word),
+  );
+  const fleets = [...new Set(table.words.map(({ fleetId }) => fleetId))];
+  const terms = await readEach(fleets, async (fleetId) => Number((await log.policyOf(fleetId)).term));
+  const state = { held: (word: number) => held.get(word) ?? 0n, termOf: (fleetId: number) => terms.get(fleetId) ?? 0 };
+  const due = dueWords(table, state, (await provider.getBlock("latest"))?.timestamp ?? 0);
+  const calls = groupsOf(due, ENFORCED_AT_ONCE).map((group) => ({ to, data: enforceCall(table, group) }));
+  return { toHold: count(due, "toHold"), toRelease: count(due, "toRelease"), calls };
+}
+
+function groupsOf<T>(all: readonly T[], size: number): (readonly T[])[] {
+  return Array.from({ length: Math.ceil(all.length / size) }, (_, i) => all.slice(i * size, (i + 1) * size));
+}
+
+async function readEach<T>(keys: readonly number[], read: (key: number) => Promise<T>): Promise<Map<number, T>> {
+  const found = new Map<number, T>();
+  for (const group of groupsOf(keys, CONCURRENCY)) {
+    await Promise.all(group.map(async (key) => found.set(key, await read(key))));
+  }
+  return found;
+}

@@ -1,0 +1,137 @@
+/** Uses the log of attestation records beside a mesh: fleets' appraisal policies, and proofs that the ledger has a record. */
+import { getBytes, hexlify } from "ethers";
+
+import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { policyDigest } from "../evidence/policy.js";
+import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
+import type { AttestationRecord } from "../core/attestation-record.js";
+import { chunks, equalBytes } from "../../base/crypto/bytes.js";
+import { type LogBatch, type LogPlace, readBatches } from "../ledger/attestation-log.js";
+import { INTERFACES } from "../../base/ledger/contracts.js";
+import { Endpoint } from "../../base/ledger/endpoint.js";
+import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { LedgerSource } from "../../base/ledger/source.js";
+import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
+import { TickClock, tickAt, tickTime } from "../../base/ledger/ticks.js";
+import type { MeshFile } from "../../base/runtime/mesh-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { domainSeparator } from "../../base/statements/eip712.js";
+import { refused } from "../../base/statements/errors.js";
+import { type MeshLedger, attestationLogOf, withLedger } from "../../committee/client/ledger.js";
+
+export interface OpenLog extends LogPlace {
+  readonly ledger: MeshLedger;
+  readonly source: LedgerSource;
+  /** The newest final block. */
+  readonly block: VerifiedHeader;
+}
+
+/** @throws SwarmkeepError `no-attestation-log`; LedgerError as `withLedger` and `LedgerSource.finalised` */
+export async function withAttestationLog<T>(mesh: MeshFile, work: (log: OpenLog) => Promise<T>): Promise<T> {
+  const address = attestationLogOf(mesh);
+  const { chainId, meshId, ownNode } = mesh;
+  return withLedger(mesh, async (ledger) => {
+    const { finalityBlocks } = await ledger.contracts.anchor.parameters();
+    const endpoints = mesh.rpc.map((url) => new Endpoint({ url, chainId }));
+    const source = new LedgerSource({ endpoints, ownNode, finalityBlocks: Number(finalityBlocks) });
+    try {
+      const separator = domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+      return await work({ ledger, source, address, separator, block: await source.finalised() });
+    } finally {
+      source.close();
+    }
+  });
+}
+
+/** @throws SwarmkeepError `unknown-fleet` */
+export async function expectFleet({ fleets }: MeshLedger["contracts"], fleetId: number): Promise<void> {
+  if ((await fleets.fleetOf(fleetId)).grantId !== 0n) return;
+  throw new SwarmkeepError(`this mesh has no fleet ${fleetId}`, {
+    kind: "usage",
+    code: "unknown-fleet",
+    advice: "Give --fleet the number that `swarmkeep fleet register` printed. The explorer lists all fleets.",
+    details: { fleet: fleetId },
+  });
+}
+
+/**
+ * Sets the appraisal policy of a fleet; an empty one for none.
+ * @returns undefined if the fleet has this policy already
+ * @throws SwarmkeepError `unknown-fleet`; LedgerError `reverted` if the account is not the fleet's registrar
+ */
+export async function setAppraisalPolicy(
+  { mesh, endpoint, contracts }: Pick<MeshLedger, "mesh" | "endpoint" | "contracts">,
+  sender: TransactionSender,
+  fleetId: number,
+  encoded: Uint8Array,
+): Promise<Receipt | undefined> {
+  const to = attestationLogOf(mesh);
+  await expectFleet(contracts, fleetId);
+  const wanted = encoded.length === 0 ? new Uint8Array(32) : policyDigest(encoded);
+  const { digest } = await AttestationLog__factory.connect(to, endpoint.provider).policyOf(fleetId);
+  if (digest === hexlify(wanted)) return undefined;
+  const data = INTERFACES.attestations.encodeFunctionData("changePolicy", [fleetId, encoded]);
+  return sender.send({ to, data, action: "set the appraisal policy" });
+}
+
+/**
+ * Finds the batch that has a record. Leaves come from any member, and are checked against the ledger.
+ * @param fetchLeaves returns the first answer of a member that `read` accepts
+ * @throws SwarmkeepError `not-logged`; LedgerError; errors of `fetchLeaves`
+ */
+export async function batchWith(
+  log: OpenLog,
+  record: AttestationRecord,
+  payload: Uint8Array,
+  fetchLeaves: <T>(number: number, read: (body: Uint8Array) => T) => Promise<T>,
+): Promise<LogBatch> {
+  const { ledger, source, block } = log;
+  const leaf = attestationLeaf(payload);
+  for (const batch of await readBatches(log, await blockAt(ledger, source, record.issued, block), block)) {
+    const isIn = await fetchLeaves(batch.number, (body) => {
+      const leaves = chunks(body, leaf.length);
+      if (leaves.length === 0 || !equalBytes(batchRoot(leaves), batch.root)) throw wrongLeaves(batch.number);
+      return leaves.some((one) => equalBytes(one, leaf));
+    });
+    if (isIn) return batch;
+  }
+  throw refused(
+    "not-logged",
+    `the ledger has no batch with this record of device ${record.index}`,
+    "Try again after the next batch: members make one with every scheduled revocation head.",
+    { index: record.index },
+  );
+}
+
+/** Returns the last block at or before the time of a revocation head. */
+async function blockAt(
+  { contracts, mesh }: MeshLedger,
+  source: LedgerSource,
+  time: number,
+  final: VerifiedHeader,
+): Promise<number> {
+  const [start, { tickSeconds, headSeconds, headLifetimeSeconds }] = await Promise.all([
+    contracts.anchor.start(),
+    contracts.anchor.parameters(),
+  ]);
+  const parameters = {
+    start: Number(start),
+    tickSeconds: Number(tickSeconds),
+    headSeconds: Number(headSeconds),
+    headLifetimeSeconds: Number(headLifetimeSeconds),
+  };
+  const tick = Math.max(0, tickAt(parameters, time));
+  // Records can be newer than the final block.
+  if (tickTime(parameters, tick) >= final.timestamp) return final.number;
+  const clock = new TickClock(parameters, mesh.deployedBlock, (number) => source.block(number));
+  return clock.referenceBlock(tick, final);
+}
+
+function wrongLeaves(number: number): SwarmkeepError {
+  return new SwarmkeepError(`the member's answer does not have the root of batch ${number} on the ledger`, {
+    kind: "network",
+    code: "bad-answer",
+    advice: "Ask another member with --validator.",
+    details: { number },
+  });
+}

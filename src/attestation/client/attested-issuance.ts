@@ -1,0 +1,160 @@
+/** Requests certificates. Where the fleet has an appraisal policy, the machine is judged by it first (docs/protocol.md, section 22.6). */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { policyDigest } from "../evidence/policy.js";
+import { ATTESTATION_REASON, type AttestationRecord, decodeAttestationRecord } from "../core/attestation-record.js";
+import type { SignedDrlHead } from "../../ca/core/drl.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { PATH } from "../../committee/core/api.js";
+import { GatherError } from "../../committee/core/gather.js";
+import { seconds } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { refused } from "../../base/statements/errors.js";
+import { expectSatisfied, obtainRecord } from "./attestation.js";
+import type { MachineEvidence } from "./collectors/settings.js";
+import type { DeviceIdentity } from "../../ca/client/device/identity.js";
+import { type IssuanceContext, type IssuanceOptions, obtainCertificate } from "../../ca/client/device/issuance.js";
+import { judgeFailures, tooFewAnswers } from "../../ca/client/device/refusals.js";
+
+/** How often the registrar may change the policy during one request. */
+const ATTEMPTS = 3;
+/** The certificate may not outlast the record; its times are chosen again if members do not answer at once. */
+const MARGIN_SECONDS = 60;
+
+export interface Judging {
+  /** The manifest key, which also signs when the certificate to renew has expired. */
+  readonly signer: DeviceIdentity;
+  readonly evidence: () => Promise<MachineEvidence>;
+  readonly head: () => Promise<SignedDrlHead>;
+}
+
+/** The digest of the policy that members demand with this code; undefined for other errors. */
+function demandedBy(error: unknown, reason: "attestation-needed" | "on-hold"): string | undefined {
+  if (!(error instanceof SwarmkeepError) || error.code !== reason) return undefined;
+  const { policy } = error.details;
+  return typeof policy === "string" && /^[0-9a-f]{64}$/.test(policy) ? policy : undefined;
+}
+
+/**
+ * Repeats a request that members refused with `attestation-needed`. After `on-hold` the machine is only judged: it is released once
+ * the ledger has its good record (docs/protocol.md, section 22.7).
+ * @throws SwarmkeepError `not-attested`, `on-hold`, and those of `obtainCertificate` and `obtainRecord`
+ */
+export async function obtainAttestedCertificate(
+  context: IssuanceContext,
+  options: IssuanceOptions,
+  refusal: SwarmkeepError,
+  judging: Judging,
+): Promise<Uint8Array> {
+  const heldUnder = demandedBy(refusal, "on-hold");
+  if (heldUnder !== undefined) {
+    const last = await lastRecord(context, heldUnder);
+    const isJudged = last?.reason === ATTESTATION_REASON.accepted && last.issued >= (await judging.head()).head.issued;
+    if (!isJudged) await attested(context, options, judging, heldUnder);
+    throw awaitsRelease(context.store.provisioning.index);
+  }
+  let error: unknown = refusal;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const policy = demandedBy(error, "attestation-needed");
+    if (policy === undefined) break;
+    try {
+      return await obtainCertificate(context, await attested(context, options, judging, policy));
+    } catch (next) {
+      error = next;
+    }
+  }
+  throw error;
+}
+
+function awaitsRelease(index: number): SwarmkeepError {
+  return refused(
+    "on-hold",
+    `device ${index} satisfies the policy of its fleet again, but the ledger does not have a record of that yet`,
+    "Try again after the next revocation head and batch of records; `swarmkeep device renew --watch` does so.",
+    { index },
+  );
+}
+
+/** Returns the stored record if it is under this policy. A damaged one is ignored, since the next one replaces it. */
+async function lastRecord({ store }: IssuanceContext, digest: string): Promise<AttestationRecord | undefined> {
+  try {
+    const stored = await store.attestation();
+    const record = stored && decodeAttestationRecord(stored);
+    return record && bytesToHex(record.policy) === digest ? record : undefined;
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
+  }
+}
+
+/** Has the machine judged, and returns the request with the record. */
+async function attested(
+  context: IssuanceContext,
+  options: IssuanceOptions,
+  { signer, evidence, head }: Judging,
+  digest: string,
+): Promise<IssuanceOptions> {
+  const { store, clock } = context;
+  const { attempts, signal, lifetimeSeconds } = options;
+  const policy = await fetchPolicy(context, digest, signal);
+  const { source, identity: own } = await evidence();
+  const certified = own ?? options.certified;
+  const subject = { signer, identity: store.provisioning, key: certified.key };
+  const last = await lastRecord(context, digest);
+  const record = await obtainRecord(context, { source, policy, head, ...subject, attempts, signal });
+  // On the ledger a failure counts before a good record of the same head: a certificate would be put on hold.
+  const hasFailed = last !== undefined && last.reason !== ATTESTATION_REASON.accepted && last.issued >= record.issued;
+  if (hasFailed && record.reason === ATTESTATION_REASON.accepted) throw awaitsRelease(record.index);
+  await store.saveAttestation(record.encoded);
+  expectSatisfied(record);
+  const longest = record.expires - seconds(clock) - MARGIN_SECONDS;
+  return {
+    ...options,
+    certified,
+    attestation: record.encoded,
+    lifetimeSeconds: Math.min(lifetimeSeconds, longest),
+  };
+}
+
+/**
+ * Returns the policy of the stored record, encoded, as long as it is that of a fleet.
+ * @throws SwarmkeepError `no-attestation-policy`, `too-few-validators`; the signal's reason
+ */
+export async function policyOfRecord(context: IssuanceContext, signal: AbortSignal | undefined): Promise<Uint8Array> {
+  const stored = await context.store.attestation();
+  if (stored !== undefined) {
+    try {
+      return await fetchPolicy(context, bytesToHex(decodeAttestationRecord(stored).policy), signal);
+    } catch (error) {
+      if (!(error instanceof SwarmkeepError) || error.code !== "unknown-policy") throw error;
+    }
+  }
+  throw new SwarmkeepError("this device has no appraisal policy, and no record under the current one of a fleet", {
+    kind: "usage",
+    code: "no-attestation-policy",
+    advice:
+      "Run `swarmkeep device renew` if its fleet has a policy. Otherwise give a policy's file once, with --policy <file>.",
+  });
+}
+
+/** @throws SwarmkeepError `unknown-policy`, `too-few-validators`; the signal's reason */
+async function fetchPolicy(
+  { mesh }: IssuanceContext,
+  digest: string,
+  signal: AbortSignal | undefined,
+): Promise<Uint8Array> {
+  try {
+    return await mesh.fetch(`${PATH.appraisalPolicy}/${digest}`, (body) => expectPolicy(body, digest), signal);
+  } catch (error) {
+    if (!(error instanceof GatherError)) throw error;
+    const verdict = judgeFailures(error, mesh.quorum, 0);
+    throw verdict.next === "give-up" ? verdict.error : tooFewAnswers(error);
+  }
+}
+
+function expectPolicy(body: Uint8Array, digest: string): Uint8Array {
+  if (bytesToHex(policyDigest(body)) === digest) return body;
+  throw new Refusal("malformed", "the appraisal policy does not have the digest that was requested", {
+    field: "policy",
+  });
+}

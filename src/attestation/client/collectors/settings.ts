@@ -1,0 +1,114 @@
+/** How this machine collects evidence, in `evidence.json` of the device's folder: each renewal may need it. */
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { parseJsonObject } from "../../../base/statements/json.js";
+import { decodeText } from "../../../base/statements/text.js";
+import type { EvidenceSource } from "../attestation.js";
+import type { DeviceIdentity } from "../../../ca/client/device/identity.js";
+import { commandSource } from "./command.js";
+import { softwareSource } from "./software.js";
+import { Tpm } from "./tpm.js";
+import { tpm2Source } from "./tpm2.js";
+
+export interface EvidenceSettings {
+  readonly kind: "tpm2" | "software" | "command";
+  /** Registers of the TPM; by default those of firmware, boot loader and Secure Boot. */
+  readonly registers?: readonly number[];
+  /** Address of the TPM as in `TPM2TOOLS_TCTI`; by default that of tpm2-tools. */
+  readonly tcti?: string;
+  /**
+   * Certificates of the TPM's manufacturer up to the authority that the policy names, DER in Base64. The device's key is then created
+   * in the TPM, and the policy need not list this machine.
+   */
+  readonly authorities?: readonly string[];
+  /** Files that software evidence measures. */
+  readonly files?: readonly string[];
+  /** Where relative paths of `files` begin; by default the working directory. */
+  readonly folder?: string;
+  /** Shell command that writes evidence. */
+  readonly command?: string;
+}
+
+const isTexts = (value: unknown): boolean =>
+  value === undefined || (Array.isArray(value) && value.every((one) => typeof one === "string"));
+const isText = (value: unknown): boolean => value === undefined || typeof value === "string";
+
+export function storeEvidenceSettings(path: string, settings: EvidenceSettings): Promise<void> {
+  return writeAtomically(path, `${JSON.stringify(settings, undefined, 2)}\n`);
+}
+
+/** Returns the stored settings; those of the machine's TPM if there are none. @throws SwarmkeepError `bad-evidence-settings` */
+async function readEvidenceSettings(path: string): Promise<EvidenceSettings> {
+  const content = await readIfPresent(path);
+  return content === undefined ? { kind: "tpm2" } : decodeEvidenceSettings(content, path);
+}
+
+/** @throws SwarmkeepError `bad-evidence-settings` */
+export function decodeEvidenceSettings(content: Uint8Array, path: string): EvidenceSettings {
+  const refuse = (problem: string): SwarmkeepError =>
+    new SwarmkeepError(`${path}: ${problem}`, {
+      kind: "environment",
+      code: "bad-evidence-settings",
+      advice: "Give the options for evidence to `swarmkeep device enroll` again, which writes the file.",
+      details: { path },
+    });
+  const { fields } = parseJsonObject(decodeText(content), refuse);
+  const { kind, registers = [], authorities, files, folder, tcti, command } = fields;
+  const isKnown = kind === "tpm2" || (kind === "software" && files !== undefined) || (kind === "command" && command);
+  const areRegisters =
+    Array.isArray(registers) && registers.every((one) => Number.isInteger(one) && one >= 0 && one < 24);
+  const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command].every(isText);
+  if (!isKnown || !areRegisters || !areTexts) throw refuse("does not describe how to collect evidence");
+  return fields as unknown as EvidenceSettings;
+}
+
+/** How a machine shows what it runs. */
+export interface MachineEvidence {
+  readonly source: EvidenceSource;
+  /** The key in the hardware that makes the evidence, if certificates have to be for it. */
+  readonly identity?: DeviceIdentity | undefined;
+}
+
+/** Returns the source of evidence that no certificate of the hardware's manufacturer endorses. */
+export function sourceOf(settings: EvidenceSettings, signer: DeviceIdentity): EvidenceSource {
+  const { kind, registers, tcti, files = [], folder, command = "" } = settings;
+  if (kind === "command") return commandSource(command);
+  return kind === "software"
+    ? softwareSource(files, signer, folder)
+    : tpm2Source({ ...tpmOptions(tcti), ...(registers && { registers }) });
+}
+
+function tpmOptions(tcti: string | undefined) {
+  // The log of this machine's firmware is not that of another TPM.
+  return { tpm: Tpm.at(tcti), hasEventLog: tcti === undefined };
+}
+
+/** Obtains the swarm's statement about the attestation key of a TPM (`activation.ts`). */
+export type Activate = (tpm: Tpm, authorities: readonly Uint8Array[], signal?: AbortSignal) => Promise<Uint8Array>;
+
+/** Returns the device's key in its TPM, if certificates are for that one. */
+export async function hardwareKey(path: string): Promise<DeviceIdentity | undefined> {
+  const { authorities, tcti } = await readEvidenceSettings(path);
+  return authorities === undefined ? undefined : Tpm.at(tcti).identity();
+}
+
+/**
+ * @param path of the settings, which are read each time: a command may have changed them
+ * @param signer signs software evidence
+ */
+export async function machineEvidence(
+  path: string,
+  signer: DeviceIdentity,
+  activate: Activate,
+): Promise<MachineEvidence> {
+  const settings = await readEvidenceSettings(path);
+  const { kind, registers, tcti, authorities } = settings;
+  if (kind !== "tpm2" || authorities === undefined) return { source: sourceOf(settings, signer) };
+  const options = tpmOptions(tcti);
+  const certificates = authorities.map((one) => new Uint8Array(Buffer.from(one, "base64")));
+  const activation = (signal?: AbortSignal): Promise<Uint8Array> => activate(options.tpm, certificates, signal);
+  return {
+    source: tpm2Source({ ...options, ...(registers && { registers }), activation }),
+    identity: await options.tpm.identity(),
+  };
+}

@@ -1,0 +1,195 @@
+/**
+ * The times by which devices have to attest again (docs/protocol.md, section 22.7). Each batch of records on the ledger has the
+ * Merkle root of this table, so that anybody can prove to the contract that a device has failed, is overdue or has recovered.
+ */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+
+import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { WORD_BITS } from "../../ca/core/drl.js";
+import { bytes, expectAscending, list, tuple, uint } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { equalBytes, toBytes } from "../../base/crypto/bytes.js";
+import { merkleLeaf, merklePath, merkleRoot } from "../../base/crypto/merkle.js";
+
+/** Times have 32 bits, the most significant byte first. */
+const TIME_BYTES = 4;
+const TIMES_BYTES = WORD_BITS * TIME_BYTES;
+const LAST_TIME = 0xffff_ffff;
+/** Words in one page of a table. */
+export const PAGE_WORDS = 32;
+/** Maximum length of a page in bytes. */
+export const PAGE_BYTES = PAGE_WORDS * (2 * TIMES_BYTES + 32) + 8;
+
+/** The duty of a fleet's devices to attest. */
+export interface Duty {
+  readonly fleetId: number;
+  /** Version of the fleet's policy since which it has had one without interruption. */
+  readonly term: number;
+}
+
+/** Devices [256 x word, 256 x word + 256), which belong to one fleet. Immutable. */
+export interface DeadlineWord extends Duty {
+  readonly word: number;
+  /** A time for each device; zero if it has never attested. */
+  readonly deadlines: Uint8Array;
+  /** The times of the records that set the deadlines. */
+  readonly issued: Uint8Array;
+}
+
+/** A record under the policy of its device's fleet. Times are seconds since 1970. */
+export interface Heartbeat extends Duty {
+  readonly index: number;
+  readonly issued: number;
+  /** `issued` if the device has failed. */
+  readonly deadline: number;
+}
+
+/** A word with its path to the root. */
+export interface WordProof extends Omit<DeadlineWord, "issued"> {
+  readonly issuedHash: Uint8Array;
+  readonly position: number;
+  /** Number of words in the table. */
+  readonly words: number;
+  readonly path: readonly Uint8Array[];
+}
+
+const viewOf = (times: Uint8Array): DataView => new DataView(times.buffer, times.byteOffset, times.length);
+
+const leaves = new WeakMap<DeadlineWord, Uint8Array>();
+
+function leafOf(one: DeadlineWord): Uint8Array {
+  let leaf = leaves.get(one);
+  if (leaf === undefined) {
+    const names = [toBytes(one.word, 4), toBytes(one.fleetId, 8), toBytes(one.term, 8)];
+    leaves.set(one, (leaf = merkleLeaf(keccak_256, ...names, one.deadlines, keccak_256(one.issued))));
+  }
+  return leaf;
+}
+
+/** Returns the devices whose deadline is `time` or earlier, as bits. */
+export function passedIn({ deadlines }: DeadlineWord, time: number): bigint {
+  const view = viewOf(deadlines);
+  let bits = 0n;
+  for (let bit = 0; bit < WORD_BITS; bit++) {
+    const deadline = view.getUint32(TIME_BYTES * bit);
+    if (deadline !== 0 && deadline <= time) bits |= 1n << BigInt(bit);
+  }
+  return bits;
+}
+
+/** Returns a word after heartbeats of its devices. A later term begins without deadlines. */
+function wordAfter(word: number, known: DeadlineWord | undefined, beats: readonly Heartbeat[]): DeadlineWord {
+  const { fleetId, term } = beats[0] as Heartbeat;
+  const kept = known?.fleetId === fleetId && known.term === term ? known : undefined;
+  const deadlines = new Uint8Array(TIMES_BYTES);
+  const issued = new Uint8Array(TIMES_BYTES);
+  deadlines.set(kept?.deadlines ?? []);
+  issued.set(kept?.issued ?? []);
+  const [until, since] = [viewOf(deadlines), viewOf(issued)];
+  for (const beat of beats) {
+    const at = TIME_BYTES * (beat.index % WORD_BITS);
+    const deadline = Math.min(beat.deadline, LAST_TIME);
+    const newest = since.getUint32(at);
+    // Records of the same head have no order, so the failure counts.
+    if (beat.issued < newest || (beat.issued === newest && deadline >= until.getUint32(at))) continue;
+    since.setUint32(at, beat.issued);
+    until.setUint32(at, deadline);
+  }
+  return { word, fleetId, term, deadlines, issued };
+}
+
+/** Immutable; tables share the words that they have in common. */
+export class DeadlineTable {
+  /** Ascending. */
+  readonly words: readonly DeadlineWord[];
+  /** 32 bytes; zeros for a table without words. */
+  readonly root: Uint8Array;
+  readonly #positions: ReadonlyMap<number, number>;
+
+  /** @param words ascending */
+  constructor(words: readonly DeadlineWord[] = []) {
+    this.words = words;
+    this.root = words.length === 0 ? new Uint8Array(32) : merkleRoot(keccak_256, words.map(leafOf));
+    this.#positions = new Map(words.map(({ word }, position) => [word, position]));
+  }
+
+  /** Returns the table after these heartbeats, whose order does not matter. The newest record of a device counts. */
+  after(beats: readonly Heartbeat[]): DeadlineTable {
+    if (beats.length === 0) return this;
+    const byWord = new Map<number, Heartbeat[]>();
+    for (const beat of beats) {
+      const word = Math.floor(beat.index / WORD_BITS);
+      const others = byWord.get(word);
+      if (others === undefined) byWord.set(word, [beat]);
+      else others.push(beat);
+    }
+    const changed = [...byWord].map(([word, own]) => wordAfter(word, this.#word(word), own));
+    const unchanged = this.words.filter(({ word }) => !byWord.has(word));
+    return new DeadlineTable([...unchanged, ...changed].toSorted((a, b) => a.word - b.word));
+  }
+
+  /** Returns the deadline of a device in a term, seconds since 1970; 0 if it has none. */
+  deadlineOf(index: number, { fleetId, term }: Duty): number {
+    const known = this.#word(Math.floor(index / WORD_BITS));
+    if (known?.fleetId !== fleetId || known.term !== term) return 0;
+    return viewOf(known.deadlines).getUint32(TIME_BYTES * (index % WORD_BITS));
+  }
+
+  /** @param one of this table */
+  proofOf({ issued, ...one }: DeadlineWord): WordProof {
+    const position = this.#positions.get(one.word) ?? -1;
+    const path = merklePath(keccak_256, this.words.map(leafOf), position);
+    return { ...one, issuedHash: keccak_256(issued), position, words: this.words.length, path };
+  }
+
+  #word(word: number): DeadlineWord | undefined {
+    return this.words[this.#positions.get(word) ?? -1];
+  }
+}
+
+const readWord = tuple<DeadlineWord>({
+  word: uint(0xffff_ffff),
+  fleetId: uint(),
+  term: uint(),
+  deadlines: bytes(TIMES_BYTES),
+  issued: bytes(TIMES_BYTES),
+});
+
+export function encodeDeadlineWords(words: readonly DeadlineWord[]): Uint8Array {
+  return encodeCbor(
+    words.map(({ word, fleetId, term, deadlines, issued }) => [word, fleetId, term, deadlines, issued]),
+  );
+}
+
+/** @param pages the maximum length in pages @throws Refusal `malformed` */
+export function decodeDeadlineWords(encoded: Uint8Array, pages = 1): readonly DeadlineWord[] {
+  const limits: CborLimits = { maximumLength: pages * PAGE_BYTES, maximumDepth: 2 };
+  const words = list(readWord, 0, pages * PAGE_WORDS)(decodeCbor(encoded, "deadlines", limits), "deadlines");
+  expectAscending(
+    words.map(({ word }) => word),
+    "deadlines",
+  );
+  return words;
+}
+
+/**
+ * Reads the table with a root from a source that is not trusted.
+ * @param maximumWords number of words that have devices
+ * @param page returns the encoded words from a position on; fewer than `PAGE_WORDS` in the last page
+ * @throws Refusal `malformed` if the source has another table; errors of `page`
+ */
+export async function readDeadlineTable(
+  root: Uint8Array,
+  maximumWords: number,
+  page: (from: number) => Promise<Uint8Array>,
+): Promise<DeadlineTable> {
+  const words: DeadlineWord[] = [];
+  for (let isLast = false; !isLast && words.length <= maximumWords;) {
+    const next = decodeDeadlineWords(await page(words.length));
+    words.push(...next);
+    isLast = next.length < PAGE_WORDS;
+  }
+  const table = new DeadlineTable(words);
+  if (equalBytes(table.root, root)) return table;
+  throw malformed("deadlines", "do not have the root on the ledger");
+}

@@ -1,0 +1,36 @@
+/** A member's request that another one judges evidence, to compare their verdicts (docs/protocol.md, section 22.9). */
+import { MAXIMUM_ATTESTATION_LENGTH, MAXIMUM_EVIDENCE_LENGTH, MAXIMUM_POLICY_LENGTH } from "./attestation-request.js";
+import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
+import { type SignedDrlHead, decodeSignedDrlHead, encodeSignedDrlHead } from "../../ca/core/drl.js";
+import { bytes, tuple, uint } from "../../base/encoding/reader.js";
+
+/** The inputs of a record. */
+export interface VerdictCheck {
+  readonly index: number;
+  readonly key: DeviceKey;
+  readonly kind: number;
+  readonly evidence: Uint8Array;
+  readonly policy: Uint8Array;
+  readonly head: SignedDrlHead;
+}
+
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_ATTESTATION_LENGTH, maximumDepth: 2 };
+const readCheck = tuple({
+  index: uint(),
+  key: readCoseKey,
+  kind: uint(0xff),
+  evidence: bytes(1, MAXIMUM_EVIDENCE_LENGTH),
+  policy: bytes(1, MAXIMUM_POLICY_LENGTH),
+  head: bytes(1, 512),
+});
+
+export function encodeVerdictCheck({ index, key, kind, evidence, policy, head }: VerdictCheck): Uint8Array {
+  return encodeCbor([index, coseKey(key), kind, evidence, policy, encodeSignedDrlHead(head)]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeVerdictCheck(encoded: Uint8Array): VerdictCheck {
+  const { head, ...check } = readCheck(decodeCbor(encoded, "check", LIMITS), "check");
+  return { ...check, head: decodeSignedDrlHead(head) };
+}

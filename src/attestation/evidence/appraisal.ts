@@ -1,0 +1,125 @@
+/**
+ * Judges evidence by a policy. The verdict depends only on the arguments, so that members that have the same ones sign the same
+ * record.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { ATTESTATION_REASON, type AttestationVerdict, attestationPayload } from "../core/attestation-record.js";
+import { attestationNonce } from "../core/attestation-request.js";
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import type { SignedDrlHead } from "../../ca/core/drl.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { EvidenceError } from "./errors.js";
+import { type Claims, ENDORSEMENT_AUTHORITY, type EvidenceKind } from "./evidence.js";
+import { evidenceKind } from "./kinds.js";
+import { type AttestationPolicy, type KindPolicy, decodePolicy, policyDigest } from "./policy.js";
+import { type ActivationTrust, verifyActivation } from "./tpm/activation.js";
+
+/** Digest of the CBOR array [[name, value], ...] by ascending name. */
+export function measurementsDigest({ measurements }: Pick<Claims, "measurements">): Uint8Array {
+  return sha256(encodeCbor([...measurements].toSorted(([a], [b]) => (a < b ? -1 : 1))));
+}
+
+function judge(
+  claims: Claims,
+  kind: EvidenceKind,
+  policy: KindPolicy | undefined,
+): Omit<AttestationVerdict, "measurements"> {
+  if (policy === undefined) return { reason: ATTESTATION_REASON.kind, detail: kind.name };
+  if (claims.isDebug && !policy.acceptsDebug) return { reason: ATTESTATION_REASON.debug, detail: "" };
+  for (const { name, values } of policy.measurements) {
+    const found = claims.measurements.get(name);
+    if (found === undefined) return { reason: ATTESTATION_REASON.missing, detail: name };
+    if (!values.some((value) => equalBytes(value, found)))
+      return { reason: ATTESTATION_REASON.measurement, detail: name };
+  }
+  for (const { name, minimum } of policy.versions) {
+    if (!((claims.versions.get(name) ?? -1) >= minimum)) return { reason: ATTESTATION_REASON.version, detail: name };
+  }
+  const { status } = claims;
+  const isAccepted = status === undefined || status === kind.currentStatus || policy.statuses.includes(status);
+  return isAccepted
+    ? { reason: ATTESTATION_REASON.accepted, detail: "" }
+    : { reason: ATTESTATION_REASON.status, detail: status };
+}
+
+/** The machine that shows evidence, and the keys that verify what the swarm stated about its hardware. */
+export interface Attester {
+  readonly key: DeviceKey;
+  readonly trust: ActivationTrust;
+}
+
+/**
+ * Adds the authority of the endorsement key to the measurements, if the machine's key is in the same hardware. Prevents: hardware
+ * that answers for another machine.
+ * @throws Refusal or EvidenceError if the swarm has not activated this hardware, or if it certifies another key
+ */
+function withEndorsement(claims: Claims, { key, trust }: Attester): Claims {
+  const { endorsement, measurements } = claims;
+  if (endorsement === undefined) return claims;
+  const { attestationKey, authority } = verifyActivation(endorsement.activation, trust);
+  if (!equalBytes(attestationKey, endorsement.attestationKey)) {
+    throw new EvidenceError("evidence-unbound", "evidence.endorsement", "is about another attestation key");
+  }
+  if (!isSameKey(endorsement.deviceKey, key)) {
+    throw new EvidenceError("evidence-unbound", "evidence.endorsement", "certifies another key than the machine's");
+  }
+  return { ...claims, measurements: new Map([...measurements, [ENDORSEMENT_AUTHORITY, authority]]) };
+}
+
+export interface AppraisalOptions {
+  readonly policy: AttestationPolicy;
+  /** The data to which the evidence has to be bound. */
+  readonly nonce: Uint8Array;
+  /** Seconds since 1970. */
+  readonly time: number;
+  readonly attester: Attester;
+}
+
+/** @throws Refusal or EvidenceError if the evidence is not genuine, not valid at the time, or bound to other data */
+export function appraise(
+  kind: EvidenceKind,
+  evidence: Uint8Array,
+  { policy, nonce, time, attester }: AppraisalOptions,
+): AttestationVerdict {
+  const claims = withEndorsement(kind.verify(evidence, time), attester);
+  if (!equalBytes(claims.nonce, nonce)) {
+    throw new EvidenceError("evidence-unbound", "evidence.nonce", "belongs to another request, machine or mesh");
+  }
+  const own = policy.kinds.find((one) => one.kind === kind.number);
+  return { ...judge(claims, kind, own), measurements: measurementsDigest(claims) };
+}
+
+/** All inputs of a record. */
+export interface Appraisal {
+  /** The subject. */
+  readonly index: number;
+  readonly key: DeviceKey;
+  /** Number of the kind of evidence. */
+  readonly kind: number;
+  readonly evidence: Uint8Array;
+  /** Encoded. */
+  readonly policy: Uint8Array;
+  /** A verified revocation head. Its time is that of the verdict, so that all members use the same one. */
+  readonly head: Pick<SignedDrlHead, "head" | "bls">;
+  /** Group keys that sign the record, and the mesh. */
+  readonly trust: ActivationTrust;
+}
+
+/**
+ * Returns the payload of the record about a machine. Subject and members compute it independently.
+ * @throws Refusal or EvidenceError: see `appraise`
+ */
+export function recordPayload(appraisal: Appraisal): Uint8Array {
+  const { index, key, kind, evidence, head, trust } = appraisal;
+  const { generation, externalAad } = trust;
+  const { issued } = head.head;
+  const policy = decodePolicy(appraisal.policy);
+  const policyHash = policyDigest(appraisal.policy);
+  const nonce = attestationNonce(head, { index, key, policyHash }, externalAad);
+  const verdict = appraise(evidenceKind(kind), evidence, { policy, nonce, time: issued, attester: { key, trust } });
+  const times = { issued, expires: issued + policy.maximumAge };
+  return attestationPayload({ generation, index, key, kind, policy: policyHash, nonce, ...times, ...verdict });
+}

@@ -1,0 +1,323 @@
+/**
+ * Intel's collateral for quotes: which versions of a platform and of the quoting enclave are current. The formats and the
+ * comparison are documented at https://api.portal.trustedservices.intel.com/content/documentation.html ("Get TCB Info",
+ * "Get Quoting Enclave Identity").
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
+import { bytes, list, tuple } from "../../base/encoding/reader.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { secondsOf } from "../../base/statements/text.js";
+import type { EnclaveReport, Tee } from "./dcap-quote.js";
+import { EvidenceError } from "./errors.js";
+import { isValidAt } from "./evidence.js";
+import { type Shape, jsonOfShape } from "./json-shape.js";
+import { isSignedBy, keyOfInfo } from "./keys.js";
+import { MAXIMUM_CHAIN, MAXIMUM_VENDOR_CRL, type VendorCertificate } from "./vendor-certificate.js";
+
+const MAXIMUM_JSON = 65_536;
+
+export interface Collateral {
+  /** JSON, as signed by Intel. */
+  readonly tcbInfo: Uint8Array;
+  readonly tcbInfoSignature: Uint8Array;
+  /** Identity of the quoting enclave: JSON, as signed by Intel. */
+  readonly enclaveIdentity: Uint8Array;
+  readonly enclaveIdentitySignature: Uint8Array;
+  /** DER: the certificate that signs both, and the root. */
+  readonly signers: readonly Uint8Array[];
+  /** Revocation lists of the root and of the authority that certifies platforms, DER. */
+  readonly rootCrl: Uint8Array;
+  readonly platformCrl: Uint8Array;
+}
+
+export const readCollateral = tuple<Collateral>({
+  tcbInfo: bytes(2, MAXIMUM_JSON),
+  tcbInfoSignature: bytes(64),
+  enclaveIdentity: bytes(2, MAXIMUM_JSON),
+  enclaveIdentitySignature: bytes(64),
+  signers: list(bytes(1, 4_096), 1, MAXIMUM_CHAIN),
+  rootCrl: bytes(1, MAXIMUM_VENDOR_CRL),
+  platformCrl: bytes(1, MAXIMUM_VENDOR_CRL),
+});
+
+/** Versions of a platform, for which Intel certified its key. */
+export interface Platform {
+  /** Family, model and stepping. */
+  readonly fmspc: Uint8Array;
+  readonly pceId: Uint8Array;
+  readonly components: readonly number[];
+  readonly pceVersion: number;
+}
+
+const SGX_EXTENSION = "1.2.840.113741.1.13.1";
+const oid = (suffix: string): string => bytesToHex(derOid(`${SGX_EXTENSION}${suffix}`));
+
+/** Reads a SEQUENCE of pairs of identifier and value. */
+function pairsIn(encoded: Uint8Array, field: string): ReadonlyMap<string, Uint8Array> {
+  const items = readSequence(encoded, field, "sgx");
+  const pairs = new Map<string, Uint8Array>();
+  while (!items.done) {
+    const item = items.enter(DER.sequence, "item");
+    pairs.set(bytesToHex(item.whole(DER.oid)), item.any());
+    item.end();
+  }
+  return pairs;
+}
+
+/** @throws Refusal `malformed`; EvidenceError `evidence-untrusted` for a certificate that is not of a platform */
+export function platformOf({ extensions }: VendorCertificate, field: string): Platform {
+  const extension = extensions.get(oid(""));
+  if (extension === undefined)
+    throw new EvidenceError("evidence-untrusted", field, "is not the certificate of a platform");
+  const values = pairsIn(extension, field);
+  const versions = pairsIn(values.get(oid(".2")) ?? new Uint8Array(), field);
+  const number = (suffix: number): number => {
+    const [high = 0, low = 0] = new DerReader(versions.get(oid(`.2.${suffix}`)) ?? new Uint8Array(), field).integer(2);
+    return 256 * high + low;
+  };
+  const octets = (suffix: string): Uint8Array =>
+    new DerReader(values.get(oid(suffix)) ?? new Uint8Array(), field).content(DER.octetString);
+  return {
+    fmspc: octets(".4"),
+    pceId: octets(".3"),
+    components: Array.from({ length: 16 }, (_, position) => number(position + 1)),
+    pceVersion: number(17),
+  };
+}
+
+export type TcbStatus =
+  | "UpToDate"
+  | "SWHardeningNeeded"
+  | "ConfigurationNeeded"
+  | "ConfigurationAndSWHardeningNeeded"
+  | "OutOfDate"
+  | "OutOfDateConfigurationNeeded"
+  | "Revoked";
+
+interface Level<Tcb> {
+  readonly tcb: Tcb;
+  readonly tcbStatus: TcbStatus;
+}
+type VersionLevels = readonly Level<{ readonly isvsvn: number }>[];
+type Components = readonly { readonly svn: number }[];
+
+interface ModuleIdentity {
+  readonly mrsigner: string;
+  readonly attributes: string;
+  readonly attributesMask: string;
+}
+
+/** Fields in use of the signed JSON. */
+interface TcbInfo {
+  readonly tcbEvaluationDataNumber: number;
+  readonly id: string;
+  readonly version: number;
+  readonly fmspc: string;
+  readonly pceId: string;
+  readonly tcbType: number;
+  readonly tdxModule?: ModuleIdentity;
+  readonly tdxModuleIdentities?: readonly (ModuleIdentity & {
+    readonly id: string;
+    readonly tcbLevels: VersionLevels;
+  })[];
+  readonly tcbLevels: readonly Level<{
+    readonly sgxtcbcomponents: Components;
+    readonly tdxtcbcomponents?: Components;
+    readonly pcesvn: number;
+  }>[];
+}
+
+interface EnclaveIdentity {
+  readonly tcbEvaluationDataNumber: number;
+  readonly id: string;
+  readonly version: number;
+  readonly miscselect: string;
+  readonly miscselectMask: string;
+  readonly attributes: string;
+  readonly attributesMask: string;
+  readonly mrsigner: string;
+  readonly isvprodid: number;
+  readonly tcbLevels: VersionLevels;
+}
+
+const COMMON = {
+  id: "string",
+  version: "number",
+  tcbEvaluationDataNumber: "number",
+  issueDate: "string",
+  nextUpdate: "string",
+} as const;
+const MODULE = { mrsigner: "string", attributes: "string", attributesMask: "string" } as const;
+const COMPONENTS: Shape = [{ svn: "number" }];
+const VERSION_LEVELS: Shape = [{ tcb: { isvsvn: "number" }, tcbStatus: "string" }];
+const TCB_INFO: Shape = {
+  ...COMMON,
+  fmspc: "string",
+  pceId: "string",
+  "tdxModule?": MODULE,
+  "tdxModuleIdentities?": [{ ...MODULE, id: "string", tcbLevels: VERSION_LEVELS }],
+  tcbLevels: [
+    {
+      tcb: { "sgxtcbcomponents?": COMPONENTS, "tdxtcbcomponents?": COMPONENTS, pcesvn: "number" },
+      tcbStatus: "string",
+    },
+  ],
+};
+const ENCLAVE_IDENTITY: Shape = {
+  ...COMMON,
+  ...MODULE,
+  miscselect: "string",
+  miscselectMask: "string",
+  tcbLevels: VERSION_LEVELS,
+};
+
+interface Signed {
+  readonly json: Uint8Array;
+  readonly signature: Uint8Array;
+  readonly signer: VendorCertificate;
+}
+
+/** Verifies and parses signed JSON that is valid at `time`. @throws EvidenceError; Refusal `malformed` */
+function readSigned<T>({ json, signature, signer }: Signed, shape: Shape, time: number, field: string): T {
+  if (!isSignedBy(keyOfInfo(signer.key, field), { hash: "sha256", form: "raw" }, json, signature)) {
+    throw new EvidenceError("evidence-forged", field, "is not signed by Intel");
+  }
+  const content = jsonOfShape<T & { issueDate: string; nextUpdate: string }>(json, shape, field);
+  const [from, until] = [secondsOf(content.issueDate), secondsOf(content.nextUpdate)];
+  if (from === undefined || until === undefined || !isValidAt(time, from, until)) {
+    const period = `is valid from ${content.issueDate} to ${content.nextUpdate}`;
+    throw new EvidenceError("evidence-expired", field, period);
+  }
+  return content;
+}
+
+/** Compares hex in either case with the masked bytes. */
+function isMasked(value: Uint8Array, mask: string, expected: string): boolean {
+  const bits = Buffer.from(mask, "hex");
+  return (
+    bits.length === value.length &&
+    equalBytes(
+      value.map((byte, at) => byte & (bits[at] as number)),
+      Buffer.from(expected, "hex"),
+    )
+  );
+}
+
+/** Whether every version is at least the required one; false if one is missing on either side. */
+function reaches(versions: readonly number[], required: Components | undefined, from = 0): boolean {
+  return required?.length === 16 && required.every(({ svn }, at) => at < from || (versions[at] as number) >= svn);
+}
+
+/** The platform's status, made worse by that of a part of it. */
+function worse(platform: TcbStatus, part: TcbStatus): TcbStatus {
+  if (part === "UpToDate" || platform === "Revoked") return platform;
+  if (part === "Revoked") return part;
+  return platform.includes("Configuration") ? "OutOfDateConfigurationNeeded" : "OutOfDate";
+}
+
+/** What the TDX module reports about itself and its platform. */
+export interface TdxModule {
+  /** TEE_TCB_SVN: version and major version of the module, then components of the platform. */
+  readonly versions: readonly number[];
+  readonly signer: Uint8Array;
+  readonly attributes: Uint8Array;
+}
+
+function statusOfModule({ versions, signer, attributes }: TdxModule, info: TcbInfo): TcbStatus | undefined {
+  const major = versions[1] as number;
+  const name = `TDX_${major.toString(16).padStart(2, "0").toUpperCase()}`;
+  const named = info.tdxModuleIdentities?.find(({ id }) => id === name);
+  const identity = major === 0 ? info.tdxModule : named;
+  const isFromIntel =
+    identity !== undefined &&
+    equalBytes(signer, Buffer.from(identity.mrsigner, "hex")) &&
+    isMasked(attributes, identity.attributesMask, identity.attributes);
+  if (!isFromIntel) return undefined;
+  return major === 0
+    ? "UpToDate"
+    : named?.tcbLevels.find(({ tcb }) => (versions[0] as number) >= tcb.isvsvn)?.tcbStatus;
+}
+
+export interface StatusRequest {
+  readonly tee: Tee;
+  readonly time: number;
+  readonly collateral: Collateral;
+  /** The verified signer of the collateral. */
+  readonly signer: VendorCertificate;
+  readonly platform: Platform;
+  readonly quotingEnclave: EnclaveReport;
+  /** Of TDX only. */
+  readonly module: TdxModule | undefined;
+}
+
+export interface PlatformStatus {
+  readonly status: TcbStatus;
+  /** Intel's number of the evaluation, which increases when vulnerabilities make versions outdated: the older one of both files. */
+  readonly evaluation: number;
+}
+
+/** Returns Intel's status of the platform, its quoting enclave and its TDX module. @throws EvidenceError */
+export function platformStatus(request: StatusRequest): PlatformStatus {
+  const { tee, time, collateral, signer, platform, quotingEnclave, module } = request;
+  const infoField = "evidence.tcbInfo";
+  const info = readSigned<TcbInfo>(
+    { json: collateral.tcbInfo, signature: collateral.tcbInfoSignature, signer },
+    TCB_INFO,
+    time,
+    infoField,
+  );
+  if (info.id !== tee.toUpperCase() || info.version !== 3 || info.tcbType !== 0) {
+    throw new EvidenceError(
+      "evidence-unsupported",
+      infoField,
+      `is not version 3 of the TCB info for ${tee.toUpperCase()}`,
+    );
+  }
+  if (
+    !equalBytes(platform.fmspc, Buffer.from(info.fmspc, "hex")) ||
+    !equalBytes(platform.pceId, Buffer.from(info.pceId, "hex"))
+  ) {
+    const problem = `is for platforms ${info.fmspc.toLowerCase()}, not for ${bytesToHex(platform.fmspc)}`;
+    throw new EvidenceError("evidence-untrusted", infoField, problem);
+  }
+  const fromPlatform = (module?.versions[1] ?? 0) > 0 ? 2 : 0;
+  const level = info.tcbLevels.find(
+    ({ tcb }) =>
+      reaches(platform.components, tcb.sgxtcbcomponents) &&
+      platform.pceVersion >= tcb.pcesvn &&
+      (module === undefined || reaches(module.versions, tcb.tdxtcbcomponents, fromPlatform)),
+  );
+  const ofModule = module === undefined ? "UpToDate" : statusOfModule(module, info);
+  const ofEnclave = statusOfQuotingEnclave(request, quotingEnclave);
+  if (level === undefined || ofModule === undefined) {
+    const part = level === undefined ? "versions of this platform" : "TDX module";
+    throw new EvidenceError("evidence-untrusted", infoField, `does not list the ${part}`);
+  }
+  const status = worse(worse(level.tcbStatus, ofModule), ofEnclave.status);
+  if (status === "Revoked") throw new EvidenceError("evidence-revoked", infoField, "lists this platform as revoked");
+  return { status, evaluation: Math.min(info.tcbEvaluationDataNumber, ofEnclave.evaluation) };
+}
+
+function statusOfQuotingEnclave(
+  { tee, time, collateral, signer }: StatusRequest,
+  report: EnclaveReport,
+): PlatformStatus {
+  const field = "evidence.enclaveIdentity";
+  const signed = { json: collateral.enclaveIdentity, signature: collateral.enclaveIdentitySignature, signer };
+  const identity = readSigned<EnclaveIdentity>(signed, ENCLAVE_IDENTITY, time, field);
+  if (identity.id !== (tee === "tdx" ? "TD_QE" : "QE") || identity.version !== 2) {
+    throw new EvidenceError("evidence-unsupported", field, `is not version 2 of the identity for ${tee.toUpperCase()}`);
+  }
+  const isFromIntel =
+    equalBytes(report.signer, Buffer.from(identity.mrsigner, "hex")) &&
+    report.productId === identity.isvprodid &&
+    isMasked(report.miscSelect, identity.miscselectMask, identity.miscselect) &&
+    isMasked(report.attributes, identity.attributesMask, identity.attributes);
+  const level = identity.tcbLevels.find(({ tcb }) => report.version >= tcb.isvsvn);
+  if (isFromIntel && level !== undefined) {
+    return { status: level.tcbStatus, evaluation: identity.tcbEvaluationDataNumber };
+  }
+  throw new EvidenceError("evidence-untrusted", field, "is not that of the enclave that signed the quote");
+}

@@ -1,0 +1,90 @@
+/** The interface of all kinds of evidence. A kind is one file in `kinds/`, and its line in `kinds.ts`. */
+
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+
+/**
+ * SHA-256 of the certificate of the authority that certifies a machine's endorsement key. Appraisal adds this measurement, since
+ * the swarm's signature is verified there.
+ */
+export const ENDORSEMENT_AUTHORITY = "endorsementAuthority";
+
+/** Keys in one piece of hardware. */
+export interface Endorsement {
+  /** The swarm's statement about the attestation key (`tpm/activation.ts`), not verified yet. */
+  readonly activation: Uint8Array;
+  /** The hardware's name of the attestation key. */
+  readonly attestationKey: Uint8Array;
+  /** A key that cannot leave the hardware, certified by the attestation key. */
+  readonly deviceKey: DeviceKey;
+}
+
+/** Facts about a machine from its verified evidence. */
+export interface Claims {
+  /** The data that the evidence is bound to, without padding. */
+  readonly nonce: Uint8Array;
+  /** Digests of what the machine runs, by name. A policy lists the approved values. */
+  readonly measurements: ReadonlyMap<string, Uint8Array>;
+  /** Security versions of firmware, by name. A policy lists the minimum. */
+  readonly versions: ReadonlyMap<string, number>;
+  /** The vendor's status of this version of the platform; undefined if the vendor publishes none. */
+  readonly status: string | undefined;
+  /** Whether the owner of the host can read or change the machine's memory. */
+  readonly isDebug: boolean;
+  readonly endorsement?: Endorsement | undefined;
+}
+
+export interface EvidenceKind {
+  /** Name in policies and commands. */
+  readonly name: string;
+  /** Number in evidence and records; never reused. */
+  readonly number: number;
+  /** Maximum length of the evidence in bytes. */
+  readonly maximumLength: number;
+  /**
+   * Names of measurements and the lengths in bytes that each may have, for policies; undefined if machines choose the names of
+   * digests of 32 bytes.
+   */
+  readonly measurements: ReadonlyMap<string, readonly number[]> | undefined;
+  /** Names of security versions, for policies. */
+  readonly versions: readonly string[];
+  /** The vendor's status of a current platform; others need the approval of a policy. */
+  readonly currentStatus: string | undefined;
+  /**
+   * Measurements of which every policy has to list one, and what it would accept otherwise; undefined if each measurement
+   * identifies software.
+   */
+  readonly identifying: { readonly names: readonly string[]; readonly otherwise: string } | undefined;
+  /**
+   * Verifies that the evidence is genuine and valid at `time`, seconds since 1970. Depends on nothing else, so that all
+   * members have the same result. The caller compares the nonce.
+   * @throws Refusal `malformed` or `wrong-kind`; EvidenceError
+   */
+  verify(evidence: Uint8Array, time: number): Claims;
+}
+
+/** Gives all names the same lengths. */
+export function lengths(
+  names: readonly string[],
+  ...allowed: readonly number[]
+): (readonly [string, readonly number[]])[] {
+  return names.map((name) => [name, allowed]);
+}
+
+/** SHA-256 of a vendor's root certificate (DER) in lower-case hex, with the name of what it certifies. */
+export type VendorRoots = ReadonlyMap<string, string>;
+
+/**
+ * The time of a verdict is that of a revocation head, which is older than the evidence. Certificates and lists that the vendor
+ * issued since then are accepted.
+ */
+const MAXIMUM_HEAD_AGE = 3_600;
+
+/** Returns whether certificates and lists with this validity are accepted at `time`; all in seconds since 1970. */
+export function isValidAt(time: number, from: number, until: number): boolean {
+  return time >= from - MAXIMUM_HEAD_AGE && time <= until;
+}
+
+/** Removes the padding from a field of 64 bytes that contains a digest of 32. */
+export function nonceOf(reportData: Uint8Array): Uint8Array {
+  return reportData.subarray(32).every((byte) => byte === 0) ? reportData.subarray(0, 32) : reportData;
+}

@@ -1,0 +1,202 @@
+/**
+ * Quotes of a TPM 2.0: "Trusted Platform Module Library", part 2 (structures). A quote is signed by an attestation key, which
+ * signs only what the TPM itself made. No vendor certifies that key: a policy lists it, or names the authority of an endorsement
+ * key beside which the swarm has found it (`tpm/activation.ts`).
+ */
+import { createHash } from "node:crypto";
+
+import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { DerReader } from "../../../base/encoding/der.js";
+import { readSubjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
+import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encoding/reader.js";
+import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
+import { EvidenceError } from "../errors.js";
+import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
+import {
+  FIRMWARE_REGISTERS,
+  HASHES,
+  MAXIMUM_EVENT_LOG,
+  REGISTERS,
+  SECURE_BOOT_REGISTER,
+  replayEventLog,
+} from "../event-log.js";
+import { type Hash, isSignedBy } from "../keys.js";
+import { MAXIMUM_ACTIVATION_LENGTH } from "../tpm/activation.js";
+import {
+  type TpmKey,
+  known,
+  parseCertifiedName,
+  parsePublicArea,
+  parseTpmSignature,
+  readAttest,
+} from "../tpm/structures.js";
+
+const MAXIMUM_LENGTH = MAXIMUM_EVENT_LOG + 8_192;
+const REGISTER_NAMES = Array.from({ length: REGISTERS }, (_, number) => `pcr${number}`);
+
+/** Shows that the swarm has activated the attestation key, and that the device's own key is in the same TPM. */
+export interface Tpm2Endorsement {
+  /** The swarm's statement about the attestation key. */
+  readonly activation: Uint8Array;
+  /** TPM2B_PUBLIC of the device's key. */
+  readonly deviceKey: Uint8Array;
+  /** TPMS_ATTEST and TPMT_SIGNATURE of TPM2_Certify by the attestation key. */
+  readonly certification: Uint8Array;
+  readonly signature: Uint8Array;
+}
+
+export interface Tpm2Evidence {
+  /** TPMS_ATTEST. */
+  readonly quote: Uint8Array;
+  /** TPMT_SIGNATURE. */
+  readonly signature: Uint8Array;
+  /** TPM2B_PUBLIC of the attestation key. */
+  readonly key: Uint8Array;
+  /** Values of the quoted registers, in ascending order. */
+  readonly registers: readonly Uint8Array[];
+  /** The firmware's log of its measurements, as Linux has it in `binary_bios_measurements`. */
+  readonly eventLog: Uint8Array | null;
+  readonly endorsement?: Tpm2Endorsement | undefined;
+}
+
+const readEvidence = extendedTuple(
+  {
+    quote: bytes(1, 1_024),
+    signature: bytes(1, 1_024),
+    key: bytes(1, 1_024),
+    registers: list(bytes(32, 64), 1, REGISTERS),
+    eventLog: nullable(bytes(1, MAXIMUM_EVENT_LOG)),
+  },
+  {
+    endorsement: tuple<Tpm2Endorsement>({
+      activation: bytes(1, MAXIMUM_ACTIVATION_LENGTH),
+      deviceKey: bytes(1, 1_024),
+      certification: bytes(1, 1_024),
+      signature: bytes(1, 1_024),
+    }),
+  },
+);
+
+export function encodeTpm2({ quote, signature, key, registers, eventLog, endorsement }: Tpm2Evidence): Uint8Array {
+  const parts = [quote, signature, key, registers, eventLog];
+  if (endorsement === undefined) return encodeCbor(parts);
+  const { activation, deviceKey, certification, signature: certified } = endorsement;
+  return encodeCbor([...parts, [activation, deviceKey, certification, certified]]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeTpm2(evidence: Uint8Array): Tpm2Evidence {
+  return readEvidence(decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 }), "evidence");
+}
+
+interface Quote {
+  readonly nonce: Uint8Array;
+  /** Hash algorithm of the quoted bank of registers. */
+  readonly bank: Hash;
+  /** Numbers of the quoted registers, ascending. */
+  readonly selected: readonly number[];
+  readonly digest: Uint8Array;
+}
+
+/** Parses TPMS_ATTEST of a quote. @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
+export function parseQuote(encoded: Uint8Array): Quote {
+  const field = "evidence.quote";
+  const { nonce, reader } = readAttest(encoded, "a quote", field);
+  if (reader.u32("the number of banks") !== 1) throw reader.problem("must be over one bank of registers");
+  const bank = known(HASHES, reader.u16("the bank"), field, "bank of registers");
+  const bits = reader.bytes(reader.u8("the length of the selection"), "the selection of registers");
+  const digest = reader.sized(64, "the digest of the registers");
+  reader.end();
+  const selected = [...bits].flatMap((byte, at) =>
+    Array.from({ length: 8 }, (_, bit) => 8 * at + bit).filter((number) => ((byte >> (number % 8)) & 1) === 1),
+  );
+  if (selected.length === 0 || (selected.at(-1) as number) >= REGISTERS) {
+    throw reader.problem(`must select registers from 0 to ${REGISTERS - 1}`);
+  }
+  return { nonce, bank, selected, digest };
+}
+
+/** Checks the registers that only firmware extends against its log, and returns what the log adds. */
+function measurementsInLog(
+  { eventLog, registers }: Tpm2Evidence,
+  { bank, selected }: Quote,
+): ReadonlyMap<string, Uint8Array> {
+  if (eventLog === null) return new Map();
+  const log = replayEventLog(eventLog, bank);
+  for (const [position, number] of selected.entries()) {
+    const value = log.registers.get(number);
+    if (number >= FIRMWARE_REGISTERS || value === undefined) continue;
+    if (equalBytes(value, registers[position] as Uint8Array)) continue;
+    const problem = `has a value of PCR ${number} that differs from the quote`;
+    throw new EvidenceError("evidence-forged", "evidence.eventLog", problem);
+  }
+  const isQuoted = log.secureBoot !== undefined && selected.includes(SECURE_BOOT_REGISTER);
+  return new Map(isQuoted ? [["secureBoot", log.secureBoot]] : []);
+}
+
+/** Checks that the attestation key certifies the device's key, as one that cannot leave the TPM. */
+function checkEndorsement(
+  { activation, deviceKey, certification, signature: encoded }: Tpm2Endorsement,
+  attestationKey: TpmKey,
+): Endorsement {
+  const field = "evidence.endorsement";
+  const own = parsePublicArea(deviceKey, "device key", `${field}.deviceKey`);
+  const { signature, ...scheme } = parseTpmSignature(encoded, `${field}.signature`);
+  const certified = parseCertifiedName(certification, `${field}.certification`);
+  const isSigned = isSignedBy(attestationKey.key, scheme, certification, signature);
+  if (!isSigned || !equalBytes(certified, own.name)) {
+    throw new EvidenceError(
+      "evidence-forged",
+      field,
+      "is not a certification of the device's key by the attestation key",
+    );
+  }
+  const info = new DerReader(new Uint8Array(own.key.export({ format: "der", type: "spki" })), `${field}.deviceKey`);
+  return { activation, attestationKey: attestationKey.name, deviceKey: readSubjectPublicKeyInfo(info) };
+}
+
+export const TPM2: EvidenceKind = {
+  name: "tpm2",
+  number: 1,
+  maximumLength: MAXIMUM_LENGTH,
+  measurements: new Map([
+    ...lengths(["attestationKey"], 34, 50, 66),
+    ...lengths([ENDORSEMENT_AUTHORITY], 32),
+    ...lengths(REGISTER_NAMES, 32, 48, 64),
+    ...lengths(["secureBoot"], 1),
+  ]),
+  versions: [],
+  currentStatus: undefined,
+  identifying: { names: ["attestationKey", ENDORSEMENT_AUTHORITY], otherwise: "any TPM" },
+  verify(evidence): Claims {
+    const parts = decodeTpm2(evidence);
+    const quote = parseQuote(parts.quote);
+    const attestationKey = parsePublicArea(parts.key, "attestation key", "evidence.key");
+    const { signature, ...scheme } = parseTpmSignature(parts.signature, "evidence.signature");
+    if (!isSignedBy(attestationKey.key, scheme, parts.quote, signature)) {
+      throw new EvidenceError("evidence-forged", "evidence.quote", "is not signed by the attestation key");
+    }
+    const digest = createHash(scheme.hash)
+      .update(concatBytes(...parts.registers))
+      .digest();
+    const size = createHash(quote.bank).digest().length;
+    const areWhole =
+      parts.registers.length === quote.selected.length && parts.registers.every(({ length }) => length === size);
+    if (!areWhole || !equalBytes(digest, quote.digest)) {
+      const selected = quote.selected.join(", ");
+      throw new EvidenceError("evidence-forged", "evidence.registers", `are not the quoted values of PCR ${selected}`);
+    }
+    return {
+      nonce: quote.nonce,
+      measurements: new Map([
+        ["attestationKey", attestationKey.name],
+        ...quote.selected.map((number, at) => [`pcr${number}`, parts.registers[at] as Uint8Array] as const),
+        ...measurementsInLog(parts, quote),
+      ]),
+      versions: new Map(),
+      status: undefined,
+      isDebug: false,
+      endorsement: parts.endorsement && checkEndorsement(parts.endorsement, attestationKey),
+    };
+  },
+};

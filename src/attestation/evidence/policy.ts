@@ -1,0 +1,98 @@
+/**
+ * Appraisal policies: which evidence a machine has to show, and what it may run. All members judge by the same bytes, which
+ * records name by their SHA-256 (docs/protocol.md, section 22.2).
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
+import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { boolean, bytes, expectAscending, list, text, tuple, uint } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { compareBytes } from "../../shards/core/shard-map.js";
+
+/** Limits of a record's validity in seconds. It starts at the time of a revocation head, which may be half an hour old. */
+export const RECORD_AGE = { minimum: 3_600, maximum: 30 * 86_400 } as const;
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_POLICY_LENGTH, maximumDepth: 6 };
+const MAXIMUM_VALUES = 4_096;
+const MAXIMUM_NAMES = 64;
+
+/** What a policy demands of one kind of evidence. */
+export interface KindPolicy {
+  /** Number of the kind. */
+  readonly kind: number;
+  /** Approved values of each measurement, ascending. The machine has to show every one of them. */
+  readonly measurements: readonly { readonly name: string; readonly values: readonly Uint8Array[] }[];
+  /** Minimum security versions. */
+  readonly versions: readonly { readonly name: string; readonly minimum: number }[];
+  /** The vendor's statuses that are accepted besides that of a current platform. */
+  readonly statuses: readonly string[];
+  readonly acceptsDebug: boolean;
+}
+
+export interface AttestationPolicy {
+  /** Seconds from a verdict to the end of its record. */
+  readonly maximumAge: number;
+  /** By ascending number of the kind. */
+  readonly kinds: readonly KindPolicy[];
+}
+
+const name = text("a name of 1 to 128 characters of ASCII", (value) => /^[\x20-\x7e]{1,128}$/.test(value));
+const readPolicy = tuple<AttestationPolicy>({
+  maximumAge: uint(RECORD_AGE.maximum),
+  kinds: list(
+    tuple<KindPolicy>({
+      kind: uint(255),
+      measurements: list(tuple({ name, values: list(bytes(1, 66), 1, MAXIMUM_VALUES) }), 1, MAXIMUM_NAMES),
+      versions: list(tuple({ name, minimum: uint(0xffff) }), 0, MAXIMUM_NAMES),
+      statuses: list(name, 0, MAXIMUM_NAMES),
+      acceptsDebug: boolean,
+    }),
+    1,
+    MAXIMUM_NAMES,
+  ),
+});
+
+const byName = <T extends { readonly name: string }>(a: T, b: T): number => (a.name < b.name ? -1 : 1);
+
+/** Encodes a policy. The order of its parts does not matter. */
+export function encodePolicy({ maximumAge, kinds }: AttestationPolicy): Uint8Array {
+  const rows = kinds
+    .toSorted((a, b) => a.kind - b.kind)
+    .map(({ kind, measurements, versions, statuses, acceptsDebug }) => [
+      kind,
+      measurements.toSorted(byName).map(({ name, values }) => [name, values.toSorted(compareBytes)]),
+      versions.toSorted(byName).map(({ name, minimum }) => [name, minimum]),
+      statuses.toSorted(),
+      acceptsDebug,
+    ]);
+  return encodeCbor([maximumAge, rows]);
+}
+
+/** @throws Refusal `malformed`, also if a part is repeated or not in order */
+export function decodePolicy(encoded: Uint8Array): AttestationPolicy {
+  const field = "policy";
+  const policy = readPolicy(decodeCbor(encoded, field, LIMITS), field);
+  if (policy.maximumAge < RECORD_AGE.minimum)
+    throw malformed(`${field}.maximumAge`, `must be at least ${RECORD_AGE.minimum}`);
+  expectAscending(
+    policy.kinds.map(({ kind }) => kind),
+    `${field}.kinds`,
+  );
+  for (const { measurements, versions, statuses } of policy.kinds) {
+    for (const [part, rows] of Object.entries({ measurements, versions })) {
+      expectAscending(
+        rows.map(({ name }) => name),
+        `${field}.${part}`,
+      );
+    }
+    expectAscending(statuses, `${field}.statuses`);
+    for (const { name, values } of measurements) expectAscending(values.map(bytesToHex), `${field}.${name}`);
+  }
+  return policy;
+}
+
+/** The name of a policy: SHA-256 of its encoding. */
+export function policyDigest(encoded: Uint8Array): Uint8Array {
+  return sha256(encoded);
+}

@@ -1,0 +1,58 @@
+/** Compares devices' deadlines with their holds on the ledger, and builds the call that corrects these (docs/protocol.md, section 22.7). */
+import { bytesToNumberBE, chunks } from "../../base/crypto/bytes.js";
+import { type DeadlineTable, type DeadlineWord, passedIn } from "../core/attestation-deadlines.js";
+import { INTERFACES } from "../../base/ledger/contracts.js";
+import { LedgerError } from "../../base/ledger/errors.js";
+
+/** Words in one transaction: at most 3 million gas. */
+export const ENFORCED_AT_ONCE = 32;
+
+/** The state of an AttestationLog. */
+export interface HoldState {
+  /** The devices of a word that are on hold, as bits. */
+  held(word: number): bigint;
+  /** The term of a fleet's policy; 0 if it has none. */
+  termOf(fleetId: number): number;
+}
+
+/** A word whose holds differ from its deadlines. */
+export interface DueWord {
+  readonly word: DeadlineWord;
+  /** Devices as bits. */
+  readonly toHold: bigint;
+  readonly toRelease: bigint;
+}
+
+/**
+ * Returns the words that `enforce` would change. Those with releases come first: a good machine waits for its release, whereas a
+ * failed one gets no certificates even without a hold.
+ * @param time seconds since 1970
+ */
+export function dueWords(table: DeadlineTable, state: HoldState, time: number): readonly DueWord[] {
+  const due = table.words.flatMap((word): DueWord[] => {
+    const wanted = state.termOf(word.fleetId) === word.term ? passedIn(word, time) : 0n;
+    const held = state.held(word.word);
+    return wanted === held ? [] : [{ word, toHold: wanted & ~held, toRelease: held & ~wanted }];
+  });
+  return due.toSorted((a, b) => Number(b.toRelease !== 0n) - Number(a.toRelease !== 0n));
+}
+
+function proofStruct(table: DeadlineTable, word: DeadlineWord) {
+  const proof = table.proofOf(word);
+  return { ...proof, deadlines: chunks(proof.deadlines, 32).map((element) => bytesToNumberBE(element)) };
+}
+
+/** Returns the data of a call of `enforce`. */
+export function enforceCall(table: DeadlineTable, due: readonly Pick<DueWord, "word">[]): string {
+  return INTERFACES.attestations.encodeFunctionData("enforce", [due.map(({ word }) => proofStruct(table, word))]);
+}
+
+/** Returns the data of a call of `confirmCandidates`. @param bits positions of devices in the word */
+export function confirmCall(table: DeadlineTable, word: DeadlineWord, bits: readonly number[]): string {
+  return INTERFACES.attestations.encodeFunctionData("confirmCandidates", [proofStruct(table, word), bits]);
+}
+
+/** Whether the ledger refused one of these calls with one of these errors of the contract. */
+export function isRefusedWith(error: unknown, ...names: readonly ("NothingToEnforce" | "WrongDeadlines")[]): boolean {
+  return error instanceof LedgerError && names.some((name) => name === error.details["error"]);
+}

@@ -1,0 +1,158 @@
+/**
+ * Reads the log of attestation records (docs/protocol.md, section 22.4). State is proven under the state root of a final
+ * block, and events are checked against it, so that a single endpoint is enough.
+ */
+import { getBytes, hexlify, sha256 } from "ethers";
+
+import { headAfter } from "../core/attestation-chain.js";
+import { BlockRanges } from "../../base/ledger/block-ranges.js";
+import { INTERFACES } from "../../base/ledger/contracts.js";
+import { LedgerError } from "../../base/ledger/errors.js";
+import type { LedgerLog, LedgerSource } from "../../base/ledger/source.js";
+import { type VerifiedHeader, wordHex } from "../../base/ledger/state-proof.js";
+import { ATTESTATION_SLOTS, bitsOf } from "../../base/ledger/storage-layout.js";
+
+const APPENDED = INTERFACES.attestations.getEvent("RecordsAppended")?.topicHash;
+
+/** The log, and where to read it. */
+export interface LogPlace {
+  readonly source: Pick<LedgerSource, "storage" | "logs">;
+  /** The AttestationLog. */
+  readonly address: string;
+  /** Its EIP-712 domain separator. */
+  readonly separator: Uint8Array;
+}
+
+/** A batch on the ledger, and the head of the log after it. */
+export interface LogHead {
+  /** Number of batches so far. */
+  readonly number: number;
+  readonly blockNumber: number;
+  /** 32 bytes; zeros before the first batch. */
+  readonly digest: Uint8Array;
+}
+
+export interface LogBatch extends LogHead {
+  /** SHA-256 Merkle root over the records. */
+  readonly root: Uint8Array;
+  /** Number of its records. */
+  readonly records: number;
+  /** Root of all devices' deadlines after it. */
+  readonly deadlines: Uint8Array;
+  /** The block whose policies apply to its records. */
+  readonly policyBlock: number;
+}
+
+/** Reads the newest head at a final block. @throws LedgerError */
+export async function readLogHead({ source, address }: LogPlace, block: VerifiedHeader): Promise<LogHead> {
+  const [packed = 0n, digest = 0n] = await source.storage(address, ATTESTATION_SLOTS.head, block);
+  const [number = 0, blockNumber = 0] = [0n, 64n].map((from) => Number(bitsOf(packed, from, 64n)));
+  return { number, blockNumber, digest: getBytes(wordHex(digest)) };
+}
+
+function batchOf({ topics, data, blockNumber }: LedgerLog): LogBatch {
+  const args = INTERFACES.attestations.decodeEventLog("RecordsAppended", data, topics);
+  const { number, head, root, records, deadlines, policyBlock } = args as unknown as Record<string, string | bigint>;
+  return {
+    number: Number(number),
+    digest: getBytes(head as string),
+    root: getBytes(root as string),
+    records: Number(records),
+    deadlines: getBytes(deadlines as string),
+    policyBlock: Number(policyBlock),
+    blockNumber,
+  };
+}
+
+/**
+ * Returns all batches after a head that is trusted, up to a final block. Each head is recomputed from the previous one, and the last
+ * one proven, so that no batch can be missing, invented or exchanged.
+ * @param after the trusted head; a number of blocks if none is, and then all batches since that block
+ * @throws LedgerError `log-forked` if the trusted head is not part of the log; `bad-proof` if an endpoint withholds or changes a
+ * batch
+ */
+export async function readBatches(
+  place: LogPlace,
+  after: LogHead | number,
+  block: VerifiedHeader,
+): Promise<readonly LogBatch[]> {
+  const { source, address, separator } = place;
+  const newest = await readLogHead(place, block);
+  const batches: LogBatch[] = [];
+  let last: Pick<LogHead, "number" | "digest"> | undefined = typeof after === "number" ? undefined : after;
+  // The block of the trusted head can contain the next batch.
+  const from = typeof after === "number" ? after : after.blockNumber;
+  const ask = (first: number, end: number): Promise<readonly LedgerLog[]> => source.logs([address], first, end);
+  for await (const logs of new BlockRanges().read(from, Math.max(from, newest.blockNumber), ask)) {
+    for (const log of logs) {
+      if (log.topics[0] !== APPENDED) continue;
+      const batch = batchOf(log);
+      if (last !== undefined && batch.number <= last.number) continue;
+      if (last !== undefined) expectNext(separator, last, batch);
+      batches.push(batch);
+      last = batch;
+    }
+  }
+  const isWhole = last === undefined ? from > newest.blockNumber || newest.number === 0 : isSame(last, newest);
+  if (isWhole) return batches;
+  if (last === after && typeof after !== "number" && after.number >= newest.number) throw forked(after, newest);
+  throw withheld((last?.number ?? 0) + 1, newest);
+}
+
+function isSame(a: Pick<LogHead, "number" | "digest">, b: Pick<LogHead, "number" | "digest">): boolean {
+  return a.number === b.number && hexlify(a.digest) === hexlify(b.digest);
+}
+
+function expectNext(separator: Uint8Array, last: Pick<LogHead, "number" | "digest">, batch: LogBatch): void {
+  if (batch.number !== last.number + 1) throw withheld(last.number + 1, batch);
+  const expected = headAfter(separator, { ...batch, previousHead: last.digest });
+  if (hexlify(expected) !== hexlify(batch.digest)) throw forked(last, batch);
+}
+
+function withheld(number: number, { number: newest, blockNumber }: LogHead): LedgerError {
+  const message = `the endpoint does not return batch ${number} of the attestation records, and the ledger has ${newest}`;
+  return new LedgerError("bad-proof", message, { number, newest, blockNumber });
+}
+
+function forked({ number, digest }: Pick<LogHead, "number" | "digest">, found: LogHead): LedgerError {
+  const message = `the log of attestation records does not continue after batch ${number} with the head ${hexlify(digest)}`;
+  return new LedgerError("log-forked", message, { number, head: hexlify(digest), blockNumber: found.blockNumber });
+}
+
+/** The appraisal policy that the registrar of a fleet has set. */
+export interface FleetAppraisalPolicy {
+  /** Number of changes. */
+  readonly version: number;
+  /** Block of the newest change. */
+  readonly blockNumber: number;
+  /** SHA-256 of the policy, 32 bytes. */
+  readonly digest: Uint8Array;
+  /** As in docs/protocol.md, section 22.2. The registrar may have set bytes that are not a policy. */
+  readonly encoded: Uint8Array;
+}
+
+/**
+ * Returns the policy of a fleet at a final block; undefined if its machines need not attest.
+ * @throws LedgerError `bad-proof` if an endpoint withholds the policy or returns another one
+ */
+export async function readFleetAppraisalPolicy(
+  { source, address }: Omit<LogPlace, "separator">,
+  fleetId: bigint,
+  block: VerifiedHeader,
+): Promise<FleetAppraisalPolicy | undefined> {
+  const [packed = 0n, word = 0n] = await source.storage(address, ATTESTATION_SLOTS.policy(fleetId), block);
+  if (word === 0n) return undefined;
+  const [version, blockNumber] = [bitsOf(packed, 0n, 64n), Number(bitsOf(packed, 64n, 64n))];
+  const digest = wordHex(word);
+  for (const { topics, data } of await source.logs([address], blockNumber, blockNumber)) {
+    const event = INTERFACES.attestations.parseLog({ topics, data });
+    if (event?.name !== "PolicyChanged" || event.args["fleetId"] !== fleetId || event.args["version"] !== version) {
+      continue;
+    }
+    const encoded = event.args["policy"] as string;
+    if (sha256(encoded) !== digest) break;
+    return { version: Number(version), blockNumber, digest: getBytes(digest), encoded: getBytes(encoded) };
+  }
+  const message = `the logs of block ${blockNumber} do not have the appraisal policy of fleet ${fleetId}`;
+  throw new LedgerError("bad-proof", message, { fleetId, blockNumber, digest });
+}

@@ -1,0 +1,68 @@
+/**
+ * Dealings of keys for anonymous credentials, one file for each proposal that this member has signed. They are public. Since t
+ * members store them before the ledger takes a key, every member can get them later.
+ */
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import type { KeyRound } from "../../core/anonymous/key-dealing.js";
+import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { refused } from "../../../base/statements/errors.js";
+
+/**
+ * Proposals of one seat for one key. A correct member needs one more than there are dishonest dealers, and others after
+ * restarts. None is deleted to make room: its proposer could still send it to the ledger.
+ */
+export const MAXIMUM_PROPOSALS = 32;
+/** Epoch, number of the key, proposer, hash. */
+const NAME = /^(\d+)-(\d+)-\d+-([0-9a-f]{64})\.cbor$/;
+
+type Round = Pick<KeyRound, "epoch" | "number">;
+
+export class DealingFiles {
+  readonly #folder: string;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  /** @param proposer its seat; 0 for the key on the ledger. @throws SwarmkeepError `too-many-proposals` */
+  async write({ epoch, number }: Round, proposer: number, dealings: Uint8Array): Promise<void> {
+    const prefix = `${epoch}-${number}-${proposer}-`;
+    const name = `${prefix}${bytesToHex(sha256(dealings))}.cbor`;
+    const others = (await readdir(this.#folder)).filter((one) => one.startsWith(prefix) && one !== name);
+    if (others.length >= MAXIMUM_PROPOSALS) {
+      throw refused(
+        "too-many-proposals",
+        `seat ${proposer} has already made ${MAXIMUM_PROPOSALS} proposals for key ${number} for credentials`,
+        "Wait for the proposal of another member.",
+        { proposer, number },
+      );
+    }
+    await writeAtomically(join(this.#folder, name), dealings);
+  }
+
+  /** Returns undefined if they are missing or damaged. @param hash SHA-256 */
+  async read(hash: Uint8Array): Promise<Uint8Array | undefined> {
+    for (const name of await readdir(this.#folder)) {
+      if (NAME.exec(name)?.[3] !== bytesToHex(hash)) continue;
+      const content = await readIfPresent(join(this.#folder, name), DEALINGS_BYTES);
+      if (content !== undefined && equalBytes(sha256(content), hash)) return content;
+    }
+    return undefined;
+  }
+
+  /** Deletes all dealings that can no longer be those of the newest key. */
+  async prune(newest: Round & { readonly dealingsHash: Uint8Array }): Promise<void> {
+    for (const name of await readdir(this.#folder)) {
+      const [, epoch, number, hash] = NAME.exec(name) ?? [];
+      const isOver = Number(number) <= newest.number || Number(epoch) < newest.epoch;
+      if (isOver && hash !== bytesToHex(newest.dealingsHash)) await rm(join(this.#folder, name), { force: true });
+    }
+  }
+}

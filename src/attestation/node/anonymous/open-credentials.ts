@@ -1,0 +1,82 @@
+/** Connects the parts of a validator for anonymous credentials to its files and the ledger. */
+import { getBytes } from "ethers";
+
+import { AnonymousCredentials__factory } from "../../../../typechain-types/factories/AnonymousCredentials__factory.js";
+import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { readNewestKey, setKeyData } from "../../ledger/anonymous-credentials.js";
+import { g1Bytes } from "../../../base/ledger/points.js";
+import type { TransactionSender } from "../../../base/ledger/sender.js";
+import type { LedgerSource } from "../../../base/ledger/source.js";
+import type { KeyRound } from "../../core/anonymous/key-dealing.js";
+import type { DataFolder } from "../../../base/runtime/data-folder.js";
+import { domainSeparator } from "../../../base/statements/eip712.js";
+import type { Committee } from "../../../committee/node/office/committee.js";
+import type { CalledRoute } from "../../../committee/node/network/caller.js";
+import { type SigningStatus, notInOffice } from "../../../committee/node/signing-status.js";
+import { claimRoute } from "./claim-signing.js";
+import { DealingFiles } from "./dealing-files.js";
+import { CredentialIssuer, type CredentialIssuerOptions } from "./issuing.js";
+import { KeyKeeper, type KeyKeeperOptions, type KeyLedger } from "./key-keeper.js";
+import { ROUTES_WITHOUT_CREDENTIALS, credentialRoutes } from "./routes.js";
+
+export interface OpenCredentialsOptions
+  extends Omit<CredentialIssuerOptions, "keeper">, Pick<KeyKeeperOptions, "secret" | "peers" | "bls" | "log"> {
+  /** Of the contract AnonymousCredentials; undefined if the mesh has none. */
+  readonly address: string | undefined;
+  readonly source: LedgerSource;
+  readonly sender: TransactionSender;
+  readonly folder: DataFolder;
+  /** Registers a step for the validator's shutdown. */
+  readonly atEnd: (step: () => Promise<void> | void) => void;
+}
+
+/** Time for a member to collect dealings and signatures, and for its transaction. */
+const TURN_SECONDS = 5;
+
+export async function openCredentials(
+  options: OpenCredentialsOptions,
+): Promise<{ readonly keeper: KeyKeeper | undefined; readonly routes: readonly CalledRoute[] }> {
+  const { address, signingStatus, folder, atEnd } = options;
+  const claims = claimRoute(options);
+  if (address === undefined) return { keeper: undefined, routes: [claims, ...ROUTES_WITHOUT_CREDENTIALS] };
+  const keeper = new KeyKeeper({
+    ...options,
+    ledger: keyLedger(address, options),
+    identities: (committee) => identitiesOf(signingStatus, committee),
+    files: new DealingFiles(await folder.folder("credential-dealings")),
+    turnSeconds: TURN_SECONDS,
+  });
+  atEnd(() => keeper.close());
+  const issuer = new CredentialIssuer({ ...options, keeper });
+  return { keeper, routes: [claims, ...credentialRoutes(keeper, issuer, signingStatus)] };
+}
+
+function keyLedger(address: string, { context, source, sender, log }: OpenCredentialsOptions): KeyLedger {
+  const { chainId, meshId } = context;
+  const contract = AnonymousCredentials__factory.connect(address, source.endpoints[0]?.provider);
+  return {
+    separator: domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) }),
+    newest: (finalised) => readNewestKey(source, address, finalised),
+    has: async (number) => (await contract.newest()).number >= number,
+    async set(key, signal) {
+      const action = "set the key for anonymous credentials";
+      const { transactionHash, gasUsed } = await sender.send({ to: address, data: setKeyData(key), action, signal });
+      log.info({ action, number: key.number, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+    },
+  };
+}
+
+/** The keys at the start of the term, so that all members use the same ones whenever they read them. */
+export function identitiesOf(
+  { projection, office }: Pick<SigningStatus, "projection" | "office">,
+  { accounts, quorum }: Committee,
+): KeyRound["identities"] {
+  const block = office && projection.takeoverOf(office)?.blockNumber;
+  if (block === undefined) throw notInOffice();
+  return Array.from({ length: quorum.n }, (_, i) => {
+    const keyAt = (at: number) => projection.memberAt(accounts.get(i + 1) ?? "", at)?.contact?.blsKey;
+    // A move needs only t members at the new contracts. The others register later, with the keys that they had.
+    const key = keyAt(block) ?? keyAt(block - 1);
+    return key && g1FromEip2537(g1Bytes(key));
+  });
+}

@@ -1,0 +1,25 @@
+/** Verifies an attestation record that a machine shows to this member. */
+import { ATTESTATION_REASON, type AttestationRecord, verifyAttestationRecord } from "../../core/attestation-record.js";
+import { refused } from "../../../base/statements/errors.js";
+import { formerKeys } from "../../../committee/node/office/generations.js";
+import type { IssuingOptions } from "../../../ca/node/issuing/issuing.js";
+
+export type RecordOptions = Pick<IssuingOptions, "context" | "signingStatus" | "checks" | "nowSeconds">;
+
+/** @throws SwarmkeepError `not-attested` for a negative verdict; Refusal as `verifyAttestationRecord` */
+export function positiveRecord(options: RecordOptions, encoded: Uint8Array): AttestationRecord {
+  const { context, signingStatus, checks, nowSeconds } = options;
+  const { committee, projection } = signingStatus.inOffice();
+  const [{ generation, keys }, now] = [committee, nowSeconds()];
+  const former = formerKeys(projection, generation, now);
+  const trust = { externalAad: context.separators.anchor, generation, keys, former };
+  const record = verifyAttestationRecord(encoded, trust, now, checks.bls);
+  const { index, reason } = record;
+  if (reason === ATTESTATION_REASON.accepted) return record;
+  throw refused(
+    "not-attested",
+    `the record of device ${index} says that it does not satisfy the policy`,
+    "Restore the approved software, or ask the registrar to approve the new one.",
+    { index, reason },
+  );
+}

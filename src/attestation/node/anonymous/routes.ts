@@ -1,0 +1,87 @@
+/** HTTP routes for anonymous credentials (docs/protocol.md, sections 9 and 26). */
+import { hexToBytes } from "@noble/hashes/utils.js";
+
+import { malformed } from "../../../base/encoding/refusal.js";
+import { expectToken } from "../../../base/net/server-errors.js";
+import { TokenBuckets } from "../../../base/net/token-buckets.js";
+import { PATH } from "../../../committee/core/api.js";
+import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
+import { refused } from "../../../base/statements/errors.js";
+import { seatOf } from "../../../committee/node/office/committee.js";
+import {
+  type CalledRoute,
+  type Caller,
+  expectMember,
+  expectValidator,
+} from "../../../committee/node/network/caller.js";
+import { indexParameter } from "../../../base/net/parameters.js";
+import type { SigningStatus } from "../../../committee/node/signing-status.js";
+import type { CredentialIssuer } from "./issuing.js";
+import type { KeyKeeper } from "./key-keeper.js";
+
+/** Proposals of each member: a correct one repeats its proposal once for each dishonest dealer. */
+const PROPOSALS = { perSecond: 1 / 30, burst: 12 } as const;
+
+/** Tells devices why a mesh without the option issues nothing. */
+export const ROUTES_WITHOUT_CREDENTIALS: readonly CalledRoute[] = [
+  {
+    method: "GET",
+    path: PATH.credentialPeriod,
+    handle() {
+      throw refused(
+        "credentials-off",
+        "this validator's mesh file has no contract for anonymous credentials",
+        "Ask the mesh's operator to run `swarmkeep mesh anonymous-credentials`, and to give validators the new mesh file.",
+      );
+    },
+  },
+];
+
+export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, status: SigningStatus): CalledRoute[] {
+  const proposals = new TokenBuckets(PROPOSALS);
+  const seatOfCaller = (caller: Caller): number => {
+    const seat = seatOf(status.inOffice().committee.accounts, expectValidator(caller).account) ?? 0;
+    expectMember(caller, status, seat);
+    return seat;
+  };
+  return [
+    {
+      method: "GET",
+      path: PATH.credentialPeriod,
+      handle: ({ query }) => ({ body: issuer.offer(indexParameter(query.get("time") ?? undefined)) }),
+    },
+    {
+      method: "POST",
+      path: PATH.credential,
+      handle: async ({ body, peer }) => ({ body: await issuer.issue(body, peer.channelBinding) }),
+    },
+    {
+      method: "GET",
+      path: PATH.credentialContribution,
+      handle({ query }, caller) {
+        seatOfCaller(caller);
+        const parameter = (name: string): number => indexParameter(query.get(name) ?? undefined);
+        return { body: keeper.contribution(parameter("epoch"), parameter("number")) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.credentialKey,
+      bodyBytes: DEALINGS_BYTES,
+      async handle({ body }, caller) {
+        const seat = seatOfCaller(caller);
+        expectToken(proposals.take(String(seat)), "for proposals of a key for credentials");
+        return { body: await keeper.judge(seat, body) };
+      },
+    },
+    {
+      method: "GET",
+      path: `${PATH.credentialDealings}/:hash`,
+      async handle({ parameters: { hash = "" } }, caller) {
+        seatOfCaller(caller);
+        if (!/^[0-9a-f]{64}$/.test(hash)) throw malformed("path.hash", "must be 64 lower-case hexadecimal digits");
+        return { body: await keeper.dealings(hexToBytes(hash)) };
+      },
+    },
+  ];
+}

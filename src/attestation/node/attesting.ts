@@ -1,0 +1,93 @@
+/**
+ * Judges evidence of devices, and returns this member's part of the swarm's signature over the record (docs/protocol.md, section
+ * 22.3). Members judge by themselves: only equal verdicts add up to a signature.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { recordPayload } from "../evidence/appraisal.js";
+import { attestationToSign, decodeAttestationPayload } from "../core/attestation-record.js";
+import { decodeAttestationRequest, verifyAttestationRequest } from "../core/attestation-request.js";
+import { verifyDrlHead } from "../../ca/core/drl.js";
+import { HeadMemory } from "../../ca/core/head-memory.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { expectToken } from "../../base/net/server-errors.js";
+import type { TokenBuckets } from "../../base/net/token-buckets.js";
+import type { PartialAnswer } from "../../committee/core/api.js";
+import { expectDevice, expectRegistered } from "../../ca/core/issuance-rules.js";
+import { COSE_ALG } from "../../base/statements/cose.js";
+import { deviceRevoked, refused } from "../../base/statements/errors.js";
+import { formerKeys } from "../../committee/node/office/generations.js";
+import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
+import { expectSameChannel } from "../../ca/node/revocation/revoking.js";
+import { notInOffice } from "../../committee/node/signing-status.js";
+import type { PendingRecords } from "./pending-records.js";
+import type { VerdictChecks } from "./verdict-checks.js";
+
+export interface AttestingOptions extends Pick<
+  IssuingOptions,
+  "context" | "signingStatus" | "prover" | "checks" | "nowSeconds"
+> {
+  /** Records that wait for a batch on the ledger; undefined if the mesh has no log of them. */
+  readonly pending: Pick<PendingRecords, "add"> | undefined;
+  readonly verdictChecks?: Pick<VerdictChecks, "check">;
+  /** Requests of each device. */
+  readonly quota: TokenBuckets;
+}
+
+/** Requests of a device: one a minute, and some at once after failures. */
+export const ATTESTATION_QUOTA = { perSecond: 1 / 60, burst: 20 } as const;
+
+/**
+ * @param binding the `tls-exporter` of the connection
+ * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record; Refusal and EvidenceError for
+ * evidence that no record can be made of; LedgerError if the device's state cannot be proven; `records-waiting` as `PendingRecords.add`
+ */
+export async function coSignAttestation(
+  options: AttestingOptions,
+  body: Uint8Array,
+  binding: Uint8Array,
+): Promise<PartialAnswer> {
+  const { context, signingStatus, prover, checks, nowSeconds, pending, quota } = options;
+  const { signer, committee, projection, finalised } = signingStatus.inOffice();
+  const { generation, keys } = committee;
+  const { anchor: externalAad, revocations } = context.separators;
+  const now = nowSeconds();
+  const trust = { externalAad, revocations, generation, keys, former: formerKeys(projection, generation, now) };
+
+  const request = decodeAttestationRequest(body);
+  const { subject, head, kind, recordHash, channelBinding } = verifyAttestationRequest(request, trust, now, checks);
+  const { index, key, enrolment } = subject;
+  expectSameChannel(channelBinding, binding);
+  // A device that is held because of its attestation has to be judged to be released.
+  const isRevoked = (): boolean => projection.bitmap.isBarred(index);
+  if (enrolment !== undefined) {
+    const ledger = { ...issuanceLedger(projection, finalised), isRevoked };
+    expectRegistered(enrolment, expectDevice(ledger, index));
+  }
+  expectToken(quota.take(String(index)), `for attestation of device ${index}`);
+  const signedHead = { head: head.head, algorithm: COSE_ALG.bls, signature: head.bls };
+  // Heads of other requests do not matter: each one has to be valid now.
+  verifyDrlHead(signedHead, trust, now, new HeadMemory(undefined, () => undefined), checks);
+
+  const { policy, evidence } = request;
+  const activations = { externalAad, generation, groupKey: keys.bls, bls: checks.bls };
+  const appraisal = { index, key, kind, evidence, policy, head, trust: activations };
+  const payload = recordPayload(appraisal);
+  if (!equalBytes(sha256(payload), recordHash)) {
+    const { reason, detail } = decodeAttestationPayload(payload);
+    throw refused(
+      "verdict-differs",
+      `this member's record about device ${index} differs from the expected one`,
+      "Fetch the newest bundle and attest again. If it fails again, update the program on the device.",
+      { index, generation, reason, detail },
+    );
+  }
+  await prover.prove(index, finalised);
+  await pending?.add(payload);
+  if (signingStatus.inOffice().signer !== signer) throw notInOffice();
+  // The proof may be a few blocks old.
+  signingStatus.expectLedger();
+  if (isRevoked()) throw deviceRevoked(index);
+  void options.verdictChecks?.check(appraisal);
+  return signer.partial(attestationToSign(externalAad, payload));
+}

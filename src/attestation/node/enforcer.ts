@@ -1,0 +1,72 @@
+/**
+ * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol.md, section 22.7). Confirms
+ * attested candidates for the draw. Any account may send the transactions; members take turns after each batch and in each interval, so that nobody else has to.
+ */
+import { WORD_BITS } from "../../ca/core/drl.js";
+import { ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../ledger/attestation-holds.js";
+import type { TransactionSender } from "../../base/ledger/sender.js";
+import type { DeadlineTable } from "../core/attestation-deadlines.js";
+import { placeInTurn } from "../../committee/core/turns.js";
+import type { Logger } from "../../base/runtime/log.js";
+import { Turns } from "../../committee/node/chain/turns.js";
+import type { FinalisedBlock, SigningStatus } from "../../committee/node/signing-status.js";
+import { dueConfirmation } from "./confirmations.js";
+import { inFairOrder } from "./fair-order.js";
+
+export interface EnforcerOptions {
+  /** The AttestationLog. */
+  readonly address: string;
+  readonly signingStatus: SigningStatus;
+  readonly sender: Pick<TransactionSender, "send">;
+  /** Seconds between the turns of members. */
+  readonly turnSeconds: number;
+  readonly log: Logger;
+}
+
+export class Enforcer {
+  readonly #options: EnforcerOptions;
+  readonly #turns: Turns;
+  /** The last interval and batch for which this member had its turn. */
+  #done = "";
+
+  constructor(options: EnforcerOptions) {
+    this.#options = options;
+    this.#turns = new Turns(options.turnSeconds);
+  }
+
+  /**
+   * Sends at most one transaction of each kind for each interval and batch, which limits what silent devices can cost a member.
+   * @param table that of the newest final batch
+   * @throws the signal's reason
+   */
+  async advance(table: DeadlineTable, finalised: FinalisedBlock, interval: number, signal: AbortSignal): Promise<void> {
+    const { committee, signer, projection } = this.#options.signingStatus;
+    const { attestation, bitmap } = projection;
+    const name = `${interval}/${attestation.newest?.number}`;
+    if (committee === undefined || signer === undefined || name === this.#done) return;
+    if (!this.#turns.hasCome(name, placeInTurn(signer.seat, interval, committee.quorum.n), finalised.timestamp)) return;
+    this.#done = name;
+    const state = {
+      held: (word: number): bigint => bitmap.unattested(word),
+      termOf: (fleetId: number): number => Number(attestation.policyOf(BigInt(fleetId))?.term ?? 0n),
+    };
+    const all = dueWords(table, state, finalised.timestamp);
+    const due = inFairOrder(projection, all, ({ word }) => word.word * WORD_BITS).slice(0, ENFORCED_AT_ONCE);
+    if (due.length > 0) await this.#send("enforce deadlines of attestations", enforceCall(table, due), signal);
+    const confirmation = dueConfirmation(projection, table, finalised.timestamp);
+    if (confirmation !== undefined) await this.#send("confirm attested candidates", confirmation, signal);
+  }
+
+  async #send(action: string, data: string, signal: AbortSignal): Promise<void> {
+    const { sender, address, log } = this.#options;
+    try {
+      const { transactionHash, gasUsed } = await sender.send({ to: address, data, action, signal });
+      log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+    } catch (error) {
+      signal.throwIfAborted();
+      // Another member's transaction or the next batch is in a block that is not final yet.
+      const isLate = isRefusedWith(error, "NothingToEnforce", "WrongDeadlines");
+      log[isLate ? "debug" : "warn"]({ action, error }, "not sent");
+    }
+  }
+}

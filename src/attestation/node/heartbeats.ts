@@ -1,0 +1,27 @@
+/** Which attestation records move the deadline of their device, and how far (docs/protocol.md, section 22.7). */
+import { ATTESTATION_REASON } from "../core/attestation-record.js";
+import type { Projection } from "../../base/ledger/projection.js";
+import type { Heartbeat } from "../core/attestation-deadlines.js";
+import { summaryOf } from "./record-summary.js";
+
+/** Intervals of batches from the end of a record to the deadline, in which the next record gets to the ledger. */
+const GRACE_INTERVALS = 2;
+
+/**
+ * Returns undefined for a record that is not under the policy of its device's fleet: anybody can be judged by any policy.
+ * @param block whose fleets and policies apply
+ */
+export function heartbeatOf(projection: Projection, payload: Uint8Array, block: number): Heartbeat | undefined {
+  const { index, policy, reason, issued, expires } = summaryOf(payload);
+  const batch = projection.batchOf(BigInt(index));
+  if (batch === undefined || batch.blockNumber > block) return undefined;
+  const term = Number(projection.attestation.termFor(batch.fleetId, policy, issued, block));
+  if (term === 0) return undefined;
+  const grace = GRACE_INTERVALS * Number(projection.genesis?.parameters.headSeconds ?? 0n);
+  const deadline = reason === ATTESTATION_REASON.accepted ? expires + grace : issued;
+  return { index, fleetId: Number(batch.fleetId), term, issued, deadline };
+}
+
+export function heartbeatsOf(projection: Projection, payloads: readonly Uint8Array[], block: number): Heartbeat[] {
+  return payloads.flatMap((payload) => heartbeatOf(projection, payload, block) ?? []);
+}

@@ -1,0 +1,54 @@
+/** Attestation in a validator: verdicts on evidence, and their log if the mesh has one. */
+import { TURN_SECONDS } from "../../committee/node/office/ceremony.js";
+import type { CommitteeTerm } from "../../committee/node/office/term.js";
+import { openCredentials } from "./anonymous/open-credentials.js";
+import type { DaemonModule, ValidatorHost, ValidatorModule } from "../../committee/node/module.js";
+import { isAttestedValidator } from "../ledger/attested-validators.js";
+import { VerdictChecks } from "./verdict-checks.js";
+import { verdictRoutes } from "./verdict-routes.js";
+
+export async function openAttestation(host: ValidatorHost): Promise<ValidatorModule> {
+  const member = await host.connect();
+  const { issuing, signingStatus, nowSeconds, term, withCaller } = member;
+  const { projection, log } = host;
+  const office = (): CommitteeTerm["speaking"] => term().speaking;
+  const verdictChecks = new VerdictChecks({
+    office,
+    everySeconds: () => Number(projection.genesis?.parameters.headSeconds ?? 0n),
+    nowSeconds,
+    log,
+  });
+  const address = host.mesh.attestationLog;
+  if (address === undefined)
+    return { routes: withCaller(verdictRoutes({ issuing, verdictChecks, pending: undefined })) };
+
+  const { openAttestationLog } = await import("./open-log.js");
+  const { attestationLogRoutes } = await import("./log-routes.js");
+  const opened = await openAttestationLog({ ...host, ...member, address, office, turnSeconds: TURN_SECONDS });
+  const { keeper, pending, deadlines } = opened;
+  return {
+    routes: withCaller([
+      ...verdictRoutes({ issuing, verdictChecks, pending }),
+      ...attestationLogRoutes(opened, signingStatus),
+    ]),
+    // Not awaited: it asks other members.
+    onFinalised: (finalised) => void keeper.advance(finalised),
+    isEligible: (account) =>
+      isAttestedValidator(projection, deadlines.table, account, signingStatus.finalised?.timestamp ?? 0),
+    logBatch: (batch) => keeper.content(batch).catch(() => undefined),
+  };
+}
+
+export async function openAnonymousCredentials(host: ValidatorHost): Promise<DaemonModule> {
+  const member = await host.connect();
+  const { keeper, routes } = await openCredentials({
+    ...host,
+    ...member,
+    ...member.issuing,
+    address: host.mesh.anonymousCredentials,
+    secret: member.keys.blsSecret,
+    peers: () => member.term().speaking?.peers,
+  });
+  // Not awaited: it asks other members.
+  return { routes: member.withCaller(routes), onFinalised: (finalised) => void keeper?.advance(finalised) };
+}

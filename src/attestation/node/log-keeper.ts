@@ -1,0 +1,409 @@
+/**
+ * Keeps the log of attestation records (docs/protocol.md, section 22.4). At regular times of the chain, one member in turn collects
+ * the records that the committee has signed, has a batch of them signed, and sends it to the ledger. The ledger decides between
+ * batches for the same number, so members sign every correct one and need no agreement.
+ */
+import { ZeroHash, getBytes } from "ethers";
+
+import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { type LogEntry, headAfter } from "../core/attestation-chain.js";
+import { expectAscending } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import type { Bls } from "../../base/crypto/bls.js";
+import type { LoggedBatch } from "../../base/ledger/attestation-projection.js";
+import { INTERFACES } from "../../base/ledger/contracts.js";
+import { signatureStruct } from "../../base/ledger/points.js";
+import type { Office } from "../../base/ledger/projection.js";
+import type { TransactionSender } from "../../base/ledger/sender.js";
+import type { LedgerSource } from "../../base/ledger/source.js";
+import { PATH } from "../../committee/core/api.js";
+import {
+  BATCH_BYTES,
+  type BatchProposal,
+  PAGE_RECORDS,
+  contentWith,
+  decodeBatchContent,
+  decodeBatchProposal,
+  encodeBatchAnswer,
+  encodePendingPage,
+} from "../core/attestation-batches.js";
+import type { DeadlineTable } from "../core/attestation-deadlines.js";
+import { placeInTurn } from "../../committee/core/turns.js";
+import type { Clock } from "../../base/runtime/clock.js";
+import type { Logger } from "../../base/runtime/log.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { domainSeparator } from "../../base/statements/eip712.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { Turns } from "../../committee/node/chain/turns.js";
+import type { InOfficeParts } from "../../committee/node/office/office.js";
+import type { MeshContext } from "../../committee/node/mesh-context.js";
+import { type FinalisedBlock, type SigningStatus, notInOffice } from "../../committee/node/signing-status.js";
+import type { BatchFiles } from "./batch-files.js";
+import { signBatch } from "./batch-signature.js";
+import type { DeadlineBook } from "./deadline-book.js";
+import { Enforcer } from "./enforcer.js";
+import { tenantOf } from "./fair-order.js";
+import { heartbeatOf, heartbeatsOf } from "./heartbeats.js";
+import type { PendingRecords } from "./pending-records.js";
+import { leafOf, rootOf } from "./record-summary.js";
+import { discardHopeless, recordsToPropose } from "./waiting-records.js";
+import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
+
+export interface LogKeeperOptions {
+  readonly context: MeshContext;
+  /** The AttestationLog. */
+  readonly address: string;
+  readonly signingStatus: SigningStatus;
+  readonly pending: PendingRecords;
+  readonly files: BatchFiles;
+  readonly deadlines: DeadlineBook;
+  /** Connects to the members whose records may be in no batch yet. */
+  readonly witnesses: (office: Office) => readonly Witnesses[];
+  readonly source: Pick<LedgerSource, "endpoints">;
+  readonly sender: Pick<TransactionSender, "send">;
+  /** Parts in office, if this process may sign. */
+  readonly office: () => Pick<InOfficeParts, "peers"> | undefined;
+  /** Seconds between the turns of members. */
+  readonly turnSeconds: number;
+  readonly bls: Bls;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class LogKeeper {
+  readonly #options: LogKeeperOptions;
+  readonly #separator: Uint8Array;
+  readonly #turns: Turns;
+  readonly #enforcer: Enforcer;
+  readonly #stop = new AbortController();
+  #committees: { readonly office: Office; readonly witnesses: readonly Witnesses[] } | undefined;
+  /** Runs while records are collected from others. */
+  #collecting: Promise<Reports> | undefined;
+  #isBusy = false;
+  /** The last interval in which nothing is left to do. */
+  #done: number | undefined;
+  /** The last interval in which pending records were checked for those that no batch will have. */
+  #swept: number | undefined;
+
+  constructor(options: LogKeeperOptions) {
+    this.#options = options;
+    const { context, address } = options;
+    const { chainId, meshId } = context;
+    this.#separator = domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+    this.#turns = new Turns(options.turnSeconds);
+    this.#enforcer = new Enforcer(options);
+  }
+
+  /** Does what a new finalised block makes due, unless it is still busy. Takes up to seconds, and never rejects. */
+  async advance(finalised: FinalisedBlock): Promise<void> {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    try {
+      await this.#advance(finalised);
+    } catch (error) {
+      if (!this.#stop.signal.aborted) this.#options.log.warn({ error }, "no batch of attestation records was made");
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  close(): void {
+    this.#stop.abort(new Error("the validator stops"));
+    for (const { peers } of this.#committees?.witnesses ?? []) peers.close();
+  }
+
+  /** Returns a page of the records that this member has signed. */
+  pendingPage(from: number): Uint8Array {
+    return encodePendingPage(this.#options.pending.page(from));
+  }
+
+  /** Returns the content of a batch on the ledger. @throws SwarmkeepError `batch-unknown`, `batch-unread` */
+  async content(number: number): Promise<Uint8Array> {
+    const { signingStatus, files } = this.#options;
+    if (number > this.#head().number) {
+      // Members that lack the batch must not take it for deleted.
+      throw new SwarmkeepError(`this validator has not read batch ${number} of the attestation records yet`, {
+        kind: "refused",
+        code: "batch-unread",
+        advice: "Try again when the batch is final.",
+        details: { number },
+      });
+    }
+    const [batch] = signingStatus.projection.attestation.batchesAfter(BigInt(number) - 1n);
+    const found =
+      Number(batch?.number) === number ? await files.read(number, getBytes(batch?.root ?? "0x")) : undefined;
+    if (found !== undefined) return found;
+    throw new SwarmkeepError(`this validator does not have batch ${number} of the attestation records`, {
+      kind: "refused",
+      code: "batch-unknown",
+      advice: "Ask another member. Batches are deleted when their last record has expired.",
+      details: { number },
+    });
+  }
+
+  /** Returns the leaves of a batch, 32 bytes each and ascending: anybody can check whether a record is in it. @throws as `content` */
+  async leaves(number: number): Promise<Uint8Array> {
+    return Buffer.from(
+      decodeBatchContent(await this.content(number))
+        .map(leafOf)
+        .join(""),
+      "hex",
+    );
+  }
+
+  /**
+   * Signs another member's batch if this member can confirm all of its records. @returns an encoded `BatchAnswer`
+   * @throws SwarmkeepError `other-head`, and those of `SigningStatus.inOffice`; Refusal `malformed`
+   */
+  async sign(body: Uint8Array): Promise<Uint8Array> {
+    const { signingStatus, files, deadlines, pending } = this.#options;
+    const { signer, finalised } = signingStatus.inOffice();
+    const { payloads, ...batch } = decodeBatchProposal(body);
+    const head = this.#head();
+    const { table } = deadlines;
+    const isNext = batch.number === head.number + 1 && equalBytes(batch.previousHead, head.digest);
+    const isSettled = pending.logged >= head.number && equalBytes(table.root, head.deadlines);
+    if (!isNext || !isSettled || batch.policyBlock > finalised.number) {
+      throw new SwarmkeepError(
+        `batch ${batch.number} does not follow what this member has read: batch ${head.number}, and block ${finalised.number}`,
+        {
+          kind: "refused",
+          code: "other-head",
+          advice: "Try again when both members have read the same blocks.",
+          details: { number: batch.number, newest: head.number },
+        },
+      );
+    }
+    if (payloads.length === 0) throw malformed("batch.payloads", "is empty");
+    const leaves = payloads.map(leafOf);
+    expectAscending(leaves, "batch.payloads");
+    const unknown = await this.#unknown(leaves);
+    if (unknown.length > 0) return encodeBatchAnswer({ unknown });
+    const outdated = this.#outdated(payloads, batch.policyBlock, finalised.number);
+    if (outdated.length > 0) return encodeBatchAnswer({ unknown: outdated });
+    await files.write(batch.number, payloads);
+    if (signingStatus.inOffice().signer !== signer) throw notInOffice();
+    return encodeBatchAnswer({
+      part: signer.partial(headAfter(this.#separator, this.#entryOf(batch, payloads, table))),
+    });
+  }
+
+  async #advance(finalised: FinalisedBlock): Promise<void> {
+    const { signingStatus, pending } = this.#options;
+    const { projection, office } = signingStatus;
+    if (office === undefined || projection.genesis === undefined) return;
+    if (this.#committees === undefined) await this.#recall(finalised);
+    if (this.#committees?.office !== office) {
+      for (const { peers } of this.#committees?.witnesses ?? []) peers.close();
+      this.#committees = { office, witnesses: this.#options.witnesses(office) };
+    }
+    const interval = Math.floor(finalised.timestamp / Number(projection.genesis.parameters.headSeconds));
+    const isNew = interval !== this.#swept;
+    this.#swept = interval;
+    if (isNew) pending.assign((index) => tenantOf(projection, index));
+    try {
+      await this.#continueLog(finalised, interval);
+    } finally {
+      // Also while no batch can be made. Last, since it may have to wait for other members.
+      const times = { now: finalised.timestamp, oldestHead: this.#oldestHead(finalised.timestamp) };
+      if (isNew) await discardHopeless(pending, times, () => this.#reported());
+    }
+  }
+
+  async #continueLog(finalised: FinalisedBlock, interval: number): Promise<void> {
+    const isLarge = await this.#settle(finalised);
+    // After a restart, records wait for the next interval: another member may have its turn now.
+    this.#done ??= interval;
+    // More records may be waiting.
+    if (isLarge) this.#done = interval - 1;
+    const table = await this.#newestDeadlines(finalised);
+    if (table === undefined) return;
+    // First, since the next batch replaces the root of its proofs.
+    await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
+    if (interval === this.#done) return;
+    if (await this.#propose(finalised, interval, table)) this.#done = interval;
+  }
+
+  /** Returns the deadlines after the newest batch; undefined if they are not available yet. */
+  async #newestDeadlines(finalised: FinalisedBlock): Promise<DeadlineTable | undefined> {
+    const { signingStatus, deadlines, files, log } = this.#options;
+    const { projection } = signingStatus;
+    const { newest } = projection.attestation;
+    if (newest === undefined || equalBytes(deadlines.table.root, getBytes(newest.deadlines))) return deadlines.table;
+    const root = getBytes(newest.deadlines);
+    const stored = await files.read(Number(newest.number), getBytes(newest.root));
+    const payloads = (stored && contentWith(stored, getBytes(newest.root))) ?? [];
+    const next = deadlines.table.after(heartbeatsOf(projection, payloads, Number(newest.policyBlock)));
+    if (await deadlines.adopt(next, root)) return next;
+    const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
+    if (await deadlines.copy(root, projection.wordCountAt(finalised.number), peers, this.#stop.signal)) {
+      return deadlines.table;
+    }
+    log.debug({ number: Number(newest.number) }, "the deadlines after a batch are not available yet");
+    return undefined;
+  }
+
+  /**
+   * Removes the records of new batches from the pending ones, and stores the batches.
+   * @returns whether the newest one has a page of records or more
+   */
+  async #settle({ timestamp }: FinalisedBlock): Promise<boolean> {
+    const { signingStatus, pending, files, log } = this.#options;
+    let isLarge = false;
+    for (const batch of signingStatus.projection.attestation.batchesAfter(BigInt(pending.logged))) {
+      const number = Number(batch.number);
+      const payloads = await this.#contentOf(batch);
+      if (payloads === undefined) {
+        log.debug({ number }, "a batch of attestation records is not available yet");
+        return false;
+      }
+      isLarge = payloads.length >= PAGE_RECORDS;
+      if (payloads.length > 0) await files.write(number, payloads);
+      await files.settle(number, batch.root.slice(2), timestamp);
+      await pending.remove(number, payloads);
+      pending.recent.forget(number, this.#oldestHead(timestamp));
+    }
+    return isLarge;
+  }
+
+  /** Reads the leaves of recent batches from their files, after a start. */
+  async #recall({ timestamp }: FinalisedBlock): Promise<void> {
+    const { signingStatus, pending, files } = this.#options;
+    const settled = signingStatus.projection.attestation.batchesAfter(0n).filter((one) => one.number <= pending.logged);
+    for (const { number, root } of settled.toReversed()) {
+      const stored = await files.read(Number(number), getBytes(root));
+      const payloads = (stored && contentWith(stored, getBytes(root))) ?? [];
+      if (pending.recent.add(Number(number), payloads) < this.#oldestHead(timestamp)) return;
+    }
+  }
+
+  /** Returns the time of the oldest revocation head on which a request may still be based. */
+  #oldestHead(now: number): number {
+    const lifetime = this.#options.signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n;
+    return now - Number(lifetime) - CLOCK_SKEW_SECONDS;
+  }
+
+  /** Returns the payloads of a batch; none if its members deleted it, undefined if too few of them answer. */
+  async #contentOf({ number, root }: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
+    const own = await this.#options.files.read(Number(number), getBytes(root));
+    if (own !== undefined) return contentWith(own, getBytes(root));
+    let isGone = true;
+    for (const { peers, f } of this.#committees?.witnesses ?? []) {
+      let refusals = 0;
+      for (const seat of peers.seats) {
+        try {
+          const options = { signal: this.#stop.signal, maximumAnswerBytes: BATCH_BYTES };
+          const answer = await peers.get(seat, `${PATH.attestationBatch}/${number}`, options);
+          const found = contentWith(answer, getBytes(root));
+          if (found !== undefined) return found;
+        } catch (error) {
+          this.#stop.signal.throwIfAborted();
+          if (error instanceof SwarmkeepError && error.code === "batch-unknown") refusals++;
+        }
+      }
+      // More than f honest members stored the batch before they signed it.
+      isGone &&= refusals >= peers.seats.length - f;
+    }
+    return isGone ? [] : undefined;
+  }
+
+  /** @returns whether nothing is left to do in this interval */
+  async #propose(finalised: FinalisedBlock, interval: number, table: DeadlineTable): Promise<boolean> {
+    const { signingStatus, pending, office, source, address, bls, clock, log, files } = this.#options;
+    const { committee, signer } = signingStatus;
+    const parts = office();
+    if (committee === undefined || signer === undefined || parts === undefined) return true;
+    const turn = placeInTurn(signer.seat, interval, committee.quorum.n);
+    // The first one in turn also looks for records that only others know, such as those of the previous committee.
+    if (turn > 0 && pending.size === 0) return true;
+    const head = this.#head();
+    // Another batch became final while the deadlines were enforced.
+    if (pending.logged < head.number || !equalBytes(table.root, head.deadlines)) return false;
+    if (!this.#turns.hasCome(`${interval}/${head.number}`, turn, finalised.timestamp)) return false;
+    const [endpoint] = source.endpoints;
+    const newest = await AttestationLog__factory.connect(address, endpoint?.provider).head();
+    // Another member's batch is in a block that is not final yet.
+    if (Number(newest.number) > head.number) return true;
+    const chosen = recordsToPropose(signingStatus.projection, pending, await this.#reported());
+    if (chosen.length === 0) return true;
+    const batch = { number: head.number + 1, previousHead: head.digest, policyBlock: finalised.number };
+    const signed = await signBatch(batch, chosen, {
+      committee,
+      signer,
+      peers: parts.peers,
+      bls,
+      clock,
+      signal: this.#stop.signal,
+      messageOf: (payloads) => headAfter(this.#separator, this.#entryOf(batch, payloads, table)),
+      store: (payloads) => files.write(batch.number, payloads),
+    });
+    if (signed === undefined) {
+      log.info(
+        { number: batch.number, records: chosen.length },
+        "too few members signed a batch of attestation records",
+      );
+      return true;
+    }
+    await this.#send(this.#entryOf(batch, signed.payloads, table), signed.signature);
+    return true;
+  }
+
+  async #send(entry: LogEntry, signature: Uint8Array): Promise<void> {
+    const { sender, address, log } = this.#options;
+    const { number, previousHead, root, records, deadlines, policyBlock } = entry;
+    const action = "log attestation records";
+    const values = [number, previousHead, root, records, deadlines, policyBlock, signatureStruct(signature)];
+    const data = INTERFACES.attestations.encodeFunctionData("append", values);
+    const { transactionHash, gasUsed } = await sender.send({ to: address, data, action, signal: this.#stop.signal });
+    log.info({ action, number, records, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+  }
+
+  /** The newest batch that is final for this member. */
+  #head(): { readonly number: number; readonly digest: Uint8Array; readonly deadlines: Uint8Array } {
+    const {
+      number = 0n,
+      head = ZeroHash,
+      deadlines = ZeroHash,
+    } = this.#options.signingStatus.projection.attestation.newest ?? {};
+    return { number: Number(number), digest: getBytes(head), deadlines: getBytes(deadlines) };
+  }
+
+  /** Returns the statement for a batch that this member signs. @param table the deadlines before it */
+  #entryOf(batch: Omit<BatchProposal, "payloads">, payloads: readonly Uint8Array[], table: DeadlineTable): LogEntry {
+    const { signingStatus, deadlines } = this.#options;
+    const next = table.after(heartbeatsOf(signingStatus.projection, payloads, batch.policyBlock));
+    deadlines.signed(next);
+    return { ...batch, root: rootOf(payloads), records: payloads.length, deadlines: next.root };
+  }
+
+  /**
+   * Returns the positions of records that count differently at the batch's block than now. Prevents: a member that names an old
+   * block, so that a failure is logged without effect.
+   */
+  #outdated(payloads: readonly Uint8Array[], policyBlock: number, block: number): readonly number[] {
+    const { projection } = this.#options.signingStatus;
+    const termAt = (payload: Uint8Array, at: number): number | undefined => heartbeatOf(projection, payload, at)?.term;
+    return payloads.flatMap((one, position) => (termAt(one, policyBlock) === termAt(one, block) ? [] : [position]));
+  }
+
+  /** Returns the positions of records that neither this member nor more than f others have signed, or that are logged. */
+  async #unknown(leaves: readonly string[]): Promise<readonly number[]> {
+    const { pending } = this.#options;
+    const missing = (reported?: ReadonlyMap<string, unknown>): readonly number[] =>
+      leaves.flatMap((leaf, position) => {
+        const isSigned = pending.has(leaf) || reported?.has(leaf) === true;
+        return isSigned && !pending.recent.has(leaf) ? [] : [position];
+      });
+    const unsigned = missing();
+    return unsigned.length === 0 ? unsigned : missing((await this.#reported()).confirmed);
+  }
+
+  #reported(): Promise<Reports> {
+    const witnesses = this.#committees?.witnesses ?? [];
+    this.#collecting ??= collectReports(witnesses, this.#options.clock, this.#stop.signal).finally(() => {
+      this.#collecting = undefined;
+    });
+    return this.#collecting;
+  }
+}

@@ -1,0 +1,76 @@
+/** HTTP routes for the log of attestation records (docs/protocol.md, section 9). Only leaves and deadlines are public. */
+import { addressKey } from "../../base/net/addresses.js";
+import { expectToken } from "../../base/net/server-errors.js";
+import { TokenBuckets } from "../../base/net/token-buckets.js";
+import { PATH } from "../../committee/core/api.js";
+import { BATCH_BYTES, PENDING_PAGE_BYTES } from "../core/attestation-batches.js";
+import { seatOf } from "../../committee/node/office/committee.js";
+import { type CalledRoute, type Caller, expectMember, expectValidator } from "../../committee/node/network/caller.js";
+import { indexParameter } from "../../base/net/parameters.js";
+import type { SigningStatus } from "../../committee/node/signing-status.js";
+import type { DeadlineBook } from "./deadline-book.js";
+import type { LogKeeper } from "./log-keeper.js";
+
+/** Requests of each member to sign a batch, in pages of records: each batch is stored before it is signed. */
+const BATCHES = { perSecond: 0.2, burst: 32 } as const;
+/** Pages of deadlines for one address: those of two million devices at once. */
+const PAGES = { perSecond: 16, burst: 256 } as const;
+
+export function attestationLogRoutes(
+  { keeper, deadlines }: { readonly keeper: LogKeeper; readonly deadlines: DeadlineBook },
+  signingStatus: SigningStatus,
+): CalledRoute[] {
+  const batches = new TokenBuckets(BATCHES);
+  const pages = new TokenBuckets(PAGES);
+  const expectProposer = (caller: Caller): string => {
+    const { account } = expectValidator(caller);
+    expectMember(caller, signingStatus, seatOf(signingStatus.inOffice().committee.accounts, account) ?? 0);
+    return account;
+  };
+  return [
+    {
+      method: "GET",
+      path: `${PATH.attestationDeadlines}/:root`,
+      handle: ({ parameters: { root = "" }, query, peer }, caller) => {
+        if (caller.kind !== "validator")
+          expectToken(pages.take(addressKey(peer.address)), "for deadlines from this address");
+        return { body: deadlines.page(root, indexParameter(query.get("from") ?? "0")), maximumAge: 3_600 };
+      },
+    },
+    {
+      method: "GET",
+      path: PATH.attestationPending,
+      handle: ({ query }, caller) => {
+        expectValidator(caller);
+        return { body: keeper.pendingPage(indexParameter(query.get("from") ?? "0")) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.attestationBatch,
+      bodyBytes: BATCH_BYTES,
+      admit: (_, caller) => void expectProposer(caller),
+      handle: async ({ body }, caller) => {
+        const cost = Math.max(1, body.length / PENDING_PAGE_BYTES);
+        expectToken(batches.take(expectProposer(caller), cost), "for batches of attestation records");
+        return { body: await keeper.sign(body) };
+      },
+    },
+    {
+      method: "GET",
+      path: `${PATH.attestationLeaves}/:number`,
+      handle: async ({ parameters }) => ({
+        body: await keeper.leaves(indexParameter(parameters["number"])),
+        maximumAge: 3_600,
+      }),
+    },
+    {
+      method: "GET",
+      path: `${PATH.attestationBatch}/:number`,
+      handle: async ({ parameters }, caller) => {
+        expectValidator(caller);
+        return { body: await keeper.content(indexParameter(parameters["number"])) };
+      },
+    },
+  ];
+}

@@ -1,0 +1,238 @@
+/**
+ * Attestation records that this member has signed, until a batch on the ledger has them. On disk before the member's part of
+ * the signature is sent, so that a restart loses none. At a limit the new record is refused: a stored one may be complete.
+ */
+import { PAGE_RECORDS, type PendingPage } from "../core/attestation-batches.js";
+import { MAXIMUM_BATCH } from "../core/attestation-chain.js";
+import type { Journal } from "../../base/runtime/journal.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { type Tenant, TenantCounts, UNKNOWN_TENANT } from "./fair-order.js";
+import { LoggedLeaves } from "./logged-leaves.js";
+import { leafOf, summaryOf } from "./record-summary.js";
+
+interface Pending {
+  readonly payload: Uint8Array;
+  tenant: Tenant;
+  /** Place in the pages. Records that arrive or leave do not change it, so that a reader misses none. */
+  position: number;
+  /** Number of its newest entry in the journal; undefined until the first one is on disk. */
+  sequence: number | undefined;
+  /** Resolves once it is on disk. */
+  stored: Promise<unknown>;
+}
+
+/** First byte of an entry in the journal: a signed payload, or the number of the last batch with leaves of removed records. */
+const ENTRY = { signed: 0, removed: 1 } as const;
+const LEAF = 32;
+/** Leaves in one entry, which has at most 1 MiB. */
+const LEAVES_OF_ENTRY = 16_384;
+/** Pending records of one device. */
+export const MAXIMUM_OF_DEVICE = 32;
+/** Pending records that fleets share: a batch that is not final yet, the next one, and one in reserve. */
+export const PENDING_ROOM = 3 * MAXIMUM_BATCH;
+/** A position is the fleet's count when the record arrived, then the number of its arrival. It has at most 15 digits. */
+const POSITION = { counts: 2 ** 17, arrivals: 2 ** 32 } as const;
+
+export class PendingRecords {
+  /** Records that are not pending again. */
+  readonly recent = new LoggedLeaves();
+  readonly #journal: Journal;
+  readonly #room: number;
+  /** By leaf in hexadecimal, the oldest first. */
+  readonly #records = new Map<string, Pending>();
+  /** Leaves by device, the oldest first. */
+  readonly #ofDevice = new Map<number, readonly string[]>();
+  readonly #counts = new TenantCounts();
+  #tenantOf: (index: number) => Tenant = () => UNKNOWN_TENANT;
+  #arrivals = 0;
+  /** Number of the last batch whose records were removed here. */
+  #logged = 0;
+
+  private constructor(journal: Journal, room: number) {
+    this.#journal = journal;
+    this.#room = room;
+  }
+
+  /** @param room records that fleets share */
+  static async open(journal: Journal, room = PENDING_ROOM): Promise<PendingRecords> {
+    const pending = new PendingRecords(journal, room);
+    for await (const { sequence, payload: entry } of journal.replay()) {
+      // A copy, so that it does not keep the whole segment in memory.
+      const content = Uint8Array.from(entry.subarray(1));
+      if (entry[0] === ENTRY.signed) pending.#restore(content, sequence);
+      else {
+        const removed = Buffer.from(content);
+        pending.#logged = Number(removed.readBigUInt64BE());
+        for (let at = 8; at < removed.length; at += LEAF) pending.#forget(removed.toString("hex", at, at + LEAF));
+      }
+    }
+    return pending;
+  }
+
+  /** Number of the last batch whose records are removed here. */
+  get logged(): number {
+    return this.#logged;
+  }
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  has(leaf: string): boolean {
+    return this.#records.has(leaf);
+  }
+
+  /** Payloads on disk, the oldest first. */
+  payloads(): Uint8Array[] {
+    return this.#onDisk().map(({ payload }) => payload);
+  }
+
+  /** Assigns records to the fleets of their devices, which are unknown until the ledger has been read. */
+  assign(tenantOf: (index: number) => Tenant): void {
+    this.#tenantOf = tenantOf;
+    for (const record of this.#records.values()) {
+      const tenant = tenantOf(summaryOf(record.payload).index);
+      if (tenant.fleetId === record.tenant.fleetId) continue;
+      this.#counts.change(record.tenant, -1);
+      Object.assign(record, this.#placed(tenant));
+    }
+  }
+
+  /** Returns the records on disk from a position on. Fleets take turns, so that a reader who stops early has records of each. */
+  page(from: number): PendingPage {
+    const rest = this.#onDisk().filter(({ position }) => position >= from);
+    rest.sort((a, b) => a.position - b.position);
+    const payloads = rest.slice(0, PAGE_RECORDS).map(({ payload }) => payload);
+    return { payloads, next: rest[PAGE_RECORDS]?.position ?? null };
+  }
+
+  /**
+   * Stores a record that this member is about to sign, unless a recent batch has it. Resolves once it is on disk.
+   * @throws SwarmkeepError `records-waiting` if its device or fleet has too many; those of the journal
+   */
+  async add(payload: Uint8Array): Promise<void> {
+    const leaf = leafOf(payload);
+    if (this.recent.has(leaf)) return;
+    const known = this.#records.get(leaf);
+    if (known !== undefined) return void (await known.stored);
+    this.#expectRoom(summaryOf(payload).index);
+    const record = this.#remember(payload);
+    record.stored = this.#store(record);
+    try {
+      await record.stored;
+    } catch (error) {
+      // It was not signed, since it is not on disk.
+      this.#forget(leaf);
+      throw error;
+    }
+  }
+
+  /** Removes the records of a batch that is final on the ledger. */
+  async remove(number: number, payloads: readonly Uint8Array[]): Promise<void> {
+    this.recent.add(number, payloads);
+    await this.#remove(
+      [...this.#records.keys()].filter((leaf) => this.recent.has(leaf)),
+      number,
+    );
+  }
+
+  /** Removes records that no batch will have. */
+  async discard(payloads: readonly Uint8Array[]): Promise<void> {
+    if (payloads.length > 0) await this.#remove(payloads.map(leafOf), this.#logged);
+  }
+
+  async #remove(leaves: readonly string[], number: number): Promise<void> {
+    let sequence: number;
+    let rest = leaves;
+    do {
+      const part = rest.slice(0, LEAVES_OF_ENTRY);
+      rest = rest.slice(LEAVES_OF_ENTRY);
+      // A batch counts as removed with its last entry.
+      const logged = rest.length === 0 ? number : this.#logged;
+      const entry = Buffer.alloc(9 + LEAF * part.length);
+      entry.writeUInt8(ENTRY.removed);
+      entry.writeBigUInt64BE(BigInt(logged), 1);
+      entry.write(part.join(""), 9, "hex");
+      sequence = await this.#journal.append(entry);
+      this.#logged = logged;
+      for (const leaf of part) this.#forget(leaf);
+    } while (rest.length > 0);
+    await this.#compact(sequence);
+  }
+
+  /**
+   * Deletes segments without a pending record. Records that wait for long are written again, since one of them would keep all
+   * later segments.
+   * @param newest number of the entry that has the last batch's number
+   */
+  async #compact(newest: number): Promise<void> {
+    const oldest = newest - 2 * Math.max(this.#room, this.#records.size);
+    const old = this.#onDisk().filter(({ sequence = Infinity }) => sequence < oldest);
+    await Promise.all(old.map((record) => this.#store(record)));
+    // Records that are not on disk yet follow entry `newest`.
+    let first = newest;
+    for (const { sequence = Infinity } of this.#records.values()) first = Math.min(first, sequence);
+    await this.#journal.prune(first);
+  }
+
+  #onDisk(): Pending[] {
+    return [...this.#records.values()].filter(({ sequence }) => sequence !== undefined);
+  }
+
+  async #store(record: Pending): Promise<void> {
+    record.sequence = await this.#journal.append(Buffer.concat([Uint8Array.of(ENTRY.signed), record.payload]));
+  }
+
+  #expectRoom(index: number): void {
+    if ((this.#ofDevice.get(index)?.length ?? 0) >= MAXIMUM_OF_DEVICE) {
+      throw recordsWaiting(`device ${index} has ${MAXIMUM_OF_DEVICE} attestation records`, index);
+    }
+    const tenant = this.#tenantOf(index);
+    if (this.#records.size < this.#room || this.#counts.hasRoom(tenant, this.#room)) return;
+    throw recordsWaiting(`fleet ${tenant.fleetId} has its whole share of ${this.#room} attestation records`, index);
+  }
+
+  #restore(payload: Uint8Array, sequence: number): void {
+    const known = this.#records.get(leafOf(payload));
+    if (known === undefined) {
+      // Journals of release 566d5392 have any number of records of a device, of which it kept the newest ones.
+      const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
+      if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#forget(ofDevice[0] as string);
+    }
+    (known ?? this.#remember(payload)).sequence = sequence;
+  }
+
+  #remember(payload: Uint8Array): Pending {
+    const { index } = summaryOf(payload);
+    const record = { payload, ...this.#placed(this.#tenantOf(index)), sequence: undefined, stored: Promise.resolve() };
+    this.#ofDevice.set(index, [...(this.#ofDevice.get(index) ?? []), leafOf(payload)]);
+    this.#records.set(leafOf(payload), record);
+    return record;
+  }
+
+  /** Counts a record for a tenant. */
+  #placed(tenant: Tenant): Pick<Pending, "tenant" | "position"> {
+    const count = Math.min(this.#counts.change(tenant, 1), POSITION.counts);
+    return { tenant, position: count * POSITION.arrivals + (this.#arrivals++ % POSITION.arrivals) };
+  }
+
+  #forget(leaf: string): void {
+    const record = this.#records.get(leaf);
+    if (record === undefined) return;
+    this.#records.delete(leaf);
+    this.#counts.change(record.tenant, -1);
+    const { index } = summaryOf(record.payload);
+    const others = (this.#ofDevice.get(index) ?? []).filter((one) => one !== leaf);
+    if (others.length > 0) this.#ofDevice.set(index, others);
+    else this.#ofDevice.delete(index);
+  }
+}
+
+function recordsWaiting(message: string, index: number): SwarmkeepError {
+  return new SwarmkeepError(`${message} that wait for the log`, {
+    kind: "network",
+    code: "records-waiting",
+    advice: "Attest again when the next batch of records is final, and less often from then on.",
+    details: { index },
+  });
+}

@@ -1,0 +1,114 @@
+/**
+ * Checks that the other members judge evidence correctly, for their reputation (docs/protocol.md, section 22.9). Machines collect
+ * partial signatures themselves, so a member sees others' verdicts only by asking for them.
+ */
+import { randomInt } from "node:crypto";
+
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { type Appraisal, recordPayload } from "../evidence/appraisal.js";
+import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { expectToken } from "../../base/net/server-errors.js";
+import { TokenBuckets } from "../../base/net/token-buckets.js";
+import { PATH } from "../../committee/core/api.js";
+import { type VerdictCheck, decodeVerdictCheck, encodeVerdictCheck } from "../core/verdict-check.js";
+import type { Logger } from "../../base/runtime/log.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { seatOf } from "../../committee/node/office/committee.js";
+import type { InOfficeParts } from "../../committee/node/office/office.js";
+import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
+import { type CalledRoute, expectMember, expectValidator } from "../../committee/node/network/caller.js";
+
+/** Requests of each member: two for each check. */
+const CHECKS = { perSecond: 2, burst: 8 } as const;
+
+/** Returns the SHA-256 of the record's payload, or zeros if the evidence is refused. */
+function verdictOn(appraisal: Appraisal): Uint8Array {
+  try {
+    return sha256(recordPayload(appraisal));
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return new Uint8Array(32);
+    throw error;
+  }
+}
+
+/** Answers other members' checks. Nothing is signed or stored. */
+export function verdictCheckRoute({
+  context,
+  signingStatus,
+  checks,
+}: Pick<IssuingOptions, "context" | "signingStatus" | "checks">): CalledRoute {
+  const quota = new TokenBuckets(CHECKS);
+  return {
+    method: "POST",
+    path: PATH.verdictCheck,
+    bodyBytes: MAXIMUM_ATTESTATION_LENGTH,
+    handle({ body }, caller) {
+      const { account } = expectValidator(caller);
+      const { accounts, generation, keys } = signingStatus.inOffice().committee;
+      expectMember(caller, signingStatus, seatOf(accounts, account) ?? 0);
+      expectToken(quota.take(account), "to compare verdicts");
+      const trust = { externalAad: context.separators.anchor, generation, groupKey: keys.bls, bls: checks.bls };
+      return { body: verdictOn({ ...decodeVerdictCheck(body), trust }) };
+    },
+  };
+}
+
+export interface VerdictChecksOptions {
+  /** Parts in office, if this member is. */
+  readonly office: () => Pick<InOfficeParts, "peers" | "participation"> | undefined;
+  /** Minimum seconds between two checks. */
+  readonly everySeconds: () => number;
+  readonly nowSeconds: () => number;
+  readonly log: Logger;
+}
+
+export class VerdictChecks {
+  readonly #options: VerdictChecksOptions;
+  #last = -Infinity;
+
+  constructor(options: VerdictChecksOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Has the others judge what this member has judged, unless the last check is recent. They also get a copy with one bit changed, at
+   * a random place in the order: a member that skips signatures gives a verdict on it. Never rejects.
+   */
+  async check(appraisal: Appraisal & VerdictCheck): Promise<void> {
+    const { office, everySeconds, nowSeconds, log } = this.#options;
+    const parts = office();
+    if (parts === undefined || nowSeconds() < this.#last + everySeconds()) return;
+    this.#last = nowSeconds();
+    try {
+      const both = [appraisal, { ...appraisal, evidence: withBitChanged(appraisal.evidence) }];
+      const questions = (randomInt(2) === 0 ? both : both.toReversed()).map((one) => ({
+        body: encodeVerdictCheck(one),
+        verdict: verdictOn(one),
+      }));
+      await Promise.all(parts.peers.seats.map((seat) => this.#ask(parts, seat, questions)));
+    } catch (error) {
+      log.warn({ error }, "the verdicts of the other members were not checked");
+    }
+  }
+
+  async #ask(
+    { peers, participation }: Pick<InOfficeParts, "peers" | "participation">,
+    seat: number,
+    questions: readonly { readonly body: Uint8Array; readonly verdict: Uint8Array }[],
+  ): Promise<void> {
+    for (const { body, verdict } of questions) {
+      const answer = await peers.post(seat, PATH.verdictCheck, body).catch(() => undefined);
+      if (answer !== undefined && equalBytes(answer, verdict)) continue;
+      if (answer !== undefined) this.#options.log.warn({ seat }, "a member has another verdict on the same evidence");
+      return participation.count("verdict", seat, false);
+    }
+    participation.count("verdict", seat, true);
+  }
+}
+
+function withBitChanged(evidence: Uint8Array): Uint8Array {
+  const at = randomInt(evidence.length);
+  return evidence.map((byte, i) => (i === at ? byte ^ (1 << randomInt(8)) : byte));
+}

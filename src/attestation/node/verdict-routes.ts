@@ -1,0 +1,60 @@
+/** Routes on which a validator judges evidence (docs/protocol.md, section 22). */
+import { getBytes } from "ethers";
+
+import { MAXIMUM_ACTIVATION_REQUEST } from "../evidence/tpm/activation.js";
+import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
+import { addressKey } from "../../base/net/addresses.js";
+import { expectToken } from "../../base/net/server-errors.js";
+import { TokenBuckets } from "../../base/net/token-buckets.js";
+import { PATH, encodePartialAnswer } from "../../committee/core/api.js";
+import { refused } from "../../base/statements/errors.js";
+import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
+import type { CalledRoute } from "../../committee/node/network/caller.js";
+import { ACTIVATION_QUOTA, tpmActivation } from "./activating.js";
+import { ATTESTATION_QUOTA, coSignAttestation } from "./attesting.js";
+import type { PendingRecords } from "./pending-records.js";
+import { type VerdictChecks, verdictCheckRoute } from "./verdict-checks.js";
+
+export interface VerdictRouteOptions {
+  readonly issuing: IssuingOptions;
+  readonly verdictChecks: VerdictChecks;
+  /** Undefined if the mesh has no log of attestation records. */
+  readonly pending: PendingRecords | undefined;
+}
+
+export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteOptions): CalledRoute[] {
+  const { signingStatus } = issuing;
+  const attesting = { ...issuing, pending, quota: new TokenBuckets(ATTESTATION_QUOTA), verdictChecks };
+  const activations = new TokenBuckets(ACTIVATION_QUOTA);
+  const activate = tpmActivation(issuing);
+  return [
+    {
+      method: "POST",
+      path: PATH.attestation,
+      bodyBytes: MAXIMUM_ATTESTATION_LENGTH,
+      handle: async ({ body, peer }) => ({
+        body: encodePartialAnswer(await coSignAttestation(attesting, body, peer.channelBinding)),
+      }),
+    },
+    verdictCheckRoute(issuing),
+    {
+      method: "GET",
+      path: `${PATH.appraisalPolicy}/:digest`,
+      handle({ parameters: { digest = "" } }) {
+        const found = signingStatus.projection.attestation.policyWith(`0x${digest.toLowerCase()}`);
+        if (found !== undefined) return { body: getBytes(found.policy), maximumAge: 60 };
+        const advice = "Request a certificate: the answer names the current policy.";
+        throw refused("unknown-policy", "no fleet has this appraisal policy now", advice);
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.tpmActivation,
+      bodyBytes: MAXIMUM_ACTIVATION_REQUEST,
+      handle: ({ body, peer }) => {
+        expectToken(activations.take(addressKey(peer.address)), "to activate a TPM's key from this address");
+        return { body: activate(body) };
+      },
+    },
+  ];
+}

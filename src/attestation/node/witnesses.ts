@@ -1,0 +1,134 @@
+/**
+ * Records that other members have signed. A record that more than f members of a committee report was judged by an honest one, so
+ * that this member can sign batches with it although the machine did not ask this member.
+ */
+import { ZeroAddress } from "ethers";
+
+import type { Office, Projection } from "../../base/ledger/projection.js";
+import { PATH } from "../../committee/core/api.js";
+import { PENDING_PAGE_BYTES, decodePendingPage } from "../core/attestation-batches.js";
+import type { Clock } from "../../base/runtime/clock.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import { seatOf } from "../../committee/node/office/committee.js";
+import { type MemberChannel, type Peers, registeredPeers } from "../../committee/node/network/peers.js";
+import { pollMembers } from "../../committee/node/network/polling.js";
+import { leafOf } from "./record-summary.js";
+
+/** Milliseconds that remaining members have to answer once n - f have, and until fewer are enough. */
+const TIMES = { graceMilliseconds: 500, patienceMilliseconds: 3_000 } as const;
+/** Number of pages that are read from one member: those of its room for pending records, and more for fleets above their share. */
+const MAXIMUM_PAGES = 64;
+/** Milliseconds after which no further page is requested. */
+const READING_MILLISECONDS = 15_000;
+
+/** The other members of one committee. */
+export interface Witnesses {
+  readonly peers: Peers;
+  /** Members of the committee that may be faulty. */
+  readonly f: number;
+}
+
+/** Connects to the committee in office and to the previous one, whose last records may be in no batch yet. */
+export function witnessesOf(projection: Projection, office: Office, account: string, channel: MemberChannel) {
+  const before = projection.takeoverOf(office)?.before;
+  return [office, ...(before === undefined ? [] : [before])].map(({ committee }): Witnesses => {
+    const seats = committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const]));
+    const accounts = new Map(seats);
+    const peers = registeredPeers(projection, accounts, seatOf(accounts, account), channel);
+    return { peers, f: quorumOf(committee.length).f };
+  });
+}
+
+/** Reports of the other members of one committee. */
+interface Tally {
+  readonly f: number;
+  /** Number of members that report a leaf. */
+  readonly counts: ReadonlyMap<string, number>;
+  /** Number of members whose records were not read to the end. */
+  readonly unread: number;
+}
+
+/** The pending records of the other members. */
+export class Reports {
+  /** Payloads by leaf that more than f other members of one committee report. */
+  readonly confirmed: ReadonlyMap<string, Uint8Array>;
+  readonly #tallies: readonly Tally[];
+
+  /** @param tallies that of the committee in office first */
+  constructor(confirmed: ReadonlyMap<string, Uint8Array>, tallies: readonly Tally[]) {
+    this.confirmed = confirmed;
+    this.#tallies = tallies;
+  }
+
+  /** Whether a record that this member has signed has more than f signers with it, so that the others can confirm it. */
+  isSeconded(leaf: string): boolean {
+    return this.#tallies.some(({ f, counts }) => (counts.get(leaf) ?? 0) >= f);
+  }
+
+  /**
+   * Whether a record that this member has signed has at most f signers, even if all members that did not answer have it. A complete
+   * record has more than f honest ones.
+   * @param isOverdue disregards members that did not answer, if at most f of them are in office
+   */
+  isRefuted(leaf: string, isOverdue: boolean): boolean {
+    const [inOffice] = this.#tallies;
+    if (inOffice === undefined) return false;
+    const waitsForAll = !isOverdue || inOffice.unread > inOffice.f;
+    return this.#tallies.every(({ f, counts, unread }) => (counts.get(leaf) ?? 0) + (waitsForAll ? unread : 0) < f);
+  }
+}
+
+/** Counts the pending records of a committee's members, and adds those that more than f of them report to `confirmed`. */
+async function tallyOf(
+  { peers, f }: Witnesses,
+  confirmed: Map<string, Uint8Array>,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Tally> {
+  const counts = new Map<string, number>();
+  const readers = new Map(peers.seats.map((seat) => [seat, { seen: new Set<string>(), from: 0, pages: 0 }]));
+  const end = clock.now() + READING_MILLISECONDS;
+  let pages = 0;
+  const read = async (seat: number, stop: AbortSignal): Promise<number | undefined> => {
+    const reader = readers.get(seat);
+    if (reader === undefined) return seat;
+    for (; reader.pages < MAXIMUM_PAGES; reader.pages++) {
+      const path = `${PATH.attestationPending}?from=${reader.from}`;
+      const page = decodePendingPage(
+        await peers.get(seat, path, { signal: stop, maximumAnswerBytes: PENDING_PAGE_BYTES }),
+      );
+      pages++;
+      for (const payload of page.payloads) {
+        const leaf = leafOf(payload);
+        if (reader.seen.has(leaf)) continue;
+        reader.seen.add(leaf);
+        const count = (counts.get(leaf) ?? 0) + 1;
+        counts.set(leaf, count);
+        if (count === f + 1) confirmed.set(leaf, payload);
+      }
+      if (page.next === null) return seat;
+      reader.from = page.next;
+    }
+    return undefined;
+  };
+  // Long lists take several rounds, which go on while any member returns pages.
+  for (let needed = Math.max(0, peers.seats.length - f); ;) {
+    const before = pages;
+    const ended = await pollMembers({ seats: [...readers.keys()], ask: read, needed, ...TIMES, clock, signal });
+    for (const seat of ended) if (seat !== undefined) readers.delete(seat);
+    needed = [...readers.values()].filter((reader) => reader.pages > 0).length;
+    if (needed === 0 || pages === before || clock.now() >= end) break;
+  }
+  return { f, counts, unread: readers.size };
+}
+
+/** Requests the pending records of the other members. @throws the signal's reason */
+export async function collectReports(
+  committees: readonly Witnesses[],
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Reports> {
+  const confirmed = new Map<string, Uint8Array>();
+  const tallies = await Promise.all(committees.map((witnesses) => tallyOf(witnesses, confirmed, clock, signal)));
+  return new Reports(confirmed, tallies);
+}

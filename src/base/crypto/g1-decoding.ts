@@ -1,0 +1,57 @@
+/**
+ * Encoding and decoding of G1 points from untrusted bytes: on the curve, and in the subgroup. In JavaScript the
+ * subgroup check takes most of the time, so programs on Node pass in a native decoder, some twenty times faster and
+ * with the same results (`src/base/runtime/blst.ts`).
+ */
+import { bls12_381 } from "@noble/curves/bls12-381.js";
+
+import { bytesToNumberBE, concatBytes, toBytes } from "./bytes.js";
+
+const { Point } = bls12_381.G1;
+export type G1Point = InstanceType<typeof Point>;
+
+/**
+ * Decodes a point from its coordinates or its compressed form (48 bytes) to coordinates x|y, 96 bytes. Throws any error
+ * if it is infinity or outside the subgroup.
+ */
+export type NativeG1 = (encoded: Uint8Array) => Uint8Array;
+
+let native: NativeG1 | undefined;
+
+/** Sets the native decoder; `undefined` restores the JavaScript version. */
+export function useNativeG1(decode: NativeG1 | undefined): void {
+  native = decode;
+}
+
+function affine(coordinates: Uint8Array): G1Point {
+  const [x, y] = [bytesToNumberBE(coordinates.subarray(0, 48)), bytesToNumberBE(coordinates.subarray(48))];
+  return Point.fromAffine({ x, y });
+}
+
+/** Decodes 48 bytes (ZCash); infinity has a single valid encoding. @throws Error */
+export function compressedG1(bytes: Uint8Array): G1Point {
+  // The flag of infinity; invalid encodings may have it too.
+  const isFinite = ((bytes[0] ?? 0) & 0x40) === 0;
+  return native !== undefined && isFinite ? affine(native(bytes)) : Point.fromBytes(bytes);
+}
+
+const HALF_PRIME = (bls12_381.fields.Fp.ORDER - 1n) / 2n;
+
+/**
+ * Encodes to 48 bytes (ZCash). The library's own encoder repeats the subgroup check, which takes twenty times as long.
+ */
+export function encodeG1(point: G1Point): Uint8Array {
+  if (point.is0()) return point.toBytes();
+  const { x, y } = point.toAffine();
+  const bytes = toBytes(x, 48);
+  bytes[0] = (bytes[0] as number) | (y > HALF_PRIME ? 0xa0 : 0x80);
+  return bytes;
+}
+
+/** Creates a point from coordinates that are below the field's prime and not both zero. @throws Error */
+export function affineG1(x: bigint, y: bigint): G1Point {
+  if (native !== undefined) native(concatBytes(toBytes(x, 48), toBytes(y, 48)));
+  const point = Point.fromAffine({ x, y });
+  if (native === undefined) point.assertValidity();
+  return point;
+}

@@ -1,0 +1,161 @@
+/**
+ * Checks whether TLS software accepts a mesh under an external root certificate. Its validity, purposes and name
+ * constraints apply to everything below it (RFC 5280, section 6.1), but Swarmkeep's own verifiers check only keys and
+ * signatures, so they would not detect a problem.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { CLOCK_SKEW_SECONDS } from "../../statements/cose.js";
+import { when } from "../../statements/time.js";
+import { NAME_SUFFIX } from "../../statements/x509.js";
+import { DER, DerReader, readSequence } from "../der.js";
+import { Refusal } from "../refusal.js";
+import type { X509Certificate } from "./x509.js";
+import { CLIENT_AUTH, EXTENDED_KEY_USAGE, SERVER_AUTH } from "./x509-extensions.js";
+import { isWithin } from "./x509-names.js";
+
+/** Hosts of endpoints. */
+export interface MemberHosts {
+  /** DNS names, lower case. */
+  readonly dns: readonly string[];
+  /** 4 or 16 bytes each. */
+  readonly ip: readonly Uint8Array[];
+}
+
+/** GeneralName tags of the names in a mesh's certificates. */
+const KIND = { dns: 0x82, directory: 0xa4, uri: 0x86, ip: 0x87 } as const;
+
+interface Subtree {
+  readonly tag: number;
+  readonly base: Uint8Array;
+}
+
+interface Constraints {
+  readonly permitted: readonly Subtree[];
+  readonly excluded: readonly Subtree[];
+}
+
+/** @param which 0 for permitted names, 1 for excluded ones; empty if there are none */
+function readSubtrees(lists: DerReader, which: number): Subtree[] {
+  const found: Subtree[] = [];
+  if (!lists.has(DER.context(which))) return found;
+  const list = lists.enter(DER.context(which), "subtrees");
+  while (!list.done) {
+    const subtree = list.enter(DER.sequence, "subtree");
+    const name = subtree.any();
+    const tag = name[0] as number;
+    found.push({ tag, base: new DerReader(name, "root.nameConstraints").content(tag) });
+    // Minimum and maximum: RFC 5280 does not use them, and OpenSSL refuses all names if they are present.
+    subtree.end();
+  }
+  return found;
+}
+
+/** @throws Refusal `malformed` */
+function readConstraints(value: Uint8Array | undefined): Constraints {
+  if (value === undefined) return { permitted: [], excluded: [] };
+  const lists = readSequence(value, "root.nameConstraints", "lists");
+  const [permitted, excluded] = [readSubtrees(lists, 0), readSubtrees(lists, 1)];
+  lists.end();
+  return { permitted, excluded };
+}
+
+const textOf = (base: Uint8Array): string => String.fromCharCode(...base).toLowerCase();
+
+/**
+ * Whether `name` and everything below it is within the base of a DNS constraint; some software writes a dot before the
+ * base.
+ */
+function isWithinBase(name: string, base: Uint8Array): boolean {
+  const domain = textOf(base).replace(/^\./, "");
+  return domain === "" || isWithin(name, domain);
+}
+
+/** Whether an address is in a range, given as an address and a mask of the same length. */
+function isInRange(address: Uint8Array, range: Uint8Array): boolean {
+  const mask = range.subarray(address.length);
+  return (
+    mask.length === address.length && address.every((byte, i) => ((byte ^ (range[i] ?? 0)) & (mask[i] ?? 0)) === 0)
+  );
+}
+
+/**
+ * The members' hosts that a root permits in certificates.
+ * @example
+ * ```ts
+ * hostsPermittedBy(verifyRootCertificate(root, checks.device), { dns: ["a.example"], ip: [] }).dns; // => ["a.example"]
+ * ```
+ */
+export function hostsPermittedBy({ nameConstraints }: X509Certificate, hosts: MemberHosts): MemberHosts {
+  const { permitted, excluded } = readConstraints(nameConstraints);
+  const allows = (tag: number, matches: (base: Uint8Array) => boolean): boolean => {
+    const own = permitted.filter((subtree) => subtree.tag === tag);
+    const isPermitted = own.length === 0 || own.some(({ base }) => matches(base));
+    return isPermitted && !excluded.some((subtree) => subtree.tag === tag && matches(subtree.base));
+  };
+  return {
+    dns: hosts.dns.filter((name) => allows(KIND.dns, (base) => isWithinBase(name, base))),
+    ip: hosts.ip.filter((address) => allows(KIND.ip, (range) => isInRange(address, range))),
+  };
+}
+
+/** The mesh's own domain is not known before the deployment, so all of `swarm.internal` has to be permitted. */
+function namesProblem(constraints: Constraints): string | undefined {
+  const covers: Readonly<Record<number, (base: Uint8Array) => boolean>> = {
+    [KIND.dns]: (base) => isWithinBase(NAME_SUFFIX, base),
+    // Without a leading dot, a URI constraint is a single host.
+    [KIND.uri]: (base) => base[0] === 0x2e && isWithinBase(NAME_SUFFIX, base),
+    [KIND.directory]: (base) => new DerReader(base, "root.nameConstraints").content(DER.sequence).length === 0,
+  };
+  const touches = ({ tag, base }: Subtree): boolean =>
+    covers[tag]?.(base) === true ||
+    ((tag === KIND.dns || tag === KIND.uri) && isWithin(textOf(base).replace(/^\./, ""), NAME_SUFFIX));
+  for (const [tag, isCovered] of Object.entries(covers)) {
+    const own = constraints.permitted.filter((subtree) => subtree.tag === Number(tag));
+    if (own.length > 0 && !own.some(({ base }) => isCovered(base))) {
+      const found = Number(tag) === KIND.directory ? "subjects" : own.map(({ base }) => textOf(base)).join(", ");
+      return `its name constraints permit only ${found}, but a mesh needs ${NAME_SUFFIX}`;
+    }
+  }
+  return constraints.excluded.some(touches) ? `its name constraints exclude names of ${NAME_SUFFIX}` : undefined;
+}
+
+/**
+ * Both purposes have to be listed in every authority above a certificate: OpenSSL does not accept `anyExtendedKeyUsage`
+ * instead.
+ */
+function purposesProblem({ extensions }: X509Certificate): string | undefined {
+  const value = extensions.get(bytesToHex(EXTENDED_KEY_USAGE));
+  if (value === undefined) return undefined;
+  const list = readSequence(value, "root.extendedKeyUsage", "purposes");
+  const found = new Set<string>();
+  while (!list.done) found.add(bytesToHex(list.whole(DER.oid)));
+  const hasBoth = [SERVER_AUTH, CLIENT_AUTH].every((purpose) => found.has(bytesToHex(purpose)));
+  return hasBoth
+    ? undefined
+    : "its extended key usage lacks serverAuth or clientAuth, which devices and validators need";
+}
+
+function timeProblem({ notBefore, notAfter }: X509Certificate, now: number): string | undefined {
+  if (now > notAfter) return `it expired at ${when(notAfter)}`;
+  return now + CLOCK_SKEW_SECONDS < notBefore ? `it is not valid before ${when(notBefore)}` : undefined;
+}
+
+/**
+ * Checks whether TLS software accepts a mesh under this root, after `verifyRootCertificate`.
+ * @param now seconds since 1970
+ * @throws Refusal `wrong-kind` with the problem; `malformed`
+ * @example
+ * ```ts
+ * expectUsableRoot(verifyRootCertificate(root, checks.device), now); // => undefined
+ * ```
+ */
+export function expectUsableRoot(root: X509Certificate, now: number): void {
+  const problem =
+    timeProblem(root, now) ?? purposesProblem(root) ?? namesProblem(readConstraints(root.nameConstraints));
+  if (problem === undefined) return;
+  throw new Refusal("wrong-kind", problem, {
+    field: "root",
+    advice: "Ask the root CA for a certificate without this restriction.",
+  });
+}

@@ -1,0 +1,485 @@
+/**
+ * The state of a mesh, computed from its events alone: the same events in the same order give the same state, in
+ * whatever batches they arrive. So it can be rebuilt from logs at any time, and all members see the same state at the
+ * same block. The history of a mesh that moved to other contracts is continuous (mesh-history.ts): the genesis of new
+ * contracts begins with the records that were copied to them. State that members sign about can be read as of any
+ * block; informative state only as of the latest.
+ */
+import { AbiCoder, dataSlice, keccak256, toBeHex } from "ethers";
+
+import type { WeightInputs } from "../statements/weight.js";
+import { deviceOfOperator } from "../statements/device-operator.js";
+import { AttestationProjection } from "./attestation-projection.js";
+import { RevocationBitmap } from "./bitmap.js";
+import { INTERFACES } from "./contracts.js";
+import type { LedgerEvent, LedgerEventNamed, Plain } from "./events.js";
+import { History } from "./history.js";
+import { MeasurementProjection } from "./measurement-projection.js";
+import { RewardProjection } from "./reward-projection.js";
+import { RotationProjection } from "./rotation-projection.js";
+import { ShardBook } from "./shard-book.js";
+
+export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
+export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
+export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
+export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
+export type Office = LedgerEventNamed<"OfficeTaken">["args"];
+export type CeremonyEvent = Extract<LedgerEvent, { contract: "ceremony"; args: { ceremony: bigint } }>;
+
+export interface GenesisFacts {
+  readonly meshId: string;
+  readonly parameters: Parameters;
+  /** Its timestamp is `start`, the zero of all ticks. */
+  readonly blockNumber: number;
+}
+
+export interface Takeover {
+  readonly office: Office;
+  readonly before: Office | undefined;
+  readonly blockNumber: number;
+  readonly probationHead: bigint | undefined;
+}
+
+export type MemberState = "admitted" | "active" | "exiting" | "exited";
+
+/** A candidate. Immutable: each event creates a new object. */
+export interface Member {
+  readonly account: string;
+  readonly operator: string;
+  readonly state: MemberState;
+  /** Missing until it registers. */
+  readonly contact: Contact | undefined;
+  /** Wei. */
+  readonly stake: bigint;
+  /** Seconds since 1970 from which the stake can be withdrawn; 0 before exit. */
+  readonly withdrawable: bigint;
+  /** Seconds since 1970 from which it may leave jail; 0 if it is not jailed. */
+  readonly jailedUntil: bigint;
+}
+
+/** Contact data of a member, as in the committee list. */
+export interface Contact {
+  readonly tlsPin: string;
+  readonly endpoint: string;
+  readonly scope: string;
+  readonly blsKey: Plain<LedgerEventNamed<"ValidatorRegistered">["args"]["blsKey"]>;
+}
+
+export interface Grant {
+  readonly grantId: bigint;
+  readonly registrar: string;
+  readonly scopes: readonly string[];
+  /** Number of indexes as granted. */
+  readonly indexes: bigint;
+  /** Number of its devices that may become candidates, as granted. */
+  readonly candidates: bigint;
+  readonly expiry: bigint;
+}
+
+export interface Fleet {
+  readonly fleetId: bigint;
+  readonly grantId: bigint;
+  readonly registrar: string;
+  readonly policy: Policy;
+  /** The first 24 bytes of keccak256(abi.encode(policy)). */
+  readonly policyHash: string;
+  readonly batches: readonly Batch[];
+}
+
+/** Devices [base, base + count) of a fleet. */
+export interface Batch {
+  readonly fleetId: bigint;
+  readonly batch: bigint;
+  readonly manifestRoot: string;
+  readonly base: bigint;
+  readonly count: bigint;
+  readonly blockNumber: number;
+}
+
+export interface Slash {
+  readonly account: string;
+  /** 0 bad dealing, 1 bad complaint, 2 missing dealing, 3 equivocation. */
+  readonly offence: bigint;
+  readonly amount: bigint;
+  readonly blockNumber: number;
+}
+
+/** Mask of an entry that names only a word. */
+const ZERO_MASK = "0".repeat(64);
+
+export class Projection {
+  genesis: GenesisFacts | undefined;
+  successor: LedgerEventNamed<"SuccessorNamed">["args"] | undefined;
+  /** The block in which the swarm named it. */
+  successorNamedIn: number | undefined;
+  /** The newest cross-certificate of the group keys of each generation, DER in hex. */
+  readonly certificates = new Map<bigint, string>();
+  readonly grants = new Map<bigint, Grant>();
+  readonly fleets = new Map<bigint, Fleet>();
+  readonly bitmap = new RevocationBitmap();
+  readonly measurement = new MeasurementProjection();
+  readonly rewards = new RewardProjection();
+  readonly rotation = new RotationProjection((rank, account) => this.weightInputsOf(rank, this.member(account)));
+  /** Batches of attestation records, and fleets' appraisal policies. */
+  readonly attestation = new AttestationProjection();
+  /** Shard maps and their limits. */
+  readonly shards = new ShardBook();
+  /** All events of each ceremony in order, from which its state machine is replayed. */
+  readonly ceremonies = new Map<bigint, CeremonyEvent[]>();
+  readonly slashes: Slash[] = [];
+  latestHead: PostedHead | undefined;
+  latestCheckpoint: PostedCheckpoint | undefined;
+
+  /** Ceremonies of recoveries by the root CA. */
+  readonly recoveries = new Set<bigint>();
+  /** Succession of group keys, by generation. */
+  readonly successions = new Map<bigint, LedgerEventNamed<"KeysSucceeded">["args"]>();
+
+  /** Candidates by account, in the registry that was current at a block. */
+  readonly #registries = new History<Map<string, History<Member>>>();
+  readonly #office = new History<Office>();
+  readonly #takeovers: Takeover[] = [];
+  /** The group keys of each generation. */
+  readonly #generations = new Map<bigint, Office>();
+  /** Batches of all fleets, by ascending base. */
+  #batches: Batch[] = [];
+  readonly #nextIndex = new History<bigint>();
+  /** Fleets at the time when the mesh left its previous place. */
+  #formerFleets: ReadonlyMap<bigint, Fleet> = new Map();
+
+  constructor() {
+    this.#registries.set(0, new Map());
+  }
+
+  /** Applies the next event. */
+  apply(event: LedgerEvent): void {
+    const block = event.blockNumber;
+    switch (event.name) {
+      case "GenesisAccepted": {
+        const { meshId, parameters } = event.args;
+        if (this.genesis !== undefined) this.#leavePlace(block);
+        // After a move, ticks continue with the start of the previous place.
+        this.genesis = { meshId, parameters, blockNumber: this.genesis?.blockNumber ?? block };
+        return;
+      }
+      case "KeysCertified":
+        this.certificates.set(event.args.generation, event.args.certificate);
+        return;
+      case "KeysSucceeded":
+        this.successions.set(event.args.generation, event.args);
+        return;
+      case "RecoveryStarted":
+        this.recoveries.add(event.args.ceremony);
+        return;
+      case "RecoveryRequested":
+      case "RecoveryCancelled":
+      case "CompromiseDeclared":
+      case "RecoveryBegun":
+        // Users of this state read the contract; members follow the ceremony.
+        return;
+      case "RekeyStarted":
+        // The ceremony's own events contain everything that follows.
+        return;
+      case "SuccessorNamed":
+        this.successor = event.args;
+        this.successorNamedIn = block;
+        return;
+      case "OfficeTaken":
+        this.#takeovers.push({ office: event.args, before: this.office, blockNumber: block, probationHead: undefined });
+        this.#office.set(block, event.args);
+        this.#generations.set(event.args.generation, event.args);
+        return;
+      case "ProbationBegan":
+        this.#beginProbation(event.args);
+        return;
+      case "GrantGiven":
+        this.grants.set(event.args.grantId, event.args);
+        return;
+      case "GrantAdopted":
+        // As granted; the remaining budget is kept by the contract.
+        return;
+      case "FleetAdopted": {
+        const former = this.#formerFleets.get(event.args.fleetId);
+        if (former !== undefined) this.fleets.set(event.args.fleetId, { ...former, batches: [] });
+        return;
+      }
+      case "AdoptionClosed":
+        this.#nextIndex.set(block, event.args.nextIndex);
+        return;
+      case "HeadPosted":
+        this.latestHead = event.args;
+        return;
+      case "CheckpointPosted":
+        this.latestCheckpoint = event.args;
+        return;
+      case "FleetRegistered":
+      case "BatchAppended":
+        this.#applyFleet(event);
+        return;
+      case "Revoked":
+      case "Held":
+      case "Released":
+        this.#applyRevocation(event);
+        return;
+      case "AttestationHeld":
+      case "AttestationReleased":
+        this.bitmap.changeUnattested(block, event.args.entries, event.name === "AttestationHeld");
+        return;
+      case "CandidateTaken":
+      case "EIP712DomainChanged":
+      case "OfficeReverted":
+        return;
+      default:
+        if (event.contract === "registry") this.#applyMember(event);
+        else if (event.contract === "rotation") this.rotation.apply(event);
+        else if (event.contract === "measurement" || event.contract === "reputation") this.measurement.apply(event);
+        else if (event.contract === "rewards") this.rewards.apply(event);
+        else if (event.contract === "shards") this.shards.apply(event);
+        else if (event.contract === "attestations") this.attestation.apply(event);
+        else this.#applyCeremony(event);
+    }
+  }
+
+  /** The committee in office at the end of `block`; undefined before the first. */
+  officeAt(block: number): Office | undefined {
+    return this.#office.at(block);
+  }
+
+  /**
+   * How a committee took office: the previous committee, the block, and the number of the head that ends its probation.
+   * Undefined for committees without probation: the first one, and one to which office returned.
+   */
+  takeoverOf(office: Office): Takeover | undefined {
+    return this.#takeovers.findLast((takeover) => takeover.office === office);
+  }
+
+  /** All committees that took office, in order. */
+  offices(): readonly Office[] {
+    return this.#office.values();
+  }
+
+  get office(): Office | undefined {
+    return this.#office.latest;
+  }
+
+  /** Keys of a generation, as held by its newest committee. */
+  generation(generation: bigint): Office | undefined {
+    return this.#generations.get(generation);
+  }
+
+  /** State of a candidate at the end of `block`. */
+  memberAt(account: string, block: number): Member | undefined {
+    return this.#registries.at(block)?.get(account.toLowerCase())?.at(block);
+  }
+
+  member(account: string): Member | undefined {
+    return this.#registries.latest?.get(account.toLowerCase())?.latest;
+  }
+
+  /** Pins of all TLS keys that a validator has had, in hex, including the current one. */
+  tlsPins(account: string): readonly string[] {
+    const histories = this.#registries.values().flatMap((registry) => registry.get(account.toLowerCase()) ?? []);
+    const pins = histories.flatMap((history) => history.values().map(({ contact }) => contact?.tlsPin.toLowerCase()));
+    return pins.filter((pin) => pin !== undefined);
+  }
+
+  /** All candidates in the order of their admission, in their current state. */
+  members(): readonly Member[] {
+    return [...(this.#registries.latest?.values() ?? [])].flatMap((history) => history.latest ?? []);
+  }
+
+  /** All candidates in the order of their admission, in their state at the end of `block`. */
+  membersAt(block: number): readonly Member[] {
+    return [...(this.#registries.at(block)?.values() ?? [])].flatMap((history) => history.at(block) ?? []);
+  }
+
+  /**
+   * Reason why a candidate has no weight; undefined if it has one (`Rotation.currentWeightOf`).
+   * @param block at whose end; the latest state if not given
+   */
+  barOf({ account, state, jailedUntil, stake, operator }: Member, block?: number): string | undefined {
+    if (state === "admitted") return "it was admitted but had not registered";
+    if (state !== "active") return `it was ${state}`;
+    if (jailedUntil !== 0n) return "it was in jail";
+    const device = deviceOfOperator(operator);
+    if (device !== undefined && this.bitmap.isBarred(device, block)) return `its device ${device} was revoked or held`;
+    if (this.#lacksAttestation(account, device, block)) return "it was not attested";
+    const minimumStake = this.genesis?.parameters.minimumStake ?? 1n;
+    return 2n * stake < minimumStake ? "it had less than half of the minimum stake" : undefined;
+  }
+
+  /** Inputs from which `Rotation.refresh` computes the weight of a candidate, in their current state. */
+  weightInputsOf(rank: number, member: Member | undefined): WeightInputs {
+    const minimumStake = this.genesis?.parameters.minimumStake ?? 1n;
+    return {
+      stake: member !== undefined && this.barOf(member) === undefined ? member.stake : 0n,
+      minimumStake,
+      quality: this.measurement.qualityOf(rank),
+      reputation: this.measurement.scoreOf(member?.account ?? ""),
+    };
+  }
+
+  /** One more than the highest index allocated at the end of `block`; 0 before the first batch. */
+  nextIndexAt(block: number): bigint {
+    return this.#nextIndex.at(block) ?? 0n;
+  }
+
+  /** The batch that contains a device index. */
+  batchOf(index: bigint): Batch | undefined {
+    let low = 0;
+    let high = this.#batches.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#batches[middle]?.base ?? 0n) <= index) low = middle + 1;
+      else high = middle;
+    }
+    const batch = this.#batches[low - 1];
+    return batch !== undefined && index < batch.base + batch.count ? batch : undefined;
+  }
+
+  /** Number of words of the revocation list in a head at `block`: max(1, ceil(nextIndex / 256)). */
+  wordCountAt(block: number): number {
+    return Math.max(1, Math.ceil(Number(this.nextIndexAt(block)) / 256));
+  }
+
+  /**
+   * Whether an urgent head is due: the effective list or the number of allocated indexes differs between two blocks.
+   */
+  listDiffers(fromBlock: number, toBlock: number): boolean {
+    return this.nextIndexAt(fromBlock) !== this.nextIndexAt(toBlock) || this.bitmap.differs(fromBlock, toBlock);
+  }
+
+  /**
+   * Called when the mesh moves to other contracts, whose earlier events follow. Records that are copied start empty;
+   * records that are not copied, or that are read from the previous contracts, are kept.
+   */
+  #leavePlace(block: number): void {
+    this.successor = undefined;
+    this.successorNamedIn = undefined;
+    this.#registries.set(block, new Map());
+    this.#formerFleets = new Map(this.fleets);
+    this.fleets.clear();
+    this.#batches = [];
+    const words = this.bitmap.touchedWords().map((word) => toBeHex(word, 4).slice(2) + ZERO_MASK);
+    this.bitmap.change(block, `0x${words.join("")}`, () => ({ revoked: 0n, held: 0n }));
+    this.shards.leavePlace();
+    this.rotation.leavePlace(this.office?.epoch ?? 0n);
+    this.measurement.leavePlace();
+    this.rewards.leavePlace();
+    // Ceremonies that were not activated are abandoned with their contract.
+    for (const [id, events] of this.ceremonies) {
+      if (!events.some(({ name }) => name === "Activated")) this.ceremonies.delete(id);
+    }
+  }
+
+  #lacksAttestation(account: string, device: number | undefined, block = Infinity): boolean {
+    const from = this.rotation.followsAttestationsFrom;
+    if (from === undefined || from > block || this.attestation.requirementAt(block) === undefined) return false;
+    if (device === undefined) return true;
+    return !this.attestation.isConfirmed(account, device, block) || this.bitmap.isUnattested(device, block);
+  }
+
+  /** Follows the `OfficeTaken` of the same transaction. */
+  #beginProbation({ head }: LedgerEventNamed<"ProbationBegan">["args"]): void {
+    const takeover = this.#takeovers.pop();
+    if (takeover !== undefined) this.#takeovers.push({ ...takeover, probationHead: head });
+  }
+
+  #applyMember(event: Extract<LedgerEvent, { contract: "registry" }>): void {
+    const { args, blockNumber } = event;
+    if (!("account" in args)) return;
+    const key = args.account.toLowerCase();
+    const members = this.#registries.latest ?? new Map<string, History<Member>>();
+    const history = members.get(key) ?? new History<Member>();
+    members.set(key, history);
+    const before = history.latest ?? newMember(args.account);
+    history.set(blockNumber, memberAfter(before, event));
+    if (event.name === "Slashed") {
+      const { account, offence, amount } = event.args;
+      this.slashes.push({ account, offence, amount, blockNumber });
+    }
+  }
+
+  #applyCeremony(event: Extract<LedgerEvent, { contract: "ceremony" }>): void {
+    if (!("ceremony" in event.args)) return;
+    const { ceremony } = event.args;
+    const events = this.ceremonies.get(ceremony) ?? [];
+    events.push(event as CeremonyEvent);
+    this.ceremonies.set(ceremony, events);
+  }
+
+  #applyFleet(event: LedgerEventNamed<"FleetRegistered" | "BatchAppended">): void {
+    if (event.name === "FleetRegistered") {
+      const { fleetId, grantId, policy } = event.args;
+      const registrar = this.grants.get(grantId)?.registrar ?? "";
+      this.fleets.set(fleetId, { fleetId, grantId, registrar, policy, policyHash: policyHash(policy), batches: [] });
+      return;
+    }
+    const adopted = this.#formerFleets.get(event.args.fleetId)?.batches[Number(event.args.batch)];
+    const isAdopted = adopted !== undefined && batchHash(adopted) === batchHash(event.args);
+    const batch: Batch = isAdopted ? adopted : { ...event.args, blockNumber: event.blockNumber };
+    const fleet = this.fleets.get(batch.fleetId);
+    if (fleet !== undefined) this.fleets.set(batch.fleetId, { ...fleet, batches: [...fleet.batches, batch] });
+    this.#batches.push(batch);
+    this.#nextIndex.set(event.blockNumber, batch.base + batch.count);
+  }
+
+  #applyRevocation(event: LedgerEventNamed<"Revoked" | "Held" | "Released">): void {
+    this.bitmap.change(event.blockNumber, event.args.entries, ({ revoked, held }, mask) => {
+      if (event.name === "Revoked") return { revoked: revoked | mask, held };
+      return { revoked, held: event.name === "Held" ? held | mask : held & ~mask };
+    });
+  }
+}
+
+function newMember(account: string): Member {
+  return { account, operator: "", state: "admitted", contact: undefined, stake: 0n, withdrawable: 0n, jailedUntil: 0n };
+}
+
+function memberAfter(before: Member, event: Extract<LedgerEvent, { contract: "registry" }>): Member {
+  switch (event.name) {
+    case "ValidatorAdmitted":
+      return { ...before, operator: event.args.operator };
+    case "ValidatorRegistered": {
+      const { blsKey, tlsPin, endpoint, scope, stake } = event.args;
+      return { ...before, state: "active", contact: { blsKey, tlsPin, endpoint, scope }, stake };
+    }
+    case "ValidatorUpdated": {
+      const { tlsPin, endpoint, scope } = event.args;
+      if (before.contact === undefined) return before;
+      return { ...before, contact: { ...before.contact, tlsPin, endpoint, scope } };
+    }
+    case "StakeAdded":
+      return { ...before, stake: event.args.stake };
+    case "ExitStarted":
+      return { ...before, state: "exiting", withdrawable: event.args.withdrawable };
+    case "StakeWithdrawn":
+      return { ...before, state: "exited", stake: 0n };
+    case "Slashed":
+      return { ...before, stake: event.args.stake };
+    case "Jailed":
+      return { ...before, jailedUntil: event.args.until };
+    case "Unjailed":
+      return { ...before, jailedUntil: 0n };
+    default:
+      return before;
+  }
+}
+
+const POLICY_TYPE = INTERFACES.fleets.getEvent("FleetRegistered")?.inputs.find((input) => input.name === "policy");
+
+/** The first 24 bytes of keccak256(abi.encode(policy)), as stored on the ledger. */
+export function policyHash(policy: Policy): string {
+  return dataSlice(keccak256(AbiCoder.defaultAbiCoder().encode([POLICY_TYPE ?? ""], [policy])), 0, 24);
+}
+
+/** keccak256(abi.encode(fleetId, batch, manifestRoot, base, count)), as stored on the ledger. */
+export function batchHash(batch: Omit<Batch, "blockNumber">): string {
+  const { fleetId, manifestRoot, base, count } = batch;
+  return keccak256(
+    AbiCoder.defaultAbiCoder().encode(
+      ["uint64", "uint32", "bytes32", "uint64", "uint64"],
+      [fleetId, batch.batch, manifestRoot, base, count],
+    ),
+  );
+}

@@ -1,0 +1,125 @@
+/**
+ * The rotation, computed from its events: weights of the candidates, the current rotation, and the chain of beacons.
+ * The frozen weights of each rotation are kept, so that its draw can be replayed.
+ */
+import type { WeightInputs } from "../statements/weight.js";
+import type { LedgerEvent } from "./events.js";
+
+export interface Turn {
+  /** Epoch of the committee that is drawn. */
+  readonly epoch: bigint;
+  readonly blockNumber: bigint;
+  readonly prevrandao: string;
+  readonly seats: number;
+  readonly candidates: number;
+  /** Weights by rank, as frozen. */
+  readonly weights: readonly number[];
+  /** Inputs of each weight, by rank. */
+  readonly weighedBy: readonly (WeightInputs | undefined)[];
+  /** Block of the freeze, and block of the beacon. */
+  readonly frozenIn: number;
+  readonly beacon: Beacon | undefined;
+}
+
+export interface Beacon {
+  readonly epoch: bigint;
+  readonly value: string;
+  readonly previous: string;
+  /** The swarm's signature in EIP-2537 encoding, as eight words. */
+  readonly signature: Readonly<Record<string, bigint>>;
+  readonly postedIn: number;
+}
+
+export class RotationProjection {
+  /** By the epoch of the drawn committee. */
+  readonly turns = new Map<bigint, Turn>();
+  /** Seats of committees from the next freeze on; undefined for the number of the genesis. */
+  seats: number | undefined;
+  latest: Turn | undefined;
+  /**
+   * The previous beacon for the next one; undefined for the mesh id, before the first beacon of a Rotation contract.
+   */
+  lastBeacon: string | undefined;
+  /** Block from which draws exclude candidates that lack a required attestation. It outlasts moves. */
+  followsAttestationsFrom: number | undefined;
+  readonly #weights: number[] = [];
+  readonly #weighedBy: (WeightInputs | undefined)[] = [];
+  readonly #inputsOf: (rank: number, account: string) => WeightInputs;
+
+  /** @param inputsOf returns the inputs of `refresh` for a candidate, as of the event that is being applied */
+  constructor(inputsOf: (rank: number, account: string) => WeightInputs) {
+    this.#inputsOf = inputsOf;
+  }
+
+  apply(event: Extract<LedgerEvent, { contract: "rotation" }>): void {
+    switch (event.name) {
+      case "WeightChanged": {
+        const rank = Number(event.args.rank);
+        while (this.#weights.length <= rank) this.#weights.push(0);
+        this.#weights[rank] = Number(event.args.weight);
+        this.#weighedBy[rank] = this.#inputsOf(rank, event.args.account);
+        return;
+      }
+      case "CommitteeResized":
+        this.seats = Number(event.args.seats);
+        return;
+      case "AttestationsFollowed":
+        this.followsAttestationsFrom ??= event.blockNumber;
+        return;
+      case "Frozen": {
+        const { epoch, blockNumber, prevrandao, seats, candidates } = event.args;
+        const weights = this.#weights.slice(0, Number(candidates));
+        const weighedBy = this.#weighedBy.slice(0, Number(candidates));
+        const turn = {
+          epoch,
+          blockNumber,
+          prevrandao,
+          weights,
+          weighedBy,
+          frozenIn: event.blockNumber,
+          beacon: undefined,
+        };
+        this.#set({ ...turn, seats: Number(seats), candidates: Number(candidates) });
+        return;
+      }
+      case "BeaconPosted": {
+        const { epoch, beacon, previous, signature } = event.args;
+        const turn = this.turns.get(epoch);
+        if (turn === undefined) return;
+        const found = { epoch, value: beacon, previous, signature: { ...signature }, postedIn: event.blockNumber };
+        this.#set({ ...turn, beacon: found });
+        this.lastBeacon = beacon;
+        return;
+      }
+      default:
+    }
+  }
+
+  /**
+   * Called when the mesh moves to other contracts. A rotation beyond `epoch`, that of the committee in office, is
+   * abandoned.
+   */
+  leavePlace(epoch: bigint): void {
+    for (const led of this.turns.keys()) if (led > epoch) this.turns.delete(led);
+    this.seats = undefined;
+    this.latest = undefined;
+    this.lastBeacon = undefined;
+    this.#weights.length = 0;
+    this.#weighedBy.length = 0;
+  }
+
+  /** Current weight of the candidate with this number in the registry. */
+  weightOf(rank: number): number {
+    return this.#weights[rank] ?? 0;
+  }
+
+  /** All beacons in the order of their epochs. */
+  beacons(): readonly Beacon[] {
+    return [...this.turns.values()].flatMap(({ beacon }) => (beacon === undefined ? [] : [beacon]));
+  }
+
+  #set(turn: Turn): void {
+    this.turns.set(turn.epoch, turn);
+    this.latest = turn;
+  }
+}

@@ -1,0 +1,496 @@
+/**
+ * HTTP server of a validator: HTTP/1.1 over TLS 1.3, with CBOR bodies. One port serves clients that pin the server's
+ * key and clients with a pre-shared key; another one serves EST, with other bodies. Everything that a client can send
+ * is limited: connections and requests of one address, the time for a handshake, a header and a body, the size of a
+ * body, and concurrent requests.
+ *
+ * Session resumption is disabled. A resumed connection would have the identity of an earlier one, which this server can
+ * no longer determine. Tickets also look like pre-shared keys: without them, a handshake without a certificate always
+ * means a pre-shared key.
+ */
+import { type KeyObject, constants, randomBytes } from "node:crypto";
+import { type Server, createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import type { SecureContextOptions, TLSSocket } from "node:tls";
+
+import rateLimit from "@fastify/rate-limit";
+import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
+
+import { pem } from "../encoding/pem.js";
+import { systemCode } from "../runtime/errors.js";
+import { failpoint } from "../runtime/failpoint.js";
+import type { Logger } from "../runtime/log.js";
+import type { Metrics } from "../runtime/metrics.js";
+import type { SwarmkeepError } from "../statements/errors.js";
+import { addressKey, limitConnections } from "./addresses.js";
+import { channelBinding } from "./channel-binding.js";
+import { formatEndpoint } from "./endpoint.js";
+import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
+import { LoopDelay } from "./loop-delay.js";
+import { answerBadRequest, listenError, overloaded, tooManyRequests, typed } from "./server-errors.js";
+import { peerCertificate } from "./peer-certificate.js";
+import { type Place, Places } from "./places.js";
+import type { TlsIdentity } from "./tls-identity.js";
+import { MINIMUM_PSK_LENGTH, TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
+
+const CBOR = "application/cbor";
+const CBOR_ERRORS: ErrorFormat = { type: CBOR, encode: encodeError };
+
+export interface Peer {
+  /** Remote address as reported by the operating system. */
+  readonly address: string;
+  /** Identity of the pre-shared key of this connection, if it uses one. */
+  readonly pskIdentity: string | undefined;
+  /** RFC 9266, 32 bytes. */
+  readonly channelBinding: Uint8Array;
+  /** The certificate (DER) that the client has shown and whose key it used in the handshake. Not verified yet. */
+  readonly certificate: Uint8Array | undefined;
+}
+
+export interface Exchange {
+  /** Empty for a GET. */
+  readonly body: Uint8Array;
+  /** Parameters of the route's path: `/v1/drl/proof/:index` has `index`. */
+  readonly parameters: Readonly<Record<string, string>>;
+  /** Query parameters; the last one if a name is repeated. */
+  readonly query: ReadonlyMap<string, string>;
+  /** The header `authorization`, unchanged. */
+  readonly authorization: string | undefined;
+  /** The header `client-cert` (RFC 9440), unchanged. Any client can send any certificate in it. */
+  readonly clientCert: string | undefined;
+  /** Conditions of a conditional request. */
+  readonly conditions: { readonly ifNoneMatch: string | undefined; readonly ifModifiedSince: string | undefined };
+  readonly peer: Peer;
+  /** Aborted when the client disconnects before the answer. */
+  readonly signal: AbortSignal;
+  /** Logs with the request's id. */
+  readonly log: Logger;
+}
+
+export interface Answer {
+  /** 200 if not given. */
+  readonly status?: number;
+  /** CBOR, unless `type` is given. */
+  readonly body: Uint8Array;
+  /** Media type; `application/cbor` if not given. */
+  readonly type?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Seconds for which caches may keep the answer; not cached if not given. */
+  readonly maximumAge?: number;
+}
+
+export interface Route {
+  readonly method: "GET" | "POST";
+  readonly path: string;
+  /** Media type of request bodies; `application/cbor` if not given. */
+  readonly consumes?: string;
+  /** Overrides `ServerLimits.bodyBytes`. */
+  readonly bodyBytes?: number;
+  /** Throws for a client whose body is not to be read, so that strangers cannot use a large limit to fill the memory. */
+  readonly admit?: (peer: Peer) => void;
+  /**
+   * Errors it throws are sent to the client: an `HttpError` with its status, a `SwarmkeepError` with that of its kind.
+   */
+  handle(exchange: Exchange): Promise<Answer> | Answer;
+}
+
+export interface ServerLimits {
+  readonly bodyBytes: number;
+  /** Open connections in total, and of one address (IPv6: of one /64). */
+  readonly connections: number;
+  readonly connectionsPerAddress: number;
+  /** Requests of one address in each time window. */
+  readonly requestsPerAddress: number;
+  readonly windowMilliseconds: number;
+  /**
+   * Concurrent requests. On a full server the new request, or a client that the server is waiting for, is answered with
+   * 503 (`places.ts`).
+   */
+  readonly inFlight: number;
+  /** Additional capacity reserved for each member of the mesh (`ServerOptions.memberOf`). */
+  readonly inFlightPerMember: number;
+  /** Mean delay of the event loop above which requests are answered with 503. */
+  readonly eventLoopDelayMilliseconds: number;
+  readonly retryAfterSeconds: number;
+  readonly handshakeMilliseconds: number;
+  readonly headerMilliseconds: number;
+  /** From the first byte of a request to the last byte of its body. */
+  readonly requestMilliseconds: number;
+  readonly idleMilliseconds: number;
+}
+
+export const DEFAULT_SERVER_LIMITS: ServerLimits = {
+  bodyBytes: 16_384,
+  connections: 4_096,
+  connectionsPerAddress: 64,
+  requestsPerAddress: 600,
+  windowMilliseconds: 10_000,
+  inFlight: 256,
+  inFlightPerMember: 8,
+  eventLoopDelayMilliseconds: 500,
+  retryAfterSeconds: 2,
+  handshakeMilliseconds: 5_000,
+  headerMilliseconds: 5_000,
+  requestMilliseconds: 15_000,
+  idleMilliseconds: 30_000,
+};
+
+export interface ServerOptions {
+  /** Loopback if not given. */
+  readonly host?: string;
+  /** 0 for any free port. */
+  readonly port: number;
+  readonly identity: TlsIdentity;
+  /**
+   * Returns the key of an identity (UTF-8, at most 128 bytes), or `null`. Called during the handshake, so it must be
+   * synchronous.
+   */
+  readonly preSharedKey?: (identity: string) => Uint8Array | null;
+  readonly routes: readonly Route[];
+  /** Returns the name of the member that a client is, if any. Members have reserved capacity on a full server. */
+  readonly memberOf?: ((peer: Peer) => string | undefined) | undefined;
+  readonly log: Logger;
+  readonly metrics?: Metrics;
+  /** Prefix of its metrics' names: `swarmkeep_http` if not given. */
+  readonly metricsPrefix?: string;
+  readonly limits?: Partial<ServerLimits>;
+  /** Converts other errors to typed ones; `undefined` for an internal error. */
+  readonly explain?: (error: unknown) => SwarmkeepError | undefined;
+  /** TLS settings; TLS 1.3 only if not given. */
+  readonly profile?: TlsProfile;
+  /** Encoding of errors; CBOR (docs/protocol.md, section 9) if not given. */
+  readonly errors?: ErrorFormat;
+}
+
+/** Certificate chain and key that a server shows in handshakes. */
+export interface ServerCredentials {
+  readonly key: KeyObject;
+  /** DER, the server's own certificate first. */
+  readonly chain: readonly Uint8Array[];
+  /**
+   * DER. Clients are asked for a certificate issued by one of these; they may continue without one. Certificates are
+   * verified with the request, when an error can be sent to the client. No certificate is requested if not given.
+   */
+  readonly clientAuthorities?: readonly Uint8Array[];
+}
+
+/** An encoding of errors for other software. */
+export interface ErrorFormat {
+  readonly type: string;
+  encode(error: SwarmkeepError): Uint8Array;
+}
+
+export interface RunningServer {
+  readonly host: string;
+  readonly port: number;
+  /** Uses other credentials in new handshakes; open connections continue. */
+  renew(credentials: ServerCredentials): void;
+  /**
+   * Accepts no further requests, waits `graceMilliseconds` (2,000 if not given) for those in progress, then closes
+   * their connections.
+   */
+  close(graceMilliseconds?: number): Promise<void>;
+}
+
+/** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
+export async function startServer(options: ServerOptions): Promise<RunningServer> {
+  const { host = "127.0.0.1", port, log } = options;
+  const limits = { ...DEFAULT_SERVER_LIMITS, ...options.limits };
+  const measures = measuresOf(options.metrics, options.metricsPrefix);
+  const pskIdentities = new WeakMap<TLSSocket, string>();
+
+  const server = createServer({
+    ...pskOptions(options, pskIdentities),
+    ...contextOptions(options, { key: options.identity.key, chain: [options.identity.certificate] }),
+    // Client certificates are verified with the request: the accepted issuers of a mesh change, which this option
+    // cannot.
+    requestCert: true,
+    rejectUnauthorized: false,
+    handshakeTimeout: limits.handshakeMilliseconds,
+    headersTimeout: limits.headerMilliseconds,
+    requestTimeout: limits.requestMilliseconds,
+    keepAliveTimeout: limits.idleMilliseconds,
+    connectionsCheckingInterval: Math.max(50, Math.min(1000, limits.headerMilliseconds / 2)),
+    maxHeaderSize: 8_192,
+  });
+  server.maxConnections = limits.connections;
+  // For clients that do not read their answer.
+  server.setTimeout(limits.requestMilliseconds + limits.idleMilliseconds);
+  server.on("tlsClientError", (error, socket) => {
+    log.debug({ address: socket.remoteAddress, code: systemCode(error) }, "handshake failed");
+  });
+  const connections = limitConnections(server, limits.connectionsPerAddress, () => measures.shed("connections"));
+
+  const app = fastify<Server>({
+    serverFactory: (handler) => server.on("request", handler),
+    bodyLimit: limits.bodyBytes,
+    genReqId: () => randomBytes(8).toString("hex"),
+    routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
+    clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
+    logger: false,
+  });
+  app.removeAllContentTypeParsers();
+  // Accepts any type here: each route checks its own before it reads a body.
+  app.addContentTypeParser("*", { parseAs: "buffer" }, (_request, body, done) => done(null, body));
+  const peerOf = (socket: TLSSocket): Peer => ({
+    address: socket.remoteAddress ?? "unknown",
+    // Set only if the handshake used the key: a client may name an identity and then be served with a certificate.
+    pskIdentity: socket.isSessionReused() ? pskIdentities.get(socket) : undefined,
+    channelBinding: channelBinding(socket),
+    certificate: peerCertificate(socket),
+  });
+  givePlaces(app, limits, measures, (socket) => options.memberOf?.(peerOf(socket)));
+  refuseWhileDelayed(app, limits, measures);
+  await app.register(rateLimit, {
+    max: limits.requestsPerAddress,
+    timeWindow: limits.windowMilliseconds,
+    keyGenerator: (request) => addressKey(request.ip),
+    errorResponseBuilder: (_request, context) => {
+      measures.shed("address");
+      return tooManyRequests(Math.max(1, Math.ceil(context.ttl / 1000)));
+    },
+  });
+
+  app.setNotFoundHandler({ preHandler: app.rateLimit() }, (request) => {
+    throw new HttpError(`there is no ${request.method} ${request.url.slice(0, 100)}`, {
+      status: 404,
+      kind: "usage",
+      code: "not-found",
+      advice: "Check the path and the method in docs/protocol.md, section 9.",
+    });
+  });
+  app.setErrorHandler((raised, request, reply) => {
+    const error = typed(raised, options.explain);
+    const status = statusOf(error);
+    const fields = { request: request.id, route: request.routeOptions.url, address: request.ip, error };
+    if (status >= 500 && error.kind === "internal") log.error(fields, "request failed");
+    else log.debug(fields, "request refused");
+    const retryAfter = retryAfterOf(error);
+    if (retryAfter !== undefined) reply.header("retry-after", retryAfter);
+    const { type, encode } = options.errors ?? CBOR_ERRORS;
+    if (error instanceof HttpError && error.challenge !== undefined) reply.header("www-authenticate", error.challenge);
+    if (error instanceof HttpError && error.allow !== undefined) reply.header("allow", error.allow);
+    return send(reply.code(status), encode(error), type);
+  });
+  app.addHook("onResponse", (request, reply, done) => {
+    measures.answered(request.routeOptions.url ?? "none", reply.statusCode, reply.elapsedTime / 1000);
+    done();
+  });
+  for (const route of options.routes) addRoute(app, route, peerOf, log);
+  refuseOtherMethods(app, options.routes);
+
+  try {
+    await app.listen({ host, port });
+  } catch (error) {
+    await app.close();
+    throw listenError(host, port, error);
+  }
+  const bound = server.address() as AddressInfo;
+  measures.connections(() => connections.count());
+  log.info({ endpoint: formatEndpoint({ host: bound.address, port: bound.port }) }, "server started");
+  return {
+    host: bound.address,
+    port: bound.port,
+    renew: (credentials) => server.setSecureContext(contextOptions(options, credentials)),
+    async close(graceMilliseconds = 2_000) {
+      const timer = setTimeout(() => connections.destroyAll(), graceMilliseconds);
+      await app.close();
+      clearTimeout(timer);
+    },
+  };
+}
+
+/** Options that can be replaced while the server is running. */
+function contextOptions(
+  { profile = TLS_PROFILE }: ServerOptions,
+  credentials: ServerCredentials,
+): SecureContextOptions {
+  const { key, chain, clientAuthorities } = credentials;
+  return {
+    ...profile,
+    secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+    cert: chain.map((certificate) => pem("CERTIFICATE", certificate)).join(""),
+    key: key.export({ format: "pem", type: "pkcs8" }),
+    // Without any, Node would send the names of all public authorities to every client.
+    ca: (clientAuthorities ?? chain.slice(-1)).map((certificate) => pem("CERTIFICATE", certificate)),
+  };
+}
+
+function pskOptions({ preSharedKey }: ServerOptions, pskIdentities: WeakMap<TLSSocket, string>): object {
+  if (preSharedKey === undefined) return {};
+  return {
+    pskCallback(socket: TLSSocket, name: string): Uint8Array | null {
+      const key = preSharedKey(name);
+      if (key === null || key.length < MINIMUM_PSK_LENGTH) return null;
+      pskIdentities.set(socket, name);
+      return key;
+    },
+  };
+}
+
+function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: TLSSocket) => Peer, log: Logger): void {
+  app.route({
+    method: route.method,
+    url: route.path,
+    // RFC 9110, section 9.1, requires HEAD wherever there is GET.
+    exposeHeadRoute: route.method === "GET",
+    ...(route.bodyBytes === undefined ? {} : { bodyLimit: route.bodyBytes }),
+    preParsing: async (request) => {
+      expectMediaType(route, request.headers["content-type"]);
+      route.admit?.(peerOf(request.raw.socket as TLSSocket));
+    },
+    handler: async (request: FastifyRequest, reply: FastifyReply) => {
+      const gone = new AbortController();
+      reply.raw.once("close", () => {
+        if (!reply.raw.writableFinished) gone.abort(new Error("the client disconnected"));
+      });
+      failpoint("server.before-handle");
+      const answer = await route.handle({
+        authorization: request.headers.authorization,
+        clientCert: request.headers["client-cert"]?.toString(),
+        conditions: {
+          ifNoneMatch: request.headers["if-none-match"],
+          ifModifiedSince: request.headers["if-modified-since"],
+        },
+        body: request.body instanceof Uint8Array ? request.body : new Uint8Array(),
+        parameters: request.params as Record<string, string>,
+        query: new Map(Object.entries(request.query as Record<string, string>)),
+        peer: peerOf(request.raw.socket as TLSSocket),
+        signal: gone.signal,
+        log: log.child({ request: request.id }),
+      });
+      if (answer.maximumAge !== undefined) reply.header("cache-control", `max-age=${answer.maximumAge}`);
+      return send(reply.headers(answer.headers ?? {}).code(answer.status ?? 200), answer.body, answer.type);
+    },
+  });
+}
+
+const METHODS = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"] as const;
+
+/** Answers other methods of an existing path with 405 and the allowed ones (RFC 9110, section 15.5.6). */
+function refuseOtherMethods(app: FastifyInstance<Server>, routes: readonly Route[]): void {
+  for (const url of new Set(routes.map(({ path }) => path))) {
+    const own = routes.filter(({ path }) => path === url).map(({ method }) => method);
+    const taken = METHODS.filter((method) => own.some((one) => one === method || (one === "GET" && method === "HEAD")));
+    app.route({
+      method: METHODS.filter((method) => !taken.includes(method)),
+      url,
+      exposeHeadRoute: false,
+      handler: (request) => {
+        const allow = taken.join(", ");
+        throw new HttpError(`${request.url.slice(0, 100)} does not support ${request.method}`, {
+          status: 405,
+          kind: "usage",
+          code: "method-not-allowed",
+          advice: `Use ${allow}.`,
+          allow,
+        });
+      },
+    });
+  }
+}
+
+/** Checks the media type of the body, which differs between routes. @throws HttpError 415 */
+function expectMediaType({ method, consumes = CBOR }: Route, header: string | undefined): void {
+  if (method === "GET" || header?.split(";", 1)[0]?.trim().toLowerCase() === consumes) return;
+  throw new HttpError(`the body does not have the media type ${consumes}`, {
+    status: 415,
+    kind: "usage",
+    code: consumes === CBOR ? "not-cbor" : "wrong-media-type",
+    advice: `Send it with the header content-type: ${consumes}.`,
+  });
+}
+
+function send(reply: FastifyReply, body: Uint8Array, type = CBOR): FastifyReply {
+  failpoint("server.before-send");
+  return reply.header("x-request-id", reply.request.id).type(type).send(body);
+}
+
+/** Milliseconds for which a client may block a place on a full server. */
+const PATIENCE_MILLISECONDS = 1_000;
+
+function givePlaces(
+  app: FastifyInstance<Server>,
+  { inFlight, inFlightPerMember, retryAfterSeconds }: ServerLimits,
+  measures: Measures,
+  memberOf: (socket: TLSSocket) => string | undefined,
+): void {
+  const places = new Places({
+    shared: inFlight,
+    ownOfEach: inFlightPerMember,
+    patienceMilliseconds: PATIENCE_MILLISECONDS,
+  });
+  const taken = new WeakMap<FastifyRequest, Place>();
+  const refusal = (): HttpError => {
+    measures.shed("in-flight");
+    return overloaded(retryAfterSeconds);
+  };
+  app.addHook("onRequest", (request, reply, done) => {
+    const { raw } = request;
+    const place = places.take({
+      address: addressKey(request.ip),
+      member: () => memberOf(raw.socket as TLSSocket),
+      drop() {
+        const error = refusal();
+        // The framework treats the event as a failed read of the body, and answers with the error. An answer that has
+        // begun is aborted.
+        if (reply.sent || raw.listenerCount("error") === 0) raw.socket.destroy();
+        else {
+          reply.header("connection", "close");
+          raw.emit("error", error);
+        }
+      },
+    });
+    if (place === undefined) return done(refusal());
+    taken.set(request, place);
+    reply.raw.once("close", () => place.leave());
+    done();
+  });
+  app.addHook("preHandler", (request, _reply, done) => {
+    taken.get(request)?.work();
+    done();
+  });
+  app.addHook("onSend", (request, _reply, payload, done) => {
+    taken.get(request)?.await();
+    done(null, payload);
+  });
+}
+
+/** Answers requests with 503 while the event loop is delayed. */
+function refuseWhileDelayed(
+  app: FastifyInstance<Server>,
+  { eventLoopDelayMilliseconds, retryAfterSeconds }: ServerLimits,
+  measures: Measures,
+): void {
+  const delay = new LoopDelay();
+  app.addHook("onRequest", (_request, _reply, done) => {
+    if (delay.atRequest() <= eventLoopDelayMilliseconds) return done();
+    measures.shed("event-loop");
+    done(overloaded(retryAfterSeconds));
+  });
+}
+
+interface Measures {
+  shed(reason: "address" | "connections" | "event-loop" | "in-flight"): void;
+  answered(route: string, status: number, seconds: number): void;
+  connections(count: () => number): void;
+}
+
+function measuresOf(metrics: Metrics | undefined, prefix = "swarmkeep_http"): Measures {
+  const shed = metrics?.counter(`${prefix}_shed_total`, "Refused connections and requests, by limit", ["limit"]);
+  const answered = metrics?.counter(`${prefix}_answers_total`, "Answers, by route and status", ["route", "status"]);
+  const duration = metrics?.histogram(`${prefix}_duration_seconds`, "Time to an answer, by route", ["route"]);
+  const connections = metrics?.gauge(`${prefix}_connections_count`, "Open connections");
+  return {
+    shed: (limit) => shed?.inc({ limit }),
+    answered(route, status, seconds) {
+      answered?.inc({ route, status: String(status) });
+      duration?.observe({ route }, seconds);
+    },
+    connections(count) {
+      if (connections === undefined) return;
+      // prom-client calls this field when the gauge is scraped.
+      Object.assign(connections, { collect: () => connections.set(count()) });
+    },
+  };
+}

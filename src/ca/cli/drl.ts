@@ -1,0 +1,95 @@
+/**
+ * `drl show` and `drl proof`: the head of the revocation list, and proofs. Answers are verified before they are shown.
+ */
+import type { Command } from "commander";
+
+import { checkNotRevoked, decodeDrlProof, decodeSignedDrlHead, verifyDrlHead } from "../core/drl.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { PATH } from "../../committee/core/api.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { COSE_ALG } from "../../base/statements/cose.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { action, describe } from "../../cli/shared/command.js";
+import { describeHead, describeProof } from "../../cli/shared/describe-objects.js";
+import { collectValidator, parseAlgorithm } from "../../cli/shared/options.js";
+import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../../cli/shared/trust.js";
+
+interface ProofOptions extends TrustOptions {
+  readonly index?: string;
+  readonly alg: string;
+  readonly out?: string;
+}
+
+/** Adds options for the trust bundle and validators, for commands that need no device. */
+export function withTrustOptions(command: Command): Command {
+  return command
+    .option("--bundle <file>", "trust bundle; by default that of the device, or of a validator")
+    .option("--root <fingerprint>", "SHA-256 of the root certificate; by default that of the device")
+    .option("--validator <host:port>", "validator to ask; can be repeated", collectValidator)
+    .option("--memory <file>", "file for the newest head seen");
+}
+
+export function register(group: Command): void {
+  withTrustOptions(group.command("show"))
+    .description("show the newest head of the revocation list, or the one in a file")
+    .argument("[file]", "a head as a validator returns it; - is the standard input")
+    .action(
+      action<TrustOptions>(async (context, options, file) => {
+        const { trust, checks, memory, endpoints } = await commandTrust(context, options);
+        const read = (body: Uint8Array) => {
+          const signed = decodeSignedDrlHead(body);
+          const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
+          verifyDrlHead(bls, trust, nowSeconds(), memory, checks);
+          return signed;
+        };
+        const { head } =
+          file === undefined ? await fetchFromAny(endpoints, PATH.drlHead, read) : read(await readObject(file));
+        context.print(describeHead(head));
+      }),
+    );
+
+  withTrustOptions(group.command("proof"))
+    .description("fetch a device's revocation proof")
+    .option("--index <number>", "index of the device; by default this device")
+    .option("--alg <name>", "signature on the head: bls or ed25519", "bls")
+    .option("--out <file>", "write the proof to this file")
+    .action(
+      action<ProofOptions>(async (context, options) => {
+        const { trust, checks, memory, endpoints, index: own } = await commandTrust(context, options);
+        const index = options.index === undefined ? own : parseCount(options.index, "--index");
+        if (index === undefined) throw indexMissing();
+        const algorithm = parseAlgorithm(options.alg);
+        const proof = await fetchFromAny(endpoints, `${PATH.drlProof}/${index}?alg=${options.alg}`, (body) => {
+          const decoded = decodeDrlProof(body);
+          if (decoded.algorithm !== algorithm) {
+            throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);
+          }
+          verifyDrlHead(decoded, trust, nowSeconds(), memory, checks);
+          checkShowsDevice(body, index);
+          return body;
+        });
+        if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
+        const fields = describeProof(proof, index);
+        context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${Buffer.from(proof).toString("hex")}`);
+      }),
+    );
+}
+
+/** Accepts valid proofs, including those that show a revoked device. */
+function checkShowsDevice(proof: Uint8Array, index: number): void {
+  try {
+    checkNotRevoked(decodeDrlProof(proof), index);
+  } catch (error) {
+    if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
+  }
+}
+
+function indexMissing(): SwarmkeepError {
+  return new SwarmkeepError("no device was given", {
+    kind: "usage",
+    code: "index-missing",
+    advice: "Give its index with --index.",
+  });
+}

@@ -1,0 +1,54 @@
+/** `swarmkeep fleet acme`: lets an ACME client get certificates for servers of a fleet. */
+import type { Command } from "commander";
+
+import { meshLabel, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
+import { makeAcmeCredential } from "../../client/registrar/acme-credential.js";
+import { openBatchFolder } from "../../client/registrar/batch-folder.js";
+import { withLedger } from "../../../committee/client/ledger.js";
+import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
+import { when } from "../../../base/statements/time.js";
+import { type CommandContext, action } from "../../../cli/shared/command.js";
+import { withRegistrar } from "../../../cli/shared/sessions.js";
+import { batchPath } from "./batches.js";
+
+interface AcmeOptions {
+  readonly device: string;
+  readonly scope?: string;
+  readonly expires: string;
+}
+
+export function registerAcme(group: Command): void {
+  group
+    .command("acme")
+    .description("create the credential with which an ACME client, such as certbot, gets certificates for servers")
+    .argument("<name>", "name of the batch")
+    .requiredOption("--device <index>", "index of a device, whose quota and revocation apply to the certificates")
+    .option("--scope <scope>", "scope below whose domain the names are; by default that of the batch")
+    .option("--expires <time>", "validity of the credential and its accounts", "365d")
+    .action(action(acme));
+}
+
+async function acme(context: CommandContext, options: AcmeOptions, name = ""): Promise<void> {
+  const index = parseCount(options.device, "--device");
+  const lifetimeSeconds = parseDuration(options.expires, "--expires");
+  if (options.scope !== undefined) checkedScope(options.scope);
+  const { scope: wanted } = options;
+  await withRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, async (ledger) => {
+      const batch = await openBatchFolder(batchPath(registrar, name));
+      const order = { index, lifetimeSeconds, ...(wanted !== undefined && { scope: wanted }) };
+      const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
+      const { keyId, hmacKey, scope, expiry } = made;
+      const domain = scopeDomain(meshLabel(registrar.mesh.meshId), scope);
+      context.print(
+        { device: index, keyId, hmacKey, domain, expires: expiry },
+        [
+          `key id       ${keyId}`,
+          `HMAC key     ${hmacKey}`,
+          `names        below ${domain}`,
+          `valid until  ${when(expiry)}; keep the HMAC key secret`,
+        ].join("\n"),
+      );
+    }),
+  );
+}

@@ -1,0 +1,214 @@
+/** `swarmkeep fleet register | append | keys`: puts batches on the ledger, and their channel keys on the validators. */
+import type { Command } from "commander";
+
+import { JOIN_METHOD_BITS } from "../../client/device/provisioning.js";
+import { type BatchFolder, openBatchFolder } from "../../client/registrar/batch-folder.js";
+import { range, rebaseBatch, writeProvisioning } from "../../client/registrar/factory.js";
+import { expectX509, policyOf } from "../../client/registrar/fleet-policy.js";
+import {
+  type FleetPolicy,
+  type Registered,
+  appendBatch,
+  nextBase,
+  registerFleet,
+  uploadChannelKeys,
+} from "../../client/registrar/registrar.js";
+import type { RegistrarFolder } from "../../client/registrar/registrar-folder.js";
+import { type MeshLedger, withLedger, withSender } from "../../../committee/client/ledger.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
+import { type CommandContext, LIFETIMES, action } from "../../../cli/shared/command.js";
+import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
+import { batchPath, provisioningContext } from "./batches.js";
+
+const U32 = 0xffff_ffff;
+
+export function registerRegistration(group: Command): void {
+  policyOptions(
+    group
+      .command("register")
+      .description("register a new fleet with this batch")
+      .argument("<name>", "name of the batch")
+      .option("--grant <number>", "the grant to use, if there are several")
+      .option("--rebase", "recreate the manifest if other batches were registered first"),
+  ).action(action(registerFirst));
+  group
+    .command("append")
+    .description("add a batch to a fleet")
+    .argument("<name>", "name of the batch")
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .option("--rebase", "recreate the manifest if other batches were registered first")
+    .action(action(append));
+  group
+    .command("keys")
+    .description(
+      "send the channel keys of a registered batch to the validators again, for example after a change of the committee",
+    )
+    .argument("<name>", "name of the batch")
+    .action(action(sendKeys));
+}
+
+function policyOptions(command: Command): Command {
+  return command
+    .option("--scope <scope...>", "scopes of the fleet; by default that of the batch")
+    .option("--maximum-lifetime <time>", "longest lifetime of certificates; by default the --lifetime of the batch")
+    .option("--quota <number>", "certificates for each device in each period", "4")
+    .option("--grace <time>", "how long after its expiry a certificate can be renewed", "24h");
+}
+
+interface RegisterOptions {
+  readonly grant?: string;
+  readonly rebase?: boolean;
+  readonly scope?: readonly string[];
+  readonly maximumLifetime?: string;
+  readonly quota: string;
+  readonly grace: string;
+}
+
+async function registerFirst(context: CommandContext, options: RegisterOptions, name = ""): Promise<void> {
+  const grantId = options.grant === undefined ? undefined : BigInt(parseCount(options.grant, "--grant", U32));
+  options.scope?.forEach(checkedScope);
+  const longest =
+    options.maximumLifetime === undefined
+      ? undefined
+      : parseDuration(options.maximumLifetime, "--maximum-lifetime", LIFETIMES);
+  const terms = {
+    quota: parseCount(options.quota, "--quota", 0xffff),
+    joinMethods: Object.values(JOIN_METHOD_BITS).reduce((all, bit) => all | bit, 0),
+    graceSeconds: parseDuration(options.grace, "--grace", { ...LIFETIMES, minimum: 1 }),
+  };
+  await onLedger(context, name, options.rebase === true, async (ledger, registrar, batch) => {
+    const { scope, lifetimeSeconds } = batch.facts;
+    if (longest !== undefined && longest < lifetimeSeconds) throw tooShortForBatch(longest, lifetimeSeconds);
+    const policy: FleetPolicy = {
+      ...terms,
+      maximumLifetime: longest ?? lifetimeSeconds,
+      scopes: options.scope ?? [scope],
+    };
+    return withSender(ledger.endpoint, registrar, (sender) =>
+      registerFleet(ledger, sender, batch, { grantId, policy }),
+    );
+  });
+}
+
+/** Devices whose provisioning file asks for a longer lifetime than the fleet allows could never be certified. */
+function tooShortForBatch(longest: number, lifetimeSeconds: number): SwarmkeepError {
+  return new SwarmkeepError(
+    `the devices of this batch ask for certificates of ${lifetimeSeconds} s, but --maximum-lifetime allows ${longest} s`,
+    {
+      kind: "usage",
+      code: "lifetime-too-short",
+      advice: "Raise --maximum-lifetime, or provision the batch again with a shorter --lifetime.",
+      details: { longest, lifetimeSeconds },
+    },
+  );
+}
+
+async function append(
+  context: CommandContext,
+  options: { readonly fleet: string; readonly rebase?: boolean },
+  name = "",
+): Promise<void> {
+  const fleetId = parseCount(options.fleet, "--fleet");
+  await onLedger(context, name, options.rebase === true, (ledger, registrar, batch) =>
+    withSender(ledger.endpoint, registrar, (sender) => appendBatch(ledger, sender, batch, fleetId)),
+  );
+}
+
+/** Registers a batch with `work`, then completes the devices' files and sends the channel keys to the validators. */
+async function onLedger(
+  context: CommandContext,
+  name: string,
+  rebase: boolean,
+  work: (ledger: MeshLedger, registrar: RegistrarFolder, batch: BatchFolder) => Promise<Registered>,
+): Promise<void> {
+  await withRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, async (ledger) => {
+      const provisioning = await provisioningContext(ledger);
+      const found = await openBatchFolder(batchPath(registrar, name));
+      const base = await nextBase(ledger);
+      const moves = rebase && found.facts.registered === undefined && found.facts.base !== base;
+      const batch = moves ? await rebaseBatch(found, base, provisioning) : found;
+      const registered = await work(ledger, registrar, batch);
+      const { facts, file } = registered.batch;
+      await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
+      const uploads = await handOver(ledger, registrar, registered);
+      const withoutX509 = await x509Problem(ledger, registered.fleetId);
+      context.print(
+        {
+          fleet: registered.fleetId,
+          batch: facts.registered?.batch,
+          base: facts.base,
+          count: facts.count,
+          x509: withoutX509 === undefined,
+          uploads,
+        },
+        [
+          `fleet        ${registered.fleetId}, batch ${facts.registered?.batch}, devices ${facts.base} to ${facts.base + facts.count - 1}`,
+          `gas          ${registered.receipt?.gasUsed ?? "none: it was already on the ledger"}`,
+          `X.509        ${withoutX509 ?? "available to its devices"}`,
+          ...uploads.map(({ account, keys, problem }) => `channel keys ${account} ${problem ?? keys}`),
+        ].join("\n"),
+      );
+    }),
+  );
+}
+
+/** The reason why the fleet is not eligible for X.509 certificates; undefined if it is. */
+async function x509Problem(ledger: MeshLedger, fleetId: number): Promise<string | undefined> {
+  try {
+    await expectX509(ledger, await policyOf(ledger, fleetId));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || error.code !== "x509-not-offered") throw error;
+    return `not available: ${error.message}. Use a shorter --maximum-lifetime or a smaller --quota`;
+  }
+}
+
+interface UploadLine {
+  readonly account: string;
+  readonly keys: number;
+  readonly problem: string | undefined;
+  readonly [key: string]: string | number | undefined;
+}
+
+async function handOver(ledger: MeshLedger, registrar: RegistrarFolder, registered: Registered): Promise<UploadLine[]> {
+  const records = await registered.batch.records();
+  const bit = JOIN_METHOD_BITS["pre-shared-key"];
+  if (!joinMethodsIn(records).has(bit)) return [];
+  const uploads = await withValidators(ledger, (validators) =>
+    uploadChannelKeys(ledger, validators, registrar, registered),
+  );
+  return uploads.map(({ account, keys, error }) => ({
+    account,
+    keys,
+    problem: error === undefined ? undefined : error instanceof Error ? error.message : String(error),
+  }));
+}
+
+function joinMethodsIn(records: Uint8Array): Set<number> {
+  const found = new Set<number>();
+  for (let at = 0; at < records.length; at += 67) found.add(records[at] as number);
+  return found;
+}
+
+async function sendKeys(context: CommandContext, _: object, name = ""): Promise<void> {
+  await withRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, async (ledger) => {
+      const batch = await openBatchFolder(batchPath(registrar, name));
+      const fleetId = batch.facts.registered?.fleetId;
+      if (fleetId === undefined) {
+        throw new SwarmkeepError(`the batch ${name} is not registered yet`, {
+          kind: "usage",
+          code: "not-registered",
+          advice: `Run \`swarmkeep fleet register ${name}\` first.`,
+        });
+      }
+      const uploads = await handOver(ledger, registrar, { batch, fleetId, receipt: undefined });
+      context.print(
+        { uploads },
+        uploads.map(({ account, keys, problem }) => `channel keys ${account} ${problem ?? keys}`).join("\n"),
+      );
+    }),
+  );
+}

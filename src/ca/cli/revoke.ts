@@ -1,0 +1,142 @@
+/** `swarmkeep revoke`: a registrar revokes, holds or releases devices of its fleets. */
+import type { Command } from "commander";
+
+import { MAXIMUM_INDEXES } from "../../committee/client/proposals/kinds/grant.js";
+import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { type MeshLedger, withSender, withLedger } from "../../committee/client/ledger.js";
+import {
+  type Revoked,
+  holdDevices,
+  partsToHold,
+  partsToRevoke,
+  revokeDevices,
+  revokedAlready,
+} from "../client/registrar/revocation.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { REVOCATION_REASON } from "../../base/statements/cose.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { type CommandContext, action } from "../../cli/shared/command.js";
+import { progressOf } from "../../cli/shared/progress.js";
+import { withSharedRegistrar, withValidators } from "../../cli/shared/sessions.js";
+
+interface RevokeOptions {
+  readonly index: readonly string[];
+  readonly reason: string;
+  readonly hold?: boolean;
+  readonly release?: boolean;
+}
+
+/** Reasons of a revocation; a hold is a separate transaction. */
+const REASONS = Object.keys(REVOCATION_REASON).filter((name) => name !== "certificateHold");
+
+export function register(group: Command): void {
+  group
+    .description("permanently revoke devices of your fleets, or hold and release them")
+    .requiredOption("--index <number...>", "indexes of the devices")
+    .option("--reason <reason>", REASONS.join(", "), "unspecified")
+    .option("--hold", "refuse the devices until they are released")
+    .option("--release", "end a hold")
+    .action(action(revoke));
+}
+
+async function revoke(context: CommandContext, options: RevokeOptions): Promise<void> {
+  const indexes = options.index.map((index) => parseCount(index, "--index", MAXIMUM_INDEXES - 1));
+  const reason = reasonOf(options.reason);
+  if (options.hold === true && options.release === true) {
+    throw usage("option-conflict", "--hold and --release exclude each other");
+  }
+  const kind = options.hold === true ? "hold" : options.release === true ? "release" : undefined;
+  await withSharedRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, (ledger) =>
+      withSender(ledger.endpoint, registrar, async (sender) => {
+        if (kind !== undefined) return hold(context, ledger, sender, kind, indexes);
+        const already = await revokedAlready(ledger, indexes);
+        const before = already.length === 0 ? [] : [`before       ${already.join(", ")}: already revoked`];
+        const wanted = without(indexes, already);
+        if (wanted.length === 0) return context.print({ revoked: [], already }, before.join("\n"));
+        const done = await withValidators(ledger, (validators) =>
+          inParts(context, partsToRevoke(wanted), (part) =>
+            revokeDevices(ledger, validators, sender, registrar.wallet, { indexes: part, reason }),
+          ),
+        );
+        const seconds = (milliseconds: number): string => `${(milliseconds / 1000).toFixed(1)} s`;
+        const [signedAfter, minedAfter] = [sum(done, "signedAfter"), sum(done, "minedAfter")];
+        const { transaction, gasUsed, transactions, blockNumber } = summary(done.map(({ receipt }) => receipt));
+        context.print(
+          { revoked: wanted, already, transaction, gasUsed, signedAfter, minedAfter, ...transactions },
+          [
+            ...before,
+            `revoked      ${wanted.join(", ")}`,
+            `signed       by the swarm after ${seconds(signedAfter)}`,
+            `on ledger    ${seconds(minedAfter)} later, block ${blockNumber}, ${gasUsed} gas`,
+            "verifiers    refuse the devices from the next revocation head on",
+          ].join("\n"),
+        );
+      }),
+    ),
+  );
+}
+
+async function hold(
+  context: CommandContext,
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  kind: "hold" | "release",
+  indexes: readonly number[],
+): Promise<void> {
+  const parts = await partsToHold(ledger, indexes);
+  const receipts = await inParts(context, parts, (part) => holdDevices(ledger, sender, kind, part));
+  const { transaction, gasUsed, transactions } = summary(receipts);
+  const done = kind === "hold" ? "held" : "released";
+  context.print({ [done]: indexes, transaction, gasUsed, ...transactions }, `${done}: ${indexes.join(", ")}`);
+}
+
+/**
+ * Executes the parts in sequence. Completed parts stay valid if a later one fails, and are skipped when the command is
+ * repeated.
+ */
+async function inParts<T>(
+  { globals }: CommandContext,
+  parts: readonly (readonly number[])[],
+  work: (part: readonly number[]) => Promise<T>,
+): Promise<T[]> {
+  const progress = progressOf(globals, process.stderr);
+  const done: T[] = [];
+  for (const [i, part] of parts.entries()) {
+    const detail = `${part.length} devices, ${part[0]} to ${part.at(-1)}`;
+    const step = async (): Promise<{ detail: string; value: T }> => ({ detail, value: await work(part) });
+    done.push(parts.length === 1 ? await work(part) : await progress.step(`${i + 1} of ${parts.length}`, step));
+  }
+  return done;
+}
+
+function without(indexes: readonly number[], others: readonly number[]): number[] {
+  const left = new Set(others);
+  return indexes.filter((index) => !left.has(index));
+}
+
+function sum(done: readonly Revoked[], field: "signedAfter" | "minedAfter"): number {
+  return done.reduce((total, one) => total + one[field], 0);
+}
+
+/** Returns the last transaction with the total gas, and a list if there are several. */
+function summary(receipts: readonly Receipt[]) {
+  const last = receipts.at(-1) as Receipt;
+  const hashes = receipts.map(({ transactionHash }) => transactionHash);
+  return {
+    transaction: last.transactionHash,
+    blockNumber: last.blockNumber,
+    gasUsed: receipts.reduce((total, one) => total + one.gasUsed, 0n),
+    transactions: receipts.length === 1 ? {} : { transactions: hashes },
+  };
+}
+
+function reasonOf(name: string): number {
+  const reason = REASONS.includes(name) ? REVOCATION_REASON[name as keyof typeof REVOCATION_REASON] : undefined;
+  if (reason !== undefined) return reason;
+  throw usage("bad-reason", `--reason must be one of ${REASONS.join(", ")}, not ${JSON.stringify(name)}`);
+}
+
+function usage(code: string, message: string): SwarmkeepError {
+  return new SwarmkeepError(message, { kind: "usage", code, advice: "See `swarmkeep revoke --help`." });
+}

@@ -1,0 +1,96 @@
+/** Measures the response times of members, and decides in which order to ask them. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import type { CommitteeMember } from "../../core/committee-list.js";
+import { byNearness } from "../../core/nearness.js";
+
+/** Time after which another member is asked as well: three times the usual response time, within these bounds. */
+const PATIENCE_MILLISECONDS = { least: 750, most: 1_500 } as const;
+/** Maximum time for which a member's Retry-After is respected; honest members ask for seconds. */
+const MAXIMUM_REST_SECONDS = 60;
+/**
+ * Probability that a member that was slow or failed is asked instead of the spare one: it may be available again, and
+ * the others are sufficient.
+ */
+const SECOND_CHANCE = 0.25;
+
+export interface MemberTimesOptions {
+  /** Scope of the device. */
+  readonly scope: string;
+  /** Numbers in [0, 1), to spread devices over validators. */
+  readonly random: () => number;
+  /** Milliseconds of earlier answers by seat; `Infinity` for a member that failed. */
+  readonly latencies: ReadonlyMap<number, number>;
+}
+
+export class MemberTimes {
+  readonly #options: MemberTimesOptions;
+  readonly #latencies: Map<number, number>;
+  /** End of each member's Retry-After, in milliseconds since 1970, by account. */
+  readonly #busyUntil = new Map<string, number>();
+
+  constructor(options: MemberTimesOptions) {
+    this.#options = options;
+    this.#latencies = new Map(options.latencies);
+  }
+
+  get latencies(): ReadonlyMap<number, number> {
+    return this.#latencies;
+  }
+
+  /** Members with an endpoint, the nearest first. */
+  order(members: readonly CommitteeMember[]): CommitteeMember[] {
+    const { scope, random } = this.#options;
+    const reachable = members.filter(({ endpoint }) => endpoint !== "");
+    return byNearness(reachable, scope, this.#latencies, random);
+  }
+
+  /** Occasionally replaces the spare member by one that would not be asked. */
+  withSecondChance(members: readonly CommitteeMember[], needed: number): readonly CommitteeMember[] {
+    const { random } = this.#options;
+    const left = members.slice(needed + 1);
+    if (left.length === 0 || random() >= SECOND_CHANCE) return members;
+    const chosen = left[Math.floor(random() * left.length)] as CommitteeMember;
+    return [...members.slice(0, needed), chosen, ...members.slice(needed).filter((member) => member !== chosen)];
+  }
+
+  /** Milliseconds after which another member is asked as well. */
+  get patience(): number {
+    const { least, most } = PATIENCE_MILLISECONDS;
+    const known = [...this.#latencies.values()].filter(Number.isFinite).sort((a, b) => a - b);
+    return Math.min(most, Math.max(least, 3 * (known[known.length >> 1] ?? most)));
+  }
+
+  answered({ seat }: CommitteeMember, milliseconds: number): void {
+    this.#latencies.set(seat, milliseconds);
+  }
+
+  failed({ seat }: CommitteeMember): void {
+    this.#latencies.set(seat, Infinity);
+  }
+
+  /** Records a minimum time for a member whose answer is no longer awaited. */
+  abandoned({ seat }: CommitteeMember, milliseconds: number): void {
+    this.#latencies.set(seat, Math.max(milliseconds, this.#latencies.get(seat) ?? 0));
+  }
+
+  /** Records the Retry-After of a member. */
+  rest({ account }: CommitteeMember, seconds: number, now: number): void {
+    this.#busyUntil.set(bytesToHex(account), now + 1000 * Math.min(seconds, MAXIMUM_REST_SECONDS));
+  }
+
+  isAvailable({ account }: CommitteeMember, now: number): boolean {
+    return (this.#busyUntil.get(bytesToHex(account)) ?? 0) <= now;
+  }
+
+  /**
+   * Time at which `needed` of the members can be asked, in milliseconds since 1970; 0 if there are fewer. Members that
+   * failed count only if there are too few others: one that is down never rests, and would be asked alone.
+   */
+  untilAvailable(members: readonly CommitteeMember[], needed: number): number {
+    const answering = members.filter(({ seat }) => this.#latencies.get(seat) !== Infinity);
+    const counted = answering.length >= needed ? answering : members;
+    const times = counted.map(({ account }) => this.#busyUntil.get(bytesToHex(account)) ?? 0).sort((a, b) => a - b);
+    return times[needed - 1] ?? 0;
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Interprets the answers of several members when too few were valid. At most f members are dishonest, so a statement by
+ * more than f of them is true; a statement by fewer may be false, and the request is repeated.
+ */
+import { RemoteError } from "../../../base/net/error-body.js";
+import { NOT_CERTIFIED } from "../../../committee/client/member-servers.js";
+import type { GatherError } from "../../../committee/core/gather.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { Quorum } from "../../../base/statements/quorum.js";
+
+/** Another certificate was already signed for (device, period, k). */
+export const SERIAL_TAKEN = "serial-taken";
+const MAXIMUM_K = 0xffff_ffff;
+/**
+ * Errors that disappear in another attempt: the members have left office, and their FROST sessions are gone; a newer
+ * list has the current committee.
+ */
+const PASSING: ReadonlySet<string> = new Set(["not-in-office", "session-unknown"]);
+/** Errors during a handover between committees, which takes some seconds; afterwards the same request is answered. */
+const HANDING_OVER: ReadonlySet<string> = new Set([...PASSING, "counters-pending", "credential-key-pending"]);
+/** The ledger's time is in another period, given in `details.current`. */
+export const WRONG_PERIOD = "wrong-period";
+
+export type Verdict =
+  /** An honest member signed another certificate with this k. */
+  | { readonly next: "serial"; readonly k: number }
+  | { readonly next: "period"; readonly period: number }
+  /** An honest member refuses, so all of them do. */
+  | { readonly next: "give-up"; readonly error: SwarmkeepError }
+  /**
+   * Repeat after a delay. `isBlocked`: at most f members, which may be dishonest, report that this k is taken, and only
+   * their signatures were missing.
+   */
+  | { readonly next: "try-again"; readonly isBlocked: boolean };
+
+/** @param k the requested one */
+export function judgeFailures<Member>(error: GatherError<Member>, { f }: Quorum, k: number): Verdict {
+  const { failures, good, needed } = error;
+  const answers = failures.map(({ error }) => error).filter((error) => error instanceof RemoteError);
+  const taken = answers.filter(({ code }) => code === SERIAL_TAKEN);
+  const named = taken.map(({ details }) => Number(details["next"])).filter((next) => next > k && next <= MAXIMUM_K);
+  // The lowest: a dishonest member can cost one more round, but cannot use up the fleet's quota.
+  if (taken.length > f) return { next: "serial", k: Math.min(...(named.length > 0 ? named : [k + 1])) };
+
+  const periods = answers.filter(({ code }) => code === WRONG_PERIOD).map(({ details }) => Number(details["current"]));
+  const period = periods.find((one) => Number.isSafeInteger(one) && count(periods, one) > f);
+  if (period !== undefined) return { next: "period", period };
+
+  const refusals = answers.filter(({ kind, code }) => kind === "refused" && !PASSING.has(code));
+  // A single member must not choose the policy by which a device has itself judged.
+  const nameOf = ({ code, details }: RemoteError): string => `${code} ${String(details["policy"] ?? "")}`;
+  const names = refusals.map(nameOf);
+  const refusal = refusals.find((one) => count(names, nameOf(one)) > f && one.code !== SERIAL_TAKEN);
+  if (refusal !== undefined) return { next: "give-up", error: refusal };
+  return { next: "try-again", isBlocked: taken.length > 0 && good + taken.length >= needed };
+}
+
+/**
+ * Whether the committee can probably answer within seconds: a member reports a handover, or enough members only lack
+ * their certificates, which they renew together after an outage. Either may be false, so it is accepted for a limited
+ * time only.
+ */
+export function isReadySoon<Member>({ failures, good, needed }: GatherError<Member>): boolean {
+  const errors = failures.map(({ error }) => error);
+  const uncertified = errors.filter((error) => error instanceof SwarmkeepError && error.code === NOT_CERTIFIED);
+  if (uncertified.length > 0 && good + uncertified.length >= needed) return true;
+  return errors.some((error) => error instanceof RemoteError && HANDING_OVER.has(error.code));
+}
+
+function count<T>(items: readonly T[], item: T): number {
+  return items.filter((other) => other === item).length;
+}
+
+/** The error after the last attempt, with the members' errors. */
+export function tooFewAnswers<Member>(error: GatherError<Member>): SwarmkeepError {
+  return new SwarmkeepError(error.message, {
+    kind: "network",
+    code: "too-few-validators",
+    advice: "Check the network and this device's clock, and try again; a request for a certificate is stored.",
+    details: { good: error.good, needed: error.needed },
+    cause: error,
+  });
+}

@@ -1,0 +1,37 @@
+/**
+ * Repeats a request to the members while too few answer correctly: with a newer committee list if there is one,
+ * otherwise after a delay.
+ */
+import { GatherError } from "../../../committee/core/gather.js";
+import type { IssuanceContext } from "./issuance.js";
+import { Patience } from "./patience.js";
+import { judgeFailures } from "./refusals.js";
+
+export interface RoundsOptions {
+  readonly attempts: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * @param ask one round; any error except a GatherError ends the loop
+ * @throws SwarmkeepError of kind `refused` with the validators' reason, or `too-few-validators`; errors of `ask`; the
+ * signal's reason
+ */
+export async function askInRounds<T>(
+  { mesh, clock, random }: Pick<IssuanceContext, "mesh" | "clock" | "random">,
+  { attempts, signal }: RoundsOptions,
+  ask: () => Promise<T>,
+): Promise<T> {
+  const patience = new Patience(attempts, random);
+  for (;;) {
+    try {
+      return await ask();
+    } catch (error) {
+      if (!(error instanceof GatherError)) throw error;
+      const verdict = judgeFailures(error, mesh.quorum, 0);
+      if (verdict.next === "give-up") throw verdict.error;
+      const wait = patience.after(error, await mesh.refresh([], signal));
+      if (wait > 0) await clock.sleep(wait, signal);
+    }
+  }
+}

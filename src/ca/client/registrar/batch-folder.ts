@@ -1,0 +1,269 @@
+/**
+ * A batch of devices as provisioned by the factory: all data for its manifest and the provisioning files of its devices.
+ *
+ * ```
+ * batch.json            common properties of the devices, and the batch's place on the ledger
+ * devices.bin           a record for each device, in index order: join method 1, key type 1, public key 33, salt 32
+ * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
+ * devices/<position>/   files for the device: provisioning.json, and its generated secret, sealed
+ * ```
+ *
+ * The folder is created under a temporary name and renamed when it is complete. Devices are identified by their position in the
+ * batch: their indexes follow from `base`, which may have to change before the batch is registered.
+ */
+import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+
+import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { ManifestTree, manifestLeaf } from "../../core/manifest.js";
+import {
+  PRIVATE_FOLDER,
+  makeFolder,
+  readLimited,
+  syncFolder,
+  writeAtomically,
+} from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError, fileError, systemCode } from "../../../base/runtime/errors.js";
+import { failpoint } from "../../../base/runtime/failpoint.js";
+import { type FolderContent, writeTogether } from "../../../base/runtime/file-group.js";
+import { JOIN_METHOD, KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";
+import { isScope } from "../../../base/statements/scope.js";
+
+const FORMAT = 1;
+const FILE = { facts: "batch.json", devices: "devices.bin", deliveries: "devices", keys: "psk" } as const;
+/** Derivation of the key that seals all deliveries of a batch. */
+export const DEVICE_SEAL_FILE = "device-seal.json";
+export const RECORD_LENGTH = 67;
+/** Limit of devices in one batch. A million devices take 67 MB of records and 64 MB of memory for the tree. */
+export const MAXIMUM_BATCH = 4_000_000;
+
+/** One device of a batch. */
+export interface BatchDevice {
+  /** Bit of a fleet's policy. */
+  readonly joinMethod: number;
+  readonly key: DeviceKey;
+  /** 32 bytes. */
+  readonly salt: Uint8Array;
+}
+
+export interface BatchFacts {
+  readonly count: number;
+  /** Index of the first device, a multiple of 256. */
+  readonly base: number;
+  readonly manifestRoot: Uint8Array;
+  readonly deviceClass: number;
+  /** Scope that its devices request. */
+  readonly scope: string;
+  readonly lifetimeSeconds: number;
+  /** Number of devices, from the first, that have a folder with a provisioning file. */
+  readonly deliveries: number;
+  /** Its place on the ledger; undefined until it is registered. */
+  readonly registered: { readonly fleetId: number; readonly batch: number } | undefined;
+}
+
+export interface BatchFolder {
+  readonly path: string;
+  readonly facts: BatchFacts;
+  file(...names: string[]): string;
+  /** Returns the records of all devices, `RECORD_LENGTH` bytes each. */
+  records(): Promise<Uint8Array>;
+  /** Replaces the common properties. */
+  save(facts: BatchFacts): Promise<BatchFolder>;
+}
+
+export function encodeRecord(device: BatchDevice, into: Uint8Array, position: number): void {
+  const at = position * RECORD_LENGTH;
+  into[at] = device.joinMethod;
+  into[at + 1] = device.key.type;
+  into.set(device.key.bytes, at + 2);
+  into.set(device.salt, at + 35);
+}
+
+/** @throws SwarmkeepError `batch-damaged` */
+export function decodeRecord(records: Uint8Array, position: number): BatchDevice {
+  const record = records.subarray(position * RECORD_LENGTH, (position + 1) * RECORD_LENGTH);
+  const [joinMethod, type] = record;
+  const known = Object.values(JOIN_METHOD).some((bit) => bit === joinMethod);
+  if (record.length !== RECORD_LENGTH || !known || (type !== KEY_TYPE.ed25519 && type !== KEY_TYPE.p256)) {
+    throw damaged(FILE.devices, `the record of device ${position} is invalid`);
+  }
+  return {
+    joinMethod: joinMethod as number,
+    key: { type: type as KeyType, bytes: record.slice(2, type === KEY_TYPE.ed25519 ? 34 : 35) },
+    salt: record.slice(35),
+  };
+}
+
+/**
+ * Computes the manifest of the records for a batch that begins at index `base`. Takes some ten seconds for a million
+ * devices.
+ */
+export function manifestOf(records: Uint8Array, base: number, deviceClass: number): ManifestTree {
+  const count = records.length / RECORD_LENGTH;
+  const leaves = new Uint8Array(32 * count);
+  for (let position = 0; position < count; position++) {
+    const { key, salt } = decodeRecord(records, position);
+    leaves.set(manifestLeaf({ index: base + position, salt, key, deviceClass }), 32 * position);
+  }
+  return new ManifestTree(leaves);
+}
+
+/** Ending of the name under which a batch is created. */
+const UNFINISHED = ".unfinished";
+
+/**
+ * Creates a complete batch folder from the files that `contents` returns: all are written into a temporary folder and
+ * synchronised together, then that is renamed. After a crash, the batch either exists as a whole, or can be created
+ * again: nobody has seen its keys. @throws SwarmkeepError `batch-exists`, and those of files
+ */
+export async function createBatchFolder(
+  path: string,
+  records: Uint8Array,
+  facts: BatchFacts,
+  contents: (file: (...names: string[]) => string) => AsyncIterable<FolderContent>,
+): Promise<BatchFolder> {
+  const unfinished = join(dirname(path), `.${basename(path)}${UNFINISHED}`);
+  try {
+    await makeFolder(dirname(path));
+    if ((await readdir(dirname(path))).some((name) => join(dirname(path), name) === path)) throw batchExists(path);
+    await rm(unfinished, { recursive: true, force: true });
+    await mkdir(unfinished, { mode: PRIVATE_FOLDER });
+    await writeTogether(
+      (async function* () {
+        yield { folder: unfinished, files: [{ name: FILE.devices, content: records }] };
+        yield* contents((...names) => join(unfinished, ...names));
+      })(),
+    );
+    await writeAtomically(join(unfinished, FILE.facts), formatFacts(facts));
+    failpoint("batch.before-rename");
+    await rename(unfinished, path);
+    failpoint("batch.after-rename");
+    await syncFolder(dirname(path));
+  } catch (error) {
+    await rm(unfinished, { recursive: true, force: true });
+    throw systemCode(error) === "ENOTEMPTY" ? batchExists(path) : fileError(path, error);
+  }
+  return batchAt(path, facts);
+}
+
+/** Removes batches that killed processes left incomplete in `folder`, which no other process may use. */
+export async function removeUnfinishedBatches(folder: string): Promise<void> {
+  const names = await readdir(folder).catch((error: unknown) => {
+    if (systemCode(error) === "ENOENT") return [];
+    throw fileError(folder, error);
+  });
+  for (const name of names) {
+    if (name.startsWith(".") && name.endsWith(UNFINISHED)) await rm(join(folder, name), { recursive: true });
+  }
+}
+
+/** @throws SwarmkeepError `no-batch`, `batch-damaged`, and those of files. */
+export async function openBatchFolder(path: string): Promise<BatchFolder> {
+  try {
+    return batchAt(path, parseFacts(await readLimited(join(path, FILE.facts), 65_536)));
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || error.code !== "file-missing") throw error;
+    throw new SwarmkeepError(`there is no batch of devices at ${path}`, {
+      kind: "usage",
+      code: "no-batch",
+      advice: "Run `swarmkeep fleet provision` first, or correct the name of the batch.",
+      details: { path },
+      cause: error,
+    });
+  }
+}
+
+function batchAt(path: string, facts: BatchFacts): BatchFolder {
+  return {
+    path,
+    facts,
+    file: (...names) => join(path, ...names),
+    async records() {
+      const records = await readLimited(join(path, FILE.devices), MAXIMUM_BATCH * RECORD_LENGTH);
+      if (records.length === facts.count * RECORD_LENGTH) return records;
+      throw damaged(FILE.devices, `it has ${records.length} bytes, not ${facts.count * RECORD_LENGTH}`);
+    },
+    async save(next) {
+      await writeAtomically(join(path, FILE.facts), formatFacts(next));
+      return batchAt(path, next);
+    },
+  };
+}
+
+/** Folder of one device in a batch. */
+export function deliveryPath(position: number): [folder: string, name: string] {
+  return [FILE.deliveries, String(position)];
+}
+
+/** File of one validator's channel keys. */
+export function channelKeysPath(account: string): [folder: string, name: string] {
+  return [FILE.keys, `${account.toLowerCase()}.sealed`];
+}
+
+/** Purpose of the sealed file of one validator's channel keys. */
+export function channelKeysPurpose(account: string): string {
+  return `pre-shared channel keys of ${account.toLowerCase()}`;
+}
+
+function formatFacts(facts: BatchFacts): string {
+  const manifestRoot = Buffer.from(facts.manifestRoot).toString("hex");
+  return `${JSON.stringify({ format: FORMAT, ...facts, manifestRoot }, undefined, 2)}\n`;
+}
+
+function parseFacts(content: Uint8Array): BatchFacts {
+  let fields: Record<string, unknown>;
+  try {
+    fields = JSON.parse(Buffer.from(content).toString("utf8")) as Record<string, unknown>;
+  } catch (cause) {
+    throw damaged(FILE.facts, "it is not JSON", cause);
+  }
+  const integer = (name: string, maximum: number): number => {
+    const value = fields[name];
+    if (Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= maximum) return value as number;
+    throw damaged(FILE.facts, `its field ${name} is ${JSON.stringify(value)}`);
+  };
+  const { format, manifestRoot, scope, registered } = fields;
+  if (format !== FORMAT) throw damaged(FILE.facts, `its format is ${JSON.stringify(format)}`);
+  if (typeof manifestRoot !== "string" || !/^[0-9a-f]{64}$/.test(manifestRoot)) {
+    throw damaged(FILE.facts, `its field manifestRoot is ${JSON.stringify(manifestRoot)}`);
+  }
+  if (typeof scope !== "string" || !isScope(scope)) throw damaged(FILE.facts, `its scope is ${JSON.stringify(scope)}`);
+  return {
+    count: integer("count", MAXIMUM_BATCH),
+    base: integer("base", 2 ** 40),
+    manifestRoot: new Uint8Array(Buffer.from(manifestRoot, "hex")),
+    deviceClass: integer("deviceClass", 0xff),
+    scope,
+    lifetimeSeconds: integer("lifetimeSeconds", 0xffff_ffff),
+    deliveries: integer("deliveries", MAXIMUM_BATCH),
+    registered: parseRegistered(registered),
+  };
+}
+
+function parseRegistered(value: unknown): BatchFacts["registered"] {
+  if (value === undefined) return undefined;
+  const { fleetId, batch } = (value ?? {}) as Record<string, unknown>;
+  if (Number.isSafeInteger(fleetId) && Number.isSafeInteger(batch)) {
+    return { fleetId: fleetId as number, batch: batch as number };
+  }
+  throw damaged(FILE.facts, "its field registered is invalid");
+}
+
+function batchExists(path: string): SwarmkeepError {
+  return new SwarmkeepError(`there is a batch at ${path} already`, {
+    kind: "usage",
+    code: "batch-exists",
+    advice: "Choose another name; keys are never overwritten.",
+    details: { path },
+  });
+}
+
+function damaged(file: string, problem: string, cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError(`the batch's ${file} is damaged: ${problem}`, {
+    kind: "environment",
+    code: "batch-damaged",
+    advice: "Restore the batch's folder from a backup.",
+    details: { file },
+    cause,
+  });
+}

@@ -1,0 +1,40 @@
+/** The policy of a fleet from its registration on the ledger, and its eligibility for X.509. */
+import { checkX509Offered } from "../../core/issuance-rules.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
+import type { FleetPolicy } from "./registrar.js";
+
+/** @throws SwarmkeepError `no-such-fleet` */
+export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<FleetPolicy> {
+  const [registered] = await overPlaces(ledger, ({ fleets }) =>
+    fleets.queryFilter(fleets.filters.FleetRegistered(fleetId), ledger.mesh.deployedBlock),
+  );
+  if (registered === undefined) {
+    throw new SwarmkeepError(`the ledger has no fleet ${fleetId}`, {
+      kind: "usage",
+      code: "no-such-fleet",
+      advice: "Use the number that `swarmkeep fleet register` printed.",
+      details: { fleetId },
+    });
+  }
+  const { scopes, maximumLifetime, quota, joinMethods, graceSeconds } = registered.args.policy;
+  return {
+    scopes: [...scopes],
+    maximumLifetime: Number(maximumLifetime),
+    quota: Number(quota),
+    joinMethods: Number(joinMethods),
+    graceSeconds: Number(graceSeconds),
+  };
+}
+
+/**
+ * Checks that the fleet's devices can have X.509 certificates (docs/protocol.md, section 8.1).
+ * @throws SwarmkeepError `x509-not-offered`, with the numbers
+ */
+export async function expectX509(ledger: MeshLedger, policy: FleetPolicy): Promise<void> {
+  const { certificatePeriodSeconds, headLifetimeSeconds } = await ledger.contracts.anchor.parameters();
+  checkX509Offered(policy, {
+    certificatePeriodSeconds: Number(certificatePeriodSeconds),
+    headLifetimeSeconds: Number(headLifetimeSeconds),
+  });
+}

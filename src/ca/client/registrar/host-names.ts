@@ -1,0 +1,95 @@
+/**
+ * A fleet's rule on host names (docs/protocol.md, section 14.5), signed by the registrar. Validators apply the newest.
+ */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { type BaseWallet, hexlify, recoverAddress } from "ethers";
+
+import { createClient } from "../../../base/net/client.js";
+import { parseEndpoint } from "../../../base/net/endpoint.js";
+import { PATH } from "../../../committee/core/api.js";
+import {
+  type HostNameRule,
+  decodeHostNameRule,
+  encodeHostNameRule,
+  encodeHostNames,
+} from "../../core/est/host-name-rule.js";
+import { type HostNames, REFUSED } from "../../core/est/host-names.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { type Delivery, deliver } from "./deliveries.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
+import { signByAccount } from "./registrar.js";
+import type { Validators } from "../../../committee/client/swarm-signature.js";
+
+const TIMEOUT_MILLISECONDS = 5_000;
+
+export interface GivenHostNames {
+  readonly rule: HostNameRule;
+  /** Results for the committee. */
+  readonly validators: readonly Delivery[];
+}
+
+/**
+ * Signs a rule and sends it to the committee and to all other registered validators, which may take office later.
+ * @throws SwarmkeepError `not-registrar`, `too-few-validators`
+ */
+export async function giveHostNames(
+  ledger: MeshLedger,
+  validators: Validators,
+  wallet: BaseWallet,
+  fleetId: number,
+  hostNames: HostNames,
+): Promise<GivenHostNames> {
+  const issued = Math.floor(Date.now() / 1000);
+  const values = { fleetId, ruleHash: keccak_256(encodeHostNames(hostNames)), issued };
+  const signature = signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
+  const rule = { ...hostNames, fleetId, issued, signature };
+  const body = encodeHostNameRule(rule);
+  const given = await deliver(validators, PATH.hostNames, body, "rule on host names");
+  await giveToCandidates(ledger, new Set(given.map(({ account }) => account.toLowerCase())), body);
+  return { rule, validators: given };
+}
+
+/** Candidates that are unavailable now request the rule from a member when they take office. */
+async function giveToCandidates(
+  { contracts }: MeshLedger,
+  members: ReadonlySet<string>,
+  body: Uint8Array,
+): Promise<void> {
+  const { registry } = contracts;
+  const others = (await registry.candidates()).filter((account) => !members.has(account.toLowerCase()));
+  await Promise.allSettled(
+    others.map(async (account) => {
+      const { tlsPin, endpoint } = await registry.validator(account);
+      const client = createClient({
+        endpoint: parseEndpoint(endpoint),
+        trust: { kind: "pin", pin: new Uint8Array(Buffer.from(tlsPin.slice(2), "hex")) },
+        timeoutMilliseconds: TIMEOUT_MILLISECONDS,
+      });
+      await client.request({ method: "POST", path: PATH.hostNames, body }).finally(() => client.close());
+    }),
+  );
+}
+
+/**
+ * Returns the newest rule of a fleet that the committee's validators have and this account signed. Without a rule, host
+ * names are refused.
+ */
+export async function hostNamesOf(
+  ledger: MeshLedger,
+  validators: Validators,
+  { address }: Pick<BaseWallet, "address">,
+  fleetId: number,
+): Promise<HostNames & { readonly issued: number | undefined }> {
+  const answers = await Promise.allSettled(
+    validators.members.map(async (member) => {
+      const path = `${PATH.hostNames}/${fleetId}`;
+      const rule = decodeHostNameRule((await validators.client(member).request({ method: "GET", path })).body);
+      const values = { fleetId, ruleHash: keccak_256(encodeHostNames(rule)), issued: rule.issued };
+      const digest = statementDigest(ledger.separator("fleets"), "HostNameRule", values);
+      return recoverAddress(digest, hexlify(rule.signature)) === address ? rule : undefined;
+    }),
+  );
+  const rules = answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value ? [answer.value] : []));
+  const newest = rules.toSorted((a, b) => b.issued - a.issued)[0];
+  return newest ?? { ...REFUSED, issued: undefined };
+}

@@ -1,0 +1,209 @@
+/**
+ * The data folder of a registrar (a tenant, or its factory):
+ *
+ * ```
+ * mesh.json        the mesh in which it registers devices
+ * account.json     its account, a Web3 keystore, to which grants are given
+ * token.json       or: the PKCS#11 token with the account's key, and its address (token-file.ts)
+ * seal.json        salt of the sealing key
+ * batches/NAME/    a batch of devices (batch-folder.ts)
+ * shards/          the generator of shards (../shards/shard-folder.ts)
+ * locks/           the turn to send a transaction of the account
+ * ```
+ *
+ * The folder's lock covers batches and the master. The shards of each fleet have a lock of their own, and the other
+ * files never change, so commands that need no more than these run beside all others.
+ */
+import { type BaseWallet, Wallet } from "ethers";
+
+import { readAccountKeystore, writeAccountKeystore } from "../../../base/runtime/account-keystore.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { type MeshFile, readMeshFile, writeMeshFile } from "../../../base/runtime/mesh-file.js";
+import { readPin } from "../../../base/runtime/passphrase.js";
+import { type TokenPlace, createTokenSigner } from "../../../base/runtime/pkcs11.js";
+import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
+import { type TokenAccount, openTokenAccount } from "../../../base/runtime/token-account.js";
+import { fleetOfFile } from "../../../shards/client/registrar/fleet-lock.js";
+import { type TokenFile, formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";
+import { removeUnfinishedBatches } from "./batch-folder.js";
+
+export const REGISTRAR_ROLE = "registrar";
+const FILE = { seal: "seal.json", account: "account.json", token: "token.json", mesh: "mesh.json" } as const;
+
+export interface RegistrarFolder {
+  readonly folder: DataFolder;
+  readonly mesh: MeshFile;
+  readonly address: string;
+  /** Signs for the account. */
+  readonly wallet: BaseWallet;
+  /** Folder of the lock by which processes take turns with the account. */
+  readonly turns: string;
+  readonly sealer: Sealer;
+  close(): Promise<void>;
+}
+
+/** Returns the folder of its batches. */
+export function batchesFolder({ folder }: Pick<RegistrarFolder, "folder">): string {
+  return folder.file("batches");
+}
+
+/** A token in which the account's key is generated, and which it never leaves. */
+export interface AccountToken {
+  readonly place: TokenPlace;
+  readonly pin: string;
+  /** Whether to use an existing key with that label; otherwise it is an error. */
+  readonly mayExist: boolean;
+}
+
+/**
+ * Creates the folder and an account, in a keystore or in the given token. @throws SwarmkeepError `registrar-exists`,
+ * `token-key-exists`, and those of data folders and tokens
+ */
+export async function createRegistrarFolder(
+  path: string,
+  passphrase: string,
+  mesh: MeshFile,
+  cost: KdfCost = STRONG_KDF,
+  token?: AccountToken,
+): Promise<RegistrarFolder> {
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
+  try {
+    if (await hasAccount(folder)) {
+      throw new SwarmkeepError(`${folder.path} already contains a registrar's account`, {
+        kind: "usage",
+        code: "registrar-exists",
+        advice: "Choose another folder with --data; keys are never overwritten.",
+        details: { path: folder.path },
+      });
+    }
+    const made = token && (await madeInToken(token));
+    const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
+    await writeMeshFile(folder.file(FILE.mesh), mesh);
+    if (made === undefined) {
+      await writeAccountKeystore(folder.file(FILE.account), passphrase, Wallet.createRandom(), cost);
+    } else await writeAtomically(folder.file(FILE.token), formatTokenFile(made));
+    return await opened(folder, passphrase, sealer, async () => token?.pin ?? readPin());
+  } catch (error) {
+    await folder.close();
+    throw error;
+  }
+}
+
+/**
+ * @param pin called if the account's key is in a token
+ * @throws SwarmkeepError `no-registrar`, `wrong-passphrase`, `folder-locked`, `wrong-account`, and those of data folders and tokens
+ */
+export async function openRegistrarFolder(
+  path: string,
+  passphrase: string,
+  pin: () => Promise<string> = readPin,
+): Promise<RegistrarFolder> {
+  if (!(await hasDataFolder(path))) throw noRegistrar(path);
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
+  try {
+    if (!(await hasAccount(folder))) throw noRegistrar(path);
+    await removeUnfinishedBatches(batchesFolder({ folder }));
+    return await opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin);
+  } catch (error) {
+    await folder.close();
+    throw error;
+  }
+}
+
+/**
+ * Opens the folder without its lock: the caller changes no batch and creates no master.
+ * @throws the errors of `openRegistrarFolder`, except `folder-locked`
+ */
+export async function openSharedRegistrar(
+  path: string,
+  passphrase: string,
+  pin: () => Promise<string> = readPin,
+): Promise<RegistrarFolder> {
+  if (!(await hasDataFolder(path))) throw noRegistrar(path);
+  const folder = await openSharedFolder(path, REGISTRAR_ROLE);
+  if (!(await hasAccount(folder))) throw noRegistrar(path);
+  return opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin);
+}
+
+function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
+  if (first !== "shards") return first !== "locks";
+  return second !== "locks" && fleetOfFile(second) === undefined;
+}
+
+async function hasAccount(folder: DataFolder): Promise<boolean> {
+  const files = [FILE.account, FILE.token].map((name) => readIfPresent(folder.file(name)));
+  return (await Promise.all(files)).some((content) => content !== undefined);
+}
+
+async function madeInToken({ place, pin, mayExist }: AccountToken): Promise<TokenFile> {
+  if (!(await createTokenSigner(place, pin)) && !mayExist) {
+    throw new SwarmkeepError(`the token ${place.token} already has a key with the label ${JSON.stringify(place.key)}`, {
+      kind: "usage",
+      code: "token-key-exists",
+      advice: "Use --key-label with this label to use that account again, or with another one for a new account.",
+      details: { ...place },
+    });
+  }
+  const { wallet, close } = await openTokenAccount(place, pin);
+  close();
+  return { place, name: wallet.address };
+}
+
+async function openAccount(folder: DataFolder, passphrase: string, pin: () => Promise<string>): Promise<TokenAccount> {
+  const path = folder.file(FILE.token);
+  const content = await readIfPresent(path, 16_384);
+  if (content === undefined) {
+    const { privateKey } = await readAccountKeystore(folder.file(FILE.account), passphrase);
+    return { wallet: new Wallet(privateKey), close: () => undefined };
+  }
+  const { place, name } = parseTokenFile(content, path);
+  const account = await openTokenAccount(place, await pin());
+  if (account.wallet.address === name) return account;
+  account.close();
+  throw new SwarmkeepError(
+    `the key ${place.key} in the token ${place.token} belongs to ${account.wallet.address}, not to ${name}`,
+    {
+      kind: "environment",
+      code: "wrong-account",
+      advice: "Connect the token with the original account, to which the fleets are registered.",
+      details: { ...place, address: name },
+    },
+  );
+}
+
+async function opened(
+  folder: DataFolder,
+  passphrase: string,
+  sealer: Sealer,
+  pin: () => Promise<string>,
+): Promise<RegistrarFolder> {
+  const mesh = await readMeshFile(folder.file(FILE.mesh));
+  const { wallet, close } = await openAccount(folder, passphrase, pin).catch((error: unknown) => {
+    sealer.wipe();
+    throw error;
+  });
+  return {
+    folder,
+    mesh,
+    address: wallet.address,
+    wallet,
+    turns: folder.file("locks"),
+    sealer,
+    async close() {
+      close();
+      sealer.wipe();
+      await folder.close();
+    },
+  };
+}
+
+function noRegistrar(path: string): SwarmkeepError {
+  return new SwarmkeepError(`there is no registrar's account in ${path}`, {
+    kind: "usage",
+    code: "no-registrar",
+    advice: "Run `swarmkeep fleet init` first, or select its folder with --data.",
+    details: { path },
+  });
+}

@@ -1,0 +1,295 @@
+/**
+ * A registrar's operations on the ledger and at the validators: registers batches of devices, and delivers channel
+ * keys.
+ */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { type BaseWallet, getBytes, hexlify } from "ethers";
+
+import type { CommitteeMember } from "../../core/committee-list.js";
+import { PATH, encodeKeyList, encodePreSharedKeys } from "../../../committee/core/api.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { type StatementName, type StatementValues, statementDigest } from "../../../base/statements/eip712.js";
+import type { ContractName } from "../../../base/ledger/contracts.js";
+import type { BatchFolder } from "./batch-folder.js";
+import { channelKeys } from "./factory.js";
+import { type MeshLedger, expectSettled, overPlaces } from "../../../committee/client/ledger.js";
+import type { Validators } from "../../../committee/client/swarm-signature.js";
+
+/** Batches begin at multiples of this number, so that no two share a word of the revocation list. */
+const BATCH_ALIGNMENT = 256;
+/** Validity of a signed list of channel keys in seconds. */
+const KEYS_LIFETIME_SECONDS = 600;
+/** Below the limit of the HTTP interface, so that a request stays below a megabyte. */
+const KEYS_AT_ONCE = 8_192;
+
+export interface FleetPolicy {
+  readonly scopes: readonly string[];
+  readonly maximumLifetime: number;
+  readonly quota: number;
+  readonly joinMethods: number;
+  readonly graceSeconds: number;
+}
+
+/** Returns the index at which the next batch begins. */
+export async function nextBase({ contracts }: MeshLedger): Promise<number> {
+  return Math.ceil(Number(await contracts.fleets.nextIndex()) / BATCH_ALIGNMENT) * BATCH_ALIGNMENT;
+}
+
+/** @throws SwarmkeepError `base-moved` if another batch has taken the indexes of this one */
+export async function expectBase(ledger: MeshLedger, batch: BatchFolder): Promise<void> {
+  const base = await nextBase(ledger);
+  if (base === batch.facts.base) return;
+  throw baseMoved(batch, base);
+}
+
+function baseMoved(batch: BatchFolder, base: number): SwarmkeepError {
+  return new SwarmkeepError(
+    `the batch has indexes from ${batch.facts.base} on, but the next free index on the ledger is ${base}`,
+    {
+      kind: "refused",
+      code: "base-moved",
+      advice: "Run the command again with --rebase, which creates a new manifest with the same keys.",
+      details: { expected: batch.facts.base, found: base },
+    },
+  );
+}
+
+export interface Registered {
+  readonly batch: BatchFolder;
+  readonly fleetId: number;
+  /** Undefined if the batch was already on the ledger. */
+  readonly receipt: Receipt | undefined;
+}
+
+/** Registers a fleet with its first batch. @throws SwarmkeepError `base-moved`, `no-grant`; LedgerError `reverted` */
+export async function registerFleet(
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  batch: BatchFolder,
+  request: { readonly grantId?: bigint | undefined; readonly policy: FleetPolicy },
+): Promise<Registered> {
+  return registerOnce(ledger, sender, batch, async (place) => {
+    const grant = await grantOf(ledger, sender.address, request.grantId);
+    const { scopes, ...policy } = request.policy;
+    const data = ledger.contracts.fleets.interface.encodeFunctionData("registerFleet", [
+      grant.grantId,
+      [...grant.scopes],
+      { ...policy, scopes: [...scopes] },
+      ...place,
+    ]);
+    return { data, action: "register the fleet" };
+  });
+}
+
+/** Adds a batch to a fleet. @throws the errors of `registerFleet` */
+export async function appendBatch(
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  batch: BatchFolder,
+  fleetId: number,
+): Promise<Registered> {
+  return registerOnce(ledger, sender, batch, async (place) => {
+    const data = ledger.contracts.fleets.interface.encodeFunctionData("appendBatch", [fleetId, ...place]);
+    return { data, action: "append the batch" };
+  });
+}
+
+/**
+ * Registers a batch unless it is on the ledger already: a process may have been killed after sending.
+ * @param callOf returns the call for a batch: its manifest's root, first index and number of devices.
+ */
+async function registerOnce(
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  batch: BatchFolder,
+  callOf: (place: readonly [root: string, base: number, count: number]) => Promise<{ data: string; action: string }>,
+): Promise<Registered> {
+  const known = await placeOf(ledger, batch, ledger.mesh.deployedBlock, "latest");
+  if (known !== undefined) return known;
+  expectSettled(ledger);
+  await expectBase(ledger, batch);
+  const { manifestRoot, base, count } = batch.facts;
+  const call = await callOf([hexlify(manifestRoot), base, count]);
+  const receipt = await sendForBase(ledger, sender, batch, { to: ledger.addresses.fleets, ...call });
+  return afterwards(ledger, batch, receipt);
+}
+
+/** Sends the transaction. The contract refuses it without a change if another batch was registered first. */
+async function sendForBase(
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  batch: BatchFolder,
+  call: Parameters<TransactionSender["send"]>[0],
+): Promise<Receipt> {
+  try {
+    return await sender.send(call);
+  } catch (error) {
+    if (!(error instanceof LedgerError) || error.details["error"] !== "BaseMoved") throw error;
+    throw baseMoved(batch, await nextBase(ledger));
+  }
+}
+
+async function afterwards(ledger: MeshLedger, batch: BatchFolder, receipt: Receipt): Promise<Registered> {
+  const registered = await placeOf(ledger, batch, receipt.blockNumber, receipt.blockNumber);
+  if (registered !== undefined) return { ...registered, receipt };
+  // Another registration was included just before this one.
+  throw baseMoved(batch, await nextBase(ledger));
+}
+
+async function placeOf(
+  { contracts }: MeshLedger,
+  batch: BatchFolder,
+  from: number,
+  to: number | "latest",
+): Promise<Registered | undefined> {
+  const { facts } = batch;
+  const appended = await contracts.fleets.queryFilter(contracts.fleets.filters.BatchAppended(), from, to);
+  const found = appended.find(
+    ({ args }) => args.manifestRoot === hexlify(facts.manifestRoot) && Number(args.base) === facts.base,
+  );
+  if (found === undefined) return undefined;
+  const [fleetId, number] = [Number(found.args.fleetId), Number(found.args.batch)];
+  const saved = await batch.save({ ...facts, registered: { fleetId, batch: number } });
+  return { batch: saved, fleetId, receipt: undefined };
+}
+
+/** Returns the scopes in all grants of an account. */
+export async function grantedScopes(ledger: MeshLedger, registrar: string): Promise<readonly string[]> {
+  const given = await overPlaces(ledger, ({ fleets }) =>
+    fleets.queryFilter(fleets.filters.GrantGiven(undefined, registrar), ledger.mesh.deployedBlock),
+  );
+  return given.flatMap(({ args }) => [...args.scopes]);
+}
+
+/** Returns the given grant of the registrar, or its only one. @throws SwarmkeepError `no-grant` */
+export async function grantOf(
+  ledger: MeshLedger,
+  registrar: string,
+  grantId: bigint | undefined,
+): Promise<{ readonly grantId: bigint; readonly scopes: readonly string[] }> {
+  const given = await overPlaces(ledger, ({ fleets }) =>
+    fleets.queryFilter(fleets.filters.GrantGiven(grantId, registrar), ledger.mesh.deployedBlock),
+  );
+  const [first, second] = given;
+  if (first !== undefined && second === undefined)
+    return { grantId: first.args.grantId, scopes: [...first.args.scopes] };
+  const found = first === undefined ? "no grant" : `the grants ${given.map(({ args }) => args.grantId).join(", ")}`;
+  throw new SwarmkeepError(`the account ${registrar} has ${found}`, {
+    kind: "usage",
+    code: "no-grant",
+    advice:
+      first === undefined ? "Ask the mesh's operators for one (`swarmkeep mesh grant`)." : "Select one with --grant.",
+    details: { registrar, grantId },
+  });
+}
+
+/** Signs an EIP-712 statement with the registrar's account: r | s | v, 65 bytes. */
+export function signByAccount(
+  ledger: MeshLedger,
+  wallet: BaseWallet,
+  contract: ContractName,
+  name: StatementName,
+  values: StatementValues,
+): Uint8Array {
+  const digest = statementDigest(ledger.separator(contract), name, values);
+  return getBytes(wallet.signingKey.sign(digest).serialized);
+}
+
+export interface Upload {
+  readonly account: string;
+  /** Channel keys that the validator has stored; 0 if it was not reached. */
+  readonly keys: number;
+  readonly error: unknown;
+}
+
+/** Sends each validator of the committee its channel keys of a registered batch, and returns the result for each. */
+export async function uploadChannelKeys(
+  ledger: MeshLedger,
+  validators: Validators,
+  registrar: { readonly wallet: BaseWallet; readonly sealer: Sealer },
+  { batch, fleetId }: Registered,
+): Promise<readonly Upload[]> {
+  const upload = async (member: CommitteeMember): Promise<Upload> => {
+    const account = hexlify(member.account);
+    const keys = await channelKeys(batch, registrar.sealer, account);
+    try {
+      const list = [...keys].map(([position, key]) => ({ index: batch.facts.base + position, key }));
+      for (let at = 0; at < list.length; at += KEYS_AT_ONCE) {
+        const part = list.slice(at, at + KEYS_AT_ONCE);
+        const expiry = Math.floor(Date.now() / 1000) + KEYS_LIFETIME_SECONDS;
+        const signature = signByAccount(ledger, registrar.wallet, "fleets", "PreSharedKeys", {
+          fleetId,
+          keysHash: keccak_256(encodeKeyList(part)),
+          expiry,
+        });
+        const body = encodePreSharedKeys({ fleetId, expiry, keys: part, signature });
+        await validators.client(member).request({ method: "POST", path: PATH.preSharedKeys, body });
+      }
+      return { account, keys: keys.size, error: undefined };
+    } catch (error) {
+      return { account, keys: 0, error };
+    } finally {
+      for (const key of keys.values()) key.fill(0);
+    }
+  };
+  return Promise.all(validators.members.map(upload));
+}
+
+type Batch = Awaited<ReturnType<typeof appendedBatches>>[number];
+
+async function appendedBatches({ contracts, mesh }: MeshLedger) {
+  const appended = await contracts.fleets.queryFilter(contracts.fleets.filters.BatchAppended(), mesh.deployedBlock);
+  return appended.map(({ args: { fleetId, batch, manifestRoot, base, count } }) => {
+    return { fleetId, batch, manifestRoot, base, count };
+  });
+}
+
+/** Returns the batch on the ledger that contains a device. @throws SwarmkeepError `no-such-device` */
+export async function batchOfDevice(ledger: MeshLedger, index: number): Promise<Batch> {
+  const [found] = await batchesOfDevices(ledger, [index]);
+  return (found as { readonly batch: Batch }).batch;
+}
+
+/**
+ * Returns the batches on the ledger that contain the devices, each with its devices. @throws SwarmkeepError
+ * `no-such-device`
+ */
+export async function batchesOfDevices(
+  ledger: MeshLedger,
+  indexes: readonly number[],
+): Promise<readonly { readonly batch: Batch; readonly indexes: readonly number[] }[]> {
+  const batches = await appendedBatches(ledger);
+  const found = new Map<Batch, number[]>();
+  for (const index of indexes) {
+    const batch = batches.find(({ base, count }) => base <= index && index < base + count);
+    if (batch === undefined) throw noSuchDevice(index);
+    const own = found.get(batch);
+    if (own === undefined) found.set(batch, [index]);
+    else own.push(index);
+  }
+  return [...found].map(([batch, own]) => ({ batch, indexes: own }));
+}
+
+function noSuchDevice(index: number): SwarmkeepError {
+  return new SwarmkeepError(`the ledger has no device ${index}`, {
+    kind: "usage",
+    code: "no-such-device",
+    advice: "Use the index of a registered device, which is in its provisioning file.",
+    details: { index },
+  });
+}
+
+/** @throws SwarmkeepError `no-such-device`; LedgerError `reverted` if the account is not the registrar of a device */
+export async function expectRegistrar(ledger: MeshLedger, indexes: readonly number[], account: string): Promise<void> {
+  for (const { batch, indexes: own } of await batchesOfDevices(ledger, indexes)) {
+    const registrar = await ledger.contracts.fleets.registrarOf(batch);
+    const [index] = own;
+    if (registrar === account) continue;
+    throw new LedgerError("reverted", `device ${index} belongs to the registrar ${registrar}, not to ${account}`, {
+      index,
+    });
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Revokes a registrar's devices permanently, by the swarm's signature, or holds and releases them with its own
+ * transactions.
+ */
+import { type BaseWallet, getBytes, hexlify, solidityPackedKeccak256, toBigInt } from "ethers";
+
+import {
+  MAXIMUM_REVOKED_AT_ONCE,
+  PATH,
+  decodePartialAnswer,
+  encodeRevokeRequest,
+} from "../../../committee/core/api.js";
+import { revocationDigest, revocationEntries, revocationParts } from "../../core/revocation.js";
+import { signatureStruct } from "../../../base/ledger/points.js";
+import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import { type MeshLedger, expectSettled } from "../../../committee/client/ledger.js";
+import { batchesOfDevices, expectRegistrar, signByAccount } from "./registrar.js";
+import { type Validators, askPatiently, gatherSwarmSignature } from "../../../committee/client/swarm-signature.js";
+
+/** Validity of the statement in seconds. */
+const LIFETIME_SECONDS = 600;
+/** Words read concurrently from the ledger. */
+const WORDS_AT_ONCE = 64;
+
+export interface Revoked {
+  readonly receipt: Receipt;
+  /** Milliseconds until the swarm had signed, and from then until the transaction was in a block. */
+  readonly signedAfter: number;
+  readonly minedAfter: number;
+}
+
+/** Returns the devices that are already revoked on the ledger: revoking them again would only cost gas. */
+export async function revokedAlready(
+  { contracts }: Pick<MeshLedger, "contracts">,
+  indexes: readonly number[],
+): Promise<readonly number[]> {
+  const { words } = revocationEntries(indexes);
+  const revoked = new Map<number, bigint>();
+  for (let first = 0; first < words.length; first += WORDS_AT_ONCE) {
+    const read = async (word: number): Promise<unknown> => revoked.set(word, await contracts.revocations.revoked(word));
+    await Promise.all(words.slice(first, first + WORDS_AT_ONCE).map(read));
+  }
+  return indexes.filter((index) => {
+    const { words: own, masks } = revocationEntries([index]);
+    return ((revoked.get(own[0] as number) ?? 0n) & toBigInt(masks[0] as Uint8Array)) !== 0n;
+  });
+}
+
+/** Splits devices into parts for one statement each, within the limits of members and transactions. */
+export function partsToRevoke(indexes: readonly number[]): readonly (readonly number[])[] {
+  return revocationParts(indexes, MAXIMUM_REVOKED_AT_ONCE);
+}
+
+/** Revokes devices permanently. @param request indexes of one part of `partsToRevoke` */
+export async function revokeDevices(
+  ledger: MeshLedger,
+  validators: Validators,
+  sender: TransactionSender,
+  wallet: BaseWallet,
+  request: { readonly indexes: readonly number[]; readonly reason: number },
+): Promise<Revoked> {
+  const begun = performance.now();
+  const indexes = [...new Set(request.indexes)].sort((a, b) => a - b);
+  await expectRegistrar(ledger, indexes, wallet.address);
+
+  const { reason } = request;
+  const expiry = Math.floor(Date.now() / 1000) + LIFETIME_SECONDS;
+  const values = {
+    indexesHash: getBytes(solidityPackedKeccak256(["uint64[]"], [indexes])),
+    reason,
+    expiry,
+  };
+  const signature = signByAccount(ledger, wallet, "revocations", "RevocationRequest", values);
+  const body = encodeRevokeRequest({ by: "registrar", indexes, reason, expiry, signature });
+  const entries = revocationEntries(indexes);
+  const digest = revocationDigest(ledger.separator("revocations"), entries, reason, expiry);
+  const swarm = await gatherSwarmSignature(validators, digest, async (client, signal) => {
+    const request = { method: "POST", path: PATH.revoke, body, signal } as const;
+    return decodePartialAnswer((await askPatiently(() => client.request(request), signal)).body);
+  });
+  const signedAfter = performance.now() - begun;
+
+  const data = ledger.contracts.revocations.interface.encodeFunctionData("revoke", [
+    [...entries.words],
+    entries.masks.map((mask) => hexlify(mask)),
+    reason,
+    expiry,
+    signatureStruct(swarm),
+  ]);
+  const receipt = await sender.send({ to: ledger.addresses.revocations, data, action: "revoke the devices" });
+  return { receipt, signedAfter, minedAfter: performance.now() - begun - signedAfter };
+}
+
+/** Splits devices into parts for one transaction each that holds or releases them: of one batch, within its limit. */
+export async function partsToHold(
+  ledger: MeshLedger,
+  indexes: readonly number[],
+): Promise<readonly (readonly number[])[]> {
+  const batches = await batchesOfDevices(ledger, indexes);
+  return batches.flatMap(({ indexes: own }) => revocationParts(own, Infinity));
+}
+
+/** Holds or releases devices of one batch, with a transaction of the registrar. */
+export async function holdDevices(
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  kind: "hold" | "release",
+  indexes: readonly number[],
+): Promise<Receipt> {
+  // Members copy a hold during a move, but a copied hold stays: a release has to wait for the next contracts.
+  if (kind === "release") expectSettled(ledger);
+  const [found] = await batchesOfDevices(ledger, indexes);
+  const { batch } = found as NonNullable<typeof found>;
+  const { words, masks } = revocationEntries(indexes);
+  const { interface: abi } = ledger.contracts.revocations;
+  const values: [typeof batch, number[], string[]] = [batch, [...words], masks.map((mask) => hexlify(mask))];
+  const data = kind === "hold" ? abi.encodeFunctionData("hold", values) : abi.encodeFunctionData("release", values);
+  return sender.send({ to: ledger.addresses.revocations, data, action: `${kind} the devices` });
+}

@@ -1,0 +1,228 @@
+/**
+ * The resources of EST-coaps (RFC 9148; docs/protocol.md, section 25.3). The checks here only spare validators requests
+ * that they would refuse, and keep a device from using the gateway for others: validators do not rely on them.
+ */
+import { encodeCertsOnly } from "../core/x509/cms.js";
+import { WANTED_ATTRIBUTES, encodeCsrAttributes } from "../core/x509/csr-attributes.js";
+import { enrolmentOf } from "../core/x509/csr-proofs.js";
+import { verifyCertificateRequest } from "../core/x509/pkcs10.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { decodeDeviceCertificate } from "../core/x509/x509-leaf.js";
+import { meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { CoapError, type CoapRequest, type Representation, type Router } from "./server/resource.js";
+import { RemoteError } from "../../base/net/error-body.js";
+import { TokenBuckets } from "../../base/net/token-buckets.js";
+import { CODE } from "./messages.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { Logger } from "../../base/runtime/log.js";
+import type { EstUpstream } from "./est-servers.js";
+import type { CertificateStore } from "./folder.js";
+
+/** Content formats (RFC 7252, section 12.3; RFC 9148, section 8.1). */
+export const FORMAT = { links: 40, certsOnly: 281, attributes: 285, request: 286, certificate: 287 } as const;
+const CERTIFICATES = [FORMAT.certsOnly, FORMAT.certificate];
+
+/**
+ * Rate limits of a device's enrolment requests, and of those that validators refuse. Validators count all devices of a
+ * gateway as one address, so one device must not use up its limits.
+ */
+const ASKING = { perSecond: 1 / 10, burst: 10 } as const;
+const FAILING = { perSecond: 1 / 60, burst: 3 } as const;
+const RETRY_SECONDS = 30;
+
+/** Response codes for a validator's status (RFC 9148, section 4.5); others become 5.02. */
+const RESPONSE: Readonly<Record<number, number>> = {
+  400: CODE.badRequest,
+  401: CODE.unauthorized,
+  403: CODE.forbidden,
+  429: CODE.tooManyRequests,
+  503: CODE.unavailable,
+};
+
+export interface EstCoapsOptions {
+  readonly meshId: Uint8Array;
+  readonly upstream: EstUpstream;
+  readonly certificates: CertificateStore;
+  readonly log: Logger;
+}
+
+interface Resource {
+  readonly method: number;
+  /** Of responses; the first is the default. */
+  readonly formats: readonly number[];
+  answer(asked: Asked): Promise<Uint8Array> | Uint8Array;
+}
+
+interface Asked extends Pick<CoapRequest, "query"> {
+  /** The device of the session. */
+  readonly index: number;
+  readonly format: number;
+  readonly body: Uint8Array;
+}
+
+export class EstCoaps {
+  readonly #options: EstCoapsOptions;
+  readonly #asking = new TokenBuckets(ASKING);
+  readonly #failing = new TokenBuckets(FAILING);
+  /** Devices with a request in progress, in any session. */
+  readonly #working = new Set<number>();
+  readonly #resources: ReadonlyMap<string, Resource>;
+  readonly #discovery: Resource = {
+    method: CODE.get,
+    formats: [FORMAT.links],
+    answer: ({ query }) => this.#links(query),
+  };
+
+  constructor(options: EstCoapsOptions) {
+    this.#options = options;
+    const enrolment = (renews: boolean): Resource => ({
+      method: CODE.post,
+      formats: CERTIFICATES,
+      answer: async ({ index, body, format }) => inFormat([await this.#enrol(index, body, renews)], format),
+    });
+    const authorities = async ({ format }: Asked): Promise<Uint8Array> =>
+      inFormat(await options.upstream.authorities(), format);
+    const attributes = encodeCsrAttributes(WANTED_ATTRIBUTES);
+    this.#resources = new Map([
+      ["crts", { method: CODE.get, formats: CERTIFICATES, answer: authorities }],
+      ["sen", enrolment(false)],
+      ["sren", enrolment(true)],
+      ["att", { method: CODE.get, formats: [FORMAT.attributes], answer: () => attributes }],
+    ]);
+  }
+
+  /** Returns the resources for the device that a session has authenticated. */
+  routerFor(index: number): Router {
+    return (request) => {
+      const resource = this.#find(request.path);
+      const format = negotiate(resource, request);
+      return async (body): Promise<Representation> => {
+        try {
+          return { format, body: await resource.answer({ index, format, body, query: request.query }) };
+        } catch (error) {
+          const answer = asCoapError(error);
+          if (answer instanceof CoapError) this.#options.log.info({ device: index, reason: answer.code }, "refused");
+          throw answer;
+        }
+      };
+    };
+  }
+
+  #find([first, second, ...rest]: readonly string[]): Resource {
+    if (first === ".well-known" && second === "core" && rest.length === 0) return this.#discovery;
+    const names = rest[0] === meshLabel(this.#options.meshId) ? rest.slice(1) : rest;
+    const isEst = first === ".well-known" && second === "est" && names.length === 1;
+    const resource = isEst ? this.#resources.get(names[0] as string) : undefined;
+    if (resource !== undefined) return resource;
+    throw new CoapError("the gateway has no such resource", {
+      response: CODE.notFound,
+      code: "not-found",
+      advice: "Use crts, sen, sren or att below /.well-known/est; the gateway generates no keys.",
+    });
+  }
+
+  /** Lists the resources that match each filter (RFC 6690, section 4.1). */
+  #links(query: readonly string[]): Uint8Array {
+    const links = [...this.#resources].flatMap(([name, { formats }]) => {
+      const [href, rt, ct] = [`/.well-known/est/${name}`, `ace.est.${name}`, formats.map(String)];
+      const pairs = [`href=${href}`, `rt=${rt}`, ...ct.map((format) => `ct=${format}`)];
+      const matches = (filter: string): boolean =>
+        pairs.some((pair) => (filter.endsWith("*") ? pair.startsWith(filter.slice(0, -1)) : pair === filter));
+      return query.every(matches) ? [`<${href}>;rt="${rt}";ct=${ct.length > 1 ? `"${ct.join(" ")}"` : ct[0]}`] : [];
+    });
+    return Buffer.from(links.join(","));
+  }
+
+  async #enrol(index: number, csr: Uint8Array, renews: boolean): Promise<Uint8Array> {
+    const { upstream, certificates, log } = this.#options;
+    if (this.#working.has(index)) throw tooMany(index, 2);
+    const wait = this.#failing.wait(String(index)) || this.#asking.take(String(index));
+    if (wait > 0) throw tooMany(index, wait);
+    this.#working.add(index);
+    try {
+      const listed = enrolmentOf(verifyCertificateRequest(csr, nativeSignatures));
+      if (listed !== undefined) expectOwn(index, listed.index);
+      const current = renews ? await certificates.find(index) : undefined;
+      if (listed === undefined && current === undefined) throw noProof(index);
+      const certificate = await upstream.enrol(csr, current);
+      const { index: certified, expires } = decodeDeviceCertificate(certificate);
+      expectOwn(index, certified);
+      // On disk first: the device's next renewal depends on it.
+      await certificates.keep(index, certificate);
+      log.info({ device: index, renews, expires }, "certified");
+      return certificate;
+    } catch (error) {
+      if (error instanceof RemoteError && error.kind === "refused") this.#failing.take(String(index));
+      throw error;
+    } finally {
+      this.#working.delete(index);
+    }
+  }
+}
+
+/** Returns the format of the response. @throws CoapError */
+function negotiate({ method, formats }: Resource, request: CoapRequest): number {
+  if (request.method !== method) {
+    throw new CoapError(`the resource does not support method ${request.method}`, {
+      response: CODE.methodNotAllowed,
+      code: "wrong-method",
+      advice: "Use POST for sen and sren, and GET for the others.",
+    });
+  }
+  if (method === CODE.post && request.format !== FORMAT.request) {
+    throw new CoapError(`the body has content format ${request.format ?? "none"}`, {
+      response: CODE.unsupportedFormat,
+      code: "wrong-media-type",
+      advice: "Send a PKCS#10 request in DER, with Content-Format 286.",
+    });
+  }
+  const format = request.accept ?? (formats[0] as number);
+  if (formats.includes(format)) return format;
+  throw new CoapError(`the resource has content format ${formats.join(" or ")}, not ${format}`, {
+    response: CODE.notAcceptable,
+    code: "not-acceptable",
+    advice: "Accept one of these.",
+  });
+}
+
+function inFormat(certificates: readonly Uint8Array[], format: number): Uint8Array {
+  return format === FORMAT.certificate ? (certificates[0] as Uint8Array) : encodeCertsOnly(certificates);
+}
+
+function expectOwn(index: number, other: number): void {
+  if (other === index) return;
+  throw new CoapError(`the request of device ${other} arrived on the channel of device ${index}`, {
+    response: CODE.forbidden,
+    code: "wrong-channel",
+    advice: "Open the session with this device's own pre-shared key.",
+  });
+}
+
+function noProof(index: number): CoapError {
+  return new CoapError(`the request has no proof from a manifest, and renews no certificate of device ${index}`, {
+    response: CODE.unauthorized,
+    code: "no-proof",
+    advice: "Enrol at this gateway first, with the request of `swarmkeep device coap`.",
+  });
+}
+
+function tooMany(index: number, retryAfter: number): CoapError {
+  return new CoapError(`device ${index} sends too many certificate requests`, {
+    response: CODE.tooManyRequests,
+    code: "too-many-requests",
+    advice: "Wait for the seconds in Max-Age.",
+    retryAfter,
+  });
+}
+
+/** Returns other errors than those about the request and the validators unchanged: they are faults of the gateway. */
+function asCoapError(error: unknown): unknown {
+  if (!(error instanceof SwarmkeepError) || error instanceof CoapError) return error;
+  const { message, code, advice } = error;
+  const answer = (response: number, retryAfter?: number): CoapError =>
+    new CoapError(message, { response, code, advice, retryAfter, cause: error });
+  if (error instanceof RemoteError) return answer(RESPONSE[error.status] ?? CODE.badGateway, error.retryAfter);
+  if (error instanceof Refusal) return answer(code === "malformed" ? CODE.badRequest : CODE.forbidden);
+  return error.kind === "network" ? answer(CODE.unavailable, RETRY_SECONDS) : error;
+}

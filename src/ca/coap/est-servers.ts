@@ -1,0 +1,182 @@
+/** The gateway's client of validators' EST ports (docs/protocol.md, section 14.1). It has no identity of its own. */
+import { X509Certificate } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { Agent, request } from "node:https";
+import type { PeerCertificate } from "node:tls";
+
+import { decodeCertsOnly } from "../core/x509/cms.js";
+import { pem } from "../../base/encoding/pem.js";
+import { decodeCertificateRequest } from "../core/x509/pkcs10.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
+import { decodeDeviceCertificate, decodeMemberCertificate } from "../core/x509/x509-leaf.js";
+import { meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { type Endpoint, formatEndpoint } from "../../base/net/endpoint.js";
+import { RemoteError, printable } from "../../base/net/error-body.js";
+import { EST_TYPE, clientCertHeader, parseBase64Body } from "../../base/net/est-body.js";
+import { TLS_PROFILE } from "../../base/net/tls-profile.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readStream } from "../../base/runtime/limited-stream.js";
+import type { Logger } from "../../base/runtime/log.js";
+import type { GatewayFacts } from "./folder.js";
+
+const TIMEOUT_MILLISECONDS = 20_000;
+/** No further validator is asked after this time: clients wait about 90 s for a response. */
+const PATIENCE_MILLISECONDS = 60_000;
+const AUTHORITIES_MILLISECONDS = 60_000;
+const MAXIMUM_ANSWER_BYTES = 32_768;
+/** Connections to one validator, which limits them for each address. */
+const MAXIMUM_SOCKETS = 8;
+const MAXIMUM_RETRY_SECONDS = 366 * 86_400;
+
+export interface EstServersOptions extends Pick<GatewayFacts, "meshId" | "rootCertificate"> {
+  readonly endpoints: readonly Endpoint[];
+  readonly log: Logger;
+}
+
+/** All methods throw RemoteError with a validator's refusal, or SwarmkeepError `no-validator`. */
+export interface EstUpstream {
+  /** Returns the certificate authorities, DER, the issuer first and the root last. */
+  authorities(): Promise<readonly Uint8Array[]>;
+  /** Returns the certificate for a request, DER. @param current the certificate to renew */
+  enrol(csr: Uint8Array, current?: Uint8Array): Promise<Uint8Array>;
+}
+
+export class EstServers implements EstUpstream {
+  readonly #options: EstServersOptions;
+  readonly #agent: Agent;
+  readonly #stop = new AbortController();
+  /** Stays until it fails or refuses, so that a repeated request gets the same certificate. */
+  #preferred = 0;
+  #authorities: { readonly until: number; readonly chain: Promise<readonly Uint8Array[]> } | undefined;
+
+  constructor(options: EstServersOptions) {
+    this.#options = options;
+    setMaxListeners(0, this.#stop.signal);
+    this.#agent = new Agent({
+      ...TLS_PROFILE,
+      ca: pem("CERTIFICATE", options.rootCertificate),
+      checkServerIdentity: (_, certificate) => memberProblem(certificate, options.meshId),
+      maxSockets: MAXIMUM_SOCKETS,
+      maxCachedSessions: 0,
+    });
+  }
+
+  authorities(): Promise<readonly Uint8Array[]> {
+    if (this.#authorities !== undefined && performance.now() < this.#authorities.until) return this.#authorities.chain;
+    const chain = this.#askAny("cacerts", {}, (found) => this.#checkedAuthorities(found));
+    this.#authorities = { until: performance.now() + AUTHORITIES_MILLISECONDS, chain };
+    chain.catch(() => (this.#authorities = undefined));
+    return chain;
+  }
+
+  enrol(csr: Uint8Array, current?: Uint8Array): Promise<Uint8Array> {
+    const operation = current === undefined ? "simpleenroll" : "simplereenroll";
+    return this.#askAny(operation, { csr, current }, async ([certificate = new Uint8Array()]) => {
+      if (!isSameKey(decodeDeviceCertificate(certificate).key, decodeCertificateRequest(csr).key)) {
+        throw new Error("its certificate is for another key");
+      }
+      if (isSignedBy(certificate, (await this.authorities())[0])) return certificate;
+      // The mesh may have new keys.
+      this.#authorities = undefined;
+      if (isSignedBy(certificate, (await this.authorities())[0])) return certificate;
+      throw new Error("its certificate is not signed by the swarm");
+    });
+  }
+
+  close(): void {
+    this.#stop.abort();
+    this.#agent.destroy();
+  }
+
+  #checkedAuthorities(found: readonly Uint8Array[]): readonly Uint8Array[] {
+    const [cross, ...own] = found.slice(0, -1).toReversed();
+    const { rootCertificate } = this.#options;
+    if (cross !== undefined && isSignedBy(cross, rootCertificate) && own.every((one) => isSignedBy(one, cross))) {
+      return [...found.slice(0, -1), rootCertificate];
+    }
+    throw new Error("its certificate authorities are not certified by the root");
+  }
+
+  /** Asks one validator after the other, until one gives a valid answer or refuses the request itself. */
+  async #askAny<T>(operation: string, posted: Posted, check: (certificates: Uint8Array[]) => T): Promise<Awaited<T>> {
+    const { endpoints, log } = this.#options;
+    const [first, end] = [this.#preferred, performance.now() + PATIENCE_MILLISECONDS];
+    let temporary: RemoteError | undefined;
+    for (let i = 0; i < endpoints.length && performance.now() < end && !this.#stop.signal.aborted; i++) {
+      const position = (first + i) % endpoints.length;
+      const endpoint = endpoints[position] as Endpoint;
+      try {
+        return await check(decodeCertsOnly(await this.#ask(endpoint, operation, posted)));
+      } catch (error) {
+        // Also after a refusal: one validator must not be able to refuse a device for ever.
+        this.#preferred = (position + 1) % endpoints.length;
+        if (error instanceof RemoteError && error.kind === "refused") throw error;
+        if (error instanceof RemoteError) temporary = error;
+        const problem = error instanceof Error ? error.message : String(error);
+        log.warn({ validator: formatEndpoint(endpoint), operation, problem }, "a validator failed");
+      }
+    }
+    if (temporary !== undefined) throw temporary;
+    throw new SwarmkeepError("no validator gives the gateway a valid answer", {
+      kind: "network",
+      code: "no-validator",
+      advice: "Try again later; the gateway's log has the reasons.",
+    });
+  }
+
+  async #ask({ host, port }: Endpoint, operation: string, { csr, current }: Posted): Promise<Uint8Array> {
+    const headers = {
+      ...(csr !== undefined && { "content-type": EST_TYPE.request }),
+      ...(current !== undefined && { "client-cert": clientCertHeader(current) }),
+    };
+    const [method, path] = [csr === undefined ? "GET" : "POST", `/.well-known/est/${operation}`];
+    const outgoing = request({ host, port, method, path, headers, agent: this.#agent, signal: this.#stop.signal });
+    const late = setTimeout(() => outgoing.destroy(new Error("it does not respond in time")), TIMEOUT_MILLISECONDS);
+    try {
+      const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+        outgoing.once("response", resolve).on("error", reject);
+        outgoing.end(csr && Buffer.from(csr).toString("base64"));
+      });
+      const body = await readStream(answer, MAXIMUM_ANSWER_BYTES, () => new Error("its answer is too long"));
+      if (answer.statusCode !== 200) throw errorOf(answer, body.toString("utf8"));
+      return parseBase64Body(body);
+    } finally {
+      clearTimeout(late);
+      outgoing.destroy();
+    }
+  }
+}
+
+interface Posted {
+  readonly csr?: Uint8Array;
+  readonly current?: Uint8Array | undefined;
+}
+
+/** Any validator of the mesh is acceptable, at any address; certificates of devices and servers have the same issuer. */
+function memberProblem({ raw }: PeerCertificate, meshId: Uint8Array): Error | undefined {
+  try {
+    if (decodeMemberCertificate(raw).authority.label === meshLabel(meshId)) return undefined;
+    return new Error("it is a validator of another mesh");
+  } catch (cause) {
+    return new Error("its certificate is not a validator's", { cause });
+  }
+}
+
+function isSignedBy(certificate: Uint8Array, issuer: Uint8Array | undefined): boolean {
+  return issuer !== undefined && new X509Certificate(certificate).verify(new X509Certificate(issuer).publicKey);
+}
+
+/** Reads the three lines of an EST error. Its kind is `refused` if other validators would answer the same. */
+function errorOf({ statusCode: status = 0, headers }: IncomingMessage, text: string): Error {
+  const [, message, advice = "", code = ""] = /^(.*)\n(.*)\ncode: ([a-z][a-z0-9-]{0,29})\n$/.exec(text) ?? [];
+  if (message === undefined) return new Error(`it answers with status ${status}`);
+  const seconds = Number(headers["retry-after"]);
+  return new RemoteError(printable(message), {
+    status,
+    kind: [400, 401, 403].includes(status) || code === "quota-exceeded" ? "refused" : "network",
+    code,
+    advice: printable(advice),
+    ...(Number.isInteger(seconds) && seconds > 0 && { retryAfter: Math.min(seconds, MAXIMUM_RETRY_SECONDS) }),
+  });
+}

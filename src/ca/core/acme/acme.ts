@@ -1,0 +1,100 @@
+/**
+ * Messages of ACME between members (docs/protocol.md, section 23), and the credential with which a registrar permits
+ * an account. Each member verifies accounts, challenges and orders itself.
+ */
+import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { bytes, entry, extendedTuple, map, oneOf, text, tuple, uint } from "../../../base/encoding/reader.js";
+
+const LIMITS: CborLimits = { maximumLength: 12_288, maximumDepth: 3 };
+const U32 = 0xffff_ffff;
+const length = (what: string, maximum: number) => text(what, (value) => value.length >= 1 && value.length <= maximum);
+
+/** An account contains all data that validators need to verify it, so none of them stores it. */
+export interface AcmeAccount {
+  /** `EnrolmentCodes` with one entry, whose keyHash is zero: signed by the fleet's registrar. */
+  readonly credential: Uint8Array;
+  /** The account's public key: the canonical JSON of RFC 7638, whose SHA-256 is its thumbprint. */
+  readonly key: string;
+  /** Signature over the key by the credential's secret, 64 bytes (acme-credential.ts); none for a `derived` credential. */
+  readonly proof?: Uint8Array;
+}
+
+const readAccount = extendedTuple<Omit<AcmeAccount, "proof">, { proof: Uint8Array }>(
+  { credential: bytes(1, 512), key: length("a public key", 1_024) },
+  { proof: bytes(64) },
+);
+
+export function encodeAcmeAccount({ credential, key, proof }: AcmeAccount): Uint8Array {
+  return encodeCbor(proof === undefined ? [credential, key] : [credential, key, proof]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeAcmeAccount(encoded: Uint8Array): AcmeAccount {
+  return readAccount(decodeCbor(encoded, "account", LIMITS), "account");
+}
+
+export const ACME_CHALLENGE = { "http-01": 1, "dns-01": 2, "tls-alpn-01": 3 } as const;
+export type AcmeChallengeType = keyof typeof ACME_CHALLENGE;
+
+/** Asks a member to verify that an account controls a name. */
+export interface AcmeChallenge {
+  readonly account: Uint8Array;
+  readonly name: string;
+  readonly type: AcmeChallengeType;
+  readonly token: string;
+}
+
+const readChallenge = tuple({
+  account: bytes(1, 2_048),
+  name: length("a DNS name", 253),
+  type: oneOf(...Object.values(ACME_CHALLENGE)),
+  // RFC 8555, section 8: at least 128 bits.
+  token: text("a token", (token) => /^[A-Za-z0-9_-]{22,64}$/.test(token)),
+});
+
+export function encodeAcmeChallenge({ account, name, type, token }: AcmeChallenge): Uint8Array {
+  return encodeCbor([account, name, ACME_CHALLENGE[type], token]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeAcmeChallenge(encoded: Uint8Array): AcmeChallenge {
+  const { type: found, ...rest } = readChallenge(decodeCbor(encoded, "challenge", LIMITS), "challenge");
+  const [type] = Object.entries(ACME_CHALLENGE).find(([, number]) => number === found) as [AcmeChallengeType, number];
+  return { ...rest, type };
+}
+
+/** An order to finalize, with the client's signed request: no member can exchange the key to certify. */
+export interface AcmeOrder {
+  readonly period: number;
+  readonly k: number;
+  /** Seconds since 1970. */
+  readonly notBefore: number;
+  readonly account: Uint8Array;
+  /** The flattened JWS (RFC 7515) with the certificate request, as the client sent it. */
+  readonly request: Uint8Array;
+}
+
+const readOrder = map({
+  period: entry(1, uint()),
+  k: entry(2, uint(U32)),
+  notBefore: entry(3, uint()),
+  account: entry(4, bytes(1, 2_048)),
+  request: entry(5, bytes(1, 10_000)),
+});
+
+export function encodeAcmeOrder({ period, k, notBefore, account, request }: AcmeOrder): Uint8Array {
+  return encodeCbor(
+    new Map<number, number | Uint8Array>([
+      [1, period],
+      [2, k],
+      [3, notBefore],
+      [4, account],
+      [5, request],
+    ]),
+  );
+}
+
+/** @throws Refusal `malformed` */
+export function decodeAcmeOrder(encoded: Uint8Array): AcmeOrder {
+  return readOrder(decodeCbor(encoded, "order", LIMITS), "order");
+}

@@ -1,0 +1,94 @@
+/**
+ * X.509 certificates for servers (docs/protocol.md, section 23.3): only names whose control was proven, and no identity
+ * of a device. ACME clients renew a certificate for all names that they find in it.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { MAXIMUM_REQUESTED_NAMES, X509_OID } from "../../../base/statements/x509.js";
+import type { CertificateFields } from "../certificate.js";
+import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import {
+  type X509Certificate,
+  decodeX509Certificate,
+  distinguishedName,
+  extension,
+} from "../../../base/encoding/x509/x509.js";
+import type { MeshAuthority } from "../x509/x509-authority.js";
+import { derNumber, readNumber } from "../../../base/encoding/x509/x509-extensions.js";
+import { leafToSign } from "../x509/x509-leaf-frame.js";
+import { isDnsName, meshName, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
+
+const SERVER = derOid(X509_OID.server);
+const DIGITS = /^[0-9]+$/;
+
+/**
+ * Whether a server may have a name: below the domain of its scope, and not one of a device, which have a label of digits.
+ * @example
+ * ```ts
+ * isServerName("m1", "grp:shop", "tills.shop.grp.m1.swarm.internal"); // => true
+ * ```
+ */
+export function isServerName(label: string, scope: string, name: string): boolean {
+  const domain = `.${scopeDomain(label, scope)}`;
+  if (!isDnsName(name) || !name.endsWith(domain)) return false;
+  return !name
+    .slice(0, -domain.length)
+    .split(".")
+    .some((part) => DIGITS.test(part));
+}
+
+/** @throws Refusal `name-not-allowed` */
+export function expectServerNames(label: string, scope: string, names: readonly string[]): void {
+  const wrong = names.find((name) => !isServerName(label, scope, name));
+  if (wrong !== undefined) {
+    const domain = scopeDomain(label, scope);
+    throw notAllowed(`${JSON.stringify(wrong.slice(0, 80))} is not a name of a server below ${domain}`);
+  }
+  if (names.length >= 1 && names.length <= MAXIMUM_REQUESTED_NAMES && new Set(names).size === names.length) return;
+  throw notAllowed(`a server has 1 to ${MAXIMUM_REQUESTED_NAMES} different names`);
+}
+
+function notAllowed(message: string): Refusal {
+  return new Refusal("name-not-allowed", message, { field: "names" });
+}
+
+export interface ServerFields extends Pick<
+  CertificateFields,
+  "serial" | "notBefore" | "expires" | "key" | "scope" | "generation" | "index"
+> {
+  /** SHA-256 of the ACME account's public key, 32 bytes (RFC 7638). */
+  readonly account: Uint8Array;
+}
+
+/** The TBSCertificate of a server. @param names ascending @throws Refusal `name-not-allowed` */
+export function serverCertificateToSign(
+  { scope, generation, index, account, ...fields }: ServerFields,
+  names: readonly string[],
+  authority: MeshAuthority,
+): Uint8Array {
+  expectServerNames(authority.label, scope, names);
+  // Clients would read a common name as one more domain.
+  const subject = distinguishedName(undefined, { organization: meshName(authority.label), unit: "server" });
+  const own = derSequence(derNumber(generation), derNumber(index), der(DER.octetString, account));
+  const leaf = { ...fields, subject, names: { dns: names, ip: [], uri: [] } };
+  return leafToSign({ ...leaf, own: extension(SERVER, false, own), isClient: false }, authority);
+}
+
+export interface ServerCertificate extends Pick<ServerFields, "generation" | "index" | "account"> {
+  readonly x509: X509Certificate;
+}
+
+/** Decodes a server's certificate without verification. @throws Refusal `malformed` or `wrong-kind` */
+export function decodeServerCertificate(encoded: Uint8Array): ServerCertificate {
+  const field = "certificate";
+  const x509 = decodeX509Certificate(encoded, field);
+  const value = x509.extensions.get(bytesToHex(SERVER));
+  if (value === undefined) {
+    throw new Refusal("wrong-kind", `${field}: lacks the extension of a server`, { field });
+  }
+  const own = new DerReader(value, field).enter(DER.sequence, "server");
+  const [generation, index, account] = [readNumber(own), readNumber(own), own.content(DER.octetString)];
+  own.end();
+  return { x509, generation, index, account };
+}

@@ -1,0 +1,68 @@
+/** A certificate request of an EST client as forwarded between members (docs/protocol.md, section 14.4). */
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { MAXIMUM_CSR_LENGTH } from "../x509/pkcs10.js";
+import { bytes, entry, map, optional, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { malformed } from "../../../base/encoding/refusal.js";
+import { MAXIMUM_X509_LENGTH } from "../../../base/encoding/x509/x509.js";
+import { MAXIMUM_HOST_NAME_RULE_LENGTH } from "./host-name-rule.js";
+
+/** Maximum length of a one-time code in characters. */
+const MAXIMUM_CODE_LENGTH = 128;
+const U32 = 0xffff_ffff;
+
+/** Proofs of the device to the contacted validator, in addition to its request. */
+export interface EstProof {
+  /** The client certificate of the handshake, or the one that a gateway forwards, DER. */
+  readonly certificate?: Uint8Array | undefined;
+  readonly code?: { readonly index: number; readonly characters: string } | undefined;
+}
+
+/** A PKCS#10 request with at most one further proof, which each member checks. */
+export interface EstRequest extends EstProof {
+  readonly period: number;
+  readonly k: number;
+  /** Seconds since 1970. */
+  readonly notBefore: number;
+  /** DER. */
+  readonly csr: Uint8Array;
+  /** The registrar's signed rule on host names (section 14.5), if the request needs it. */
+  readonly hostNames?: Uint8Array | undefined;
+}
+
+const LIMITS: CborLimits = { maximumLength: 16_384, maximumDepth: 3 };
+const readRequest = map({
+  period: entry(1, uint()),
+  k: entry(2, uint(U32)),
+  notBefore: entry(3, uint()),
+  csr: entry(4, bytes(1, MAXIMUM_CSR_LENGTH)),
+  certificate: optional(5, bytes(1, MAXIMUM_X509_LENGTH)),
+  code: optional(
+    6,
+    tuple({
+      index: uint(),
+      characters: text("a one-time code", (code) => code.length >= 1 && code.length <= MAXIMUM_CODE_LENGTH),
+    }),
+  ),
+  hostNames: optional(7, bytes(1, MAXIMUM_HOST_NAME_RULE_LENGTH)),
+});
+
+export function encodeEstRequest(request: EstRequest): Uint8Array {
+  const { period, k, notBefore, csr, certificate, code, hostNames } = request;
+  const fields: [number, CborValue | undefined][] = [
+    [1, period],
+    [2, k],
+    [3, notBefore],
+    [4, csr],
+    [5, certificate],
+    [6, code === undefined ? undefined : [code.index, code.characters]],
+    [7, hostNames],
+  ];
+  return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));
+}
+
+/** @throws Refusal `malformed` */
+export function decodeEstRequest(encoded: Uint8Array): EstRequest {
+  const request = readRequest(decodeCbor(encoded, "standardRequest", LIMITS), "standardRequest");
+  if (request.certificate === undefined || request.code === undefined) return request;
+  throw malformed("standardRequest", "must have one proof: a certificate (5) or a one-time code (6)");
+}

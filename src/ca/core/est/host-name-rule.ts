@@ -1,0 +1,42 @@
+/**
+ * A fleet's rule on host names (docs/protocol.md, section 14.5), signed by its registrar. The policy on the ledger has
+ * no field for it, so the rule is sent with each request that needs it: every member verifies it against the ledger,
+ * and all decide alike.
+ */
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { type HostNames, MAXIMUM_PATTERNS, isNamePattern } from "./host-names.js";
+
+export interface HostNameRule extends HostNames {
+  readonly fleetId: number;
+  /** Seconds since 1970, by the registrar's clock: the latest rule applies. */
+  readonly issued: number;
+  /** By the registrar's account over HostNameRule, 65 bytes. */
+  readonly signature: Uint8Array;
+}
+
+/** Eight patterns of 253 characters, and the other fields. */
+export const MAXIMUM_HOST_NAME_RULE_LENGTH = 2_304;
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_HOST_NAME_RULE_LENGTH, maximumDepth: 2 };
+
+const readRule = tuple<HostNameRule>({
+  fleetId: uint(),
+  issued: uint(),
+  allowed: list(text("a pattern of a DNS name", isNamePattern), 0, MAXIMUM_PATTERNS),
+  dropsOthers: boolean,
+  signature: bytes(65),
+});
+
+/** Encodes the signed part: its keccak256 is `ruleHash` of the statement HostNameRule. */
+export function encodeHostNames({ allowed, dropsOthers }: HostNames): Uint8Array {
+  return encodeCbor([allowed, dropsOthers] satisfies CborValue);
+}
+
+export function encodeHostNameRule({ fleetId, issued, allowed, dropsOthers, signature }: HostNameRule): Uint8Array {
+  return encodeCbor([fleetId, issued, allowed, dropsOthers, signature]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeHostNameRule(encoded: Uint8Array): HostNameRule {
+  return readRule(decodeCbor(encoded, "hostNameRule", LIMITS), "hostNameRule");
+}

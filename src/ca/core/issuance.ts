@@ -1,0 +1,124 @@
+/**
+ * Decides whether a validator signs a certificate that a device requests in the compact form (docs/protocol.md, section
+ * 7), as one function of the request, the finalised ledger and the connection. Every field of the signed bytes is built
+ * here, none is copied from the request.
+ */
+import { verifyAttestationRecord } from "../../attestation/core/attestation-record.js";
+import { type CertificateTrust, certificatePayload, certificateToSign } from "./certificate.js";
+import { type RequestMemory, checkRequest } from "./request-check.js";
+import { type EnrolRequest, REQUEST_KIND, decodeRequest } from "./request.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { meshAuthority } from "./x509/x509-authority.js";
+import { deviceCertificateToSign } from "./x509/x509-leaf.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { type GroupAlgorithm, JOIN_METHOD } from "../../base/statements/cose.js";
+import { refused } from "../../base/statements/errors.js";
+import {
+  type DeviceSerial,
+  type IssuanceContext,
+  type IssuanceLedger,
+  checkAttestation,
+  checkEnrolment,
+  checkPolicy,
+  checkRenewal,
+  issuanceContext,
+} from "./issuance-rules.js";
+
+/** The connection of a request. */
+export interface RequestChannel {
+  /** RFC 9266 `tls-exporter`, 32 bytes. */
+  readonly binding: Uint8Array;
+  /** The device whose pre-shared key or certificate opened the channel, if any. */
+  readonly device: { readonly index: number; readonly by: "pre-shared-key" | "certificate" } | undefined;
+}
+
+/** A certificate that may be signed. */
+export interface IssuanceOrder {
+  readonly serial: DeviceSerial;
+  readonly algorithm: GroupAlgorithm;
+  /** The claims set. */
+  readonly payload: Uint8Array;
+  /** The bytes to sign. */
+  readonly message: Uint8Array;
+  /** The TBSCertificate of the X.509 form, if it was requested: the Ed25519 group key signs it too. */
+  readonly x509: Uint8Array | undefined;
+}
+
+/** The mesh that certificates are issued for. */
+export interface IssuanceTrust extends CertificateTrust {
+  readonly meshId: Uint8Array;
+  /** From the root's newest cross-certificate; part of every X.509 certificate. */
+  readonly crlUrl?: string | undefined;
+}
+
+/**
+ * Checks a request.
+ * @param now this validator's clock, seconds since 1970
+ * @param memory of earlier requests
+ * @throws Refusal (certificate layer) for invalid bytes or signatures; SwarmkeepError `wrong-channel`, and those of
+ * `checkPolicy`, `checkEnrolment`, `checkRenewal` and `checkAttestation`
+ */
+export function judgeIssuance(
+  encoded: Uint8Array,
+  trust: IssuanceTrust,
+  ledger: IssuanceLedger,
+  channel: RequestChannel,
+  now: number,
+  checks: SignatureChecks,
+  memory?: RequestMemory,
+): IssuanceOrder {
+  const signed = decodeRequest(encoded);
+  const { request } = signed;
+  // Cheap checks come first, so that many invalid requests do not cost signature checks.
+  if (!equalBytes(request.channelBinding, channel.binding)) {
+    throw refused(
+      "wrong-channel",
+      "the request was made for another connection",
+      "Sign the tls-exporter value of the connection that the request is sent on.",
+    );
+  }
+  const context = issuanceContext({ ...request, isX509: request.x509Names !== undefined }, ledger, now);
+  checkPolicy(context);
+  if (channel.device !== undefined && channel.device.index !== request.index) {
+    throw refused(
+      "wrong-channel",
+      `the request of device ${request.index} arrived on the channel of device ${channel.device.index}`,
+      "Open a connection with this device's own pre-shared key or certificate.",
+    );
+  }
+  if (request.kind === REQUEST_KIND.enrol) checkJoining(request, context, channel);
+
+  const { certificate, renewed } = checkRequest(signed, trust, checks, memory);
+  if (renewed !== undefined) checkRenewal(renewed, context);
+  const { x509Names, attestation } = request;
+  if (attestation !== undefined)
+    checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context);
+  const payload = certificatePayload(certificate);
+  return {
+    serial: { index: request.index, period: request.period, k: request.k },
+    algorithm: request.algorithm,
+    payload,
+    message: certificateToSign(request.algorithm, trust.externalAad, payload),
+    x509: x509Names && deviceCertificateToSign(certificate, x509Names, meshAuthority(trust)),
+  };
+}
+
+/** Checks the join method and its requirements. @throws SwarmkeepError `unknown-device` or `join-method` */
+function checkJoining(
+  { enrolment, joinMethod, csr }: EnrolRequest,
+  context: IssuanceContext,
+  channel: RequestChannel,
+): void {
+  checkEnrolment(enrolment, joinMethod, context);
+  if (joinMethod === JOIN_METHOD.csr && csr === undefined) {
+    throw refused("join-method", "a join by certificate request requires one", "Add the PKCS#10 request.");
+  }
+  const byPreSharedKey = joinMethod === JOIN_METHOD.preSharedKey;
+  if (byPreSharedKey && channel.device?.by !== "pre-shared-key") {
+    throw refused(
+      "join-method",
+      "a join by pre-shared key requires a channel opened with it",
+      "Open the TLS connection with the pre-shared key.",
+    );
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Checks of an issuance request that do not need the ledger: its signature, and whether the signer is the requesting
+ * device.
+ */
+import {
+  type CertificateFields,
+  type CertificateTrust,
+  checkCertificateSignature,
+  certificateToSign,
+  decodeCertificate,
+} from "./certificate.js";
+import { type DeviceKey, isSignedByDevice, verifyByDevice } from "../../base/encoding/cose-key.js";
+import { checkManifest } from "./manifest.js";
+import type { ManifestNodes } from "./manifest-nodes.js";
+import { verifyCertificateRequest } from "./x509/pkcs10.js";
+import { Refusal, malformed } from "../../base/encoding/refusal.js";
+import {
+  type IssuanceRequest,
+  REQUEST_KIND,
+  type SignedRequest,
+  certifiedKeyProof,
+  requestedCertificate,
+} from "./request.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { keysOf } from "./succession.js";
+
+/** Results of a successful check. */
+export interface CheckedRequest {
+  /** The requested certificate, still to be checked against the ledger: policy, revocation, period, quota. */
+  readonly certificate: CertificateFields;
+  /** The key that signed the request. */
+  readonly signer: DeviceKey;
+  /** The certificate to renew, which may have expired within the fleet's grace; undefined for an enrolment. */
+  readonly renewed: CertificateFields | undefined;
+}
+
+/** Caches for callers that check many requests. Results are the same without them. */
+export interface RequestMemory {
+  /** Nodes of manifests. */
+  readonly nodes?: ManifestNodes;
+  /** Whether the caller itself signed this certificate, so that its signature need not be verified. */
+  hasSigned?(index: number, message: Uint8Array): boolean;
+}
+
+/**
+ * Checks everything that follows from the request itself and the mesh's keys. The caller has to check the batch, policy
+ * and times against the ledger, revocation, and the channel binding.
+ * @throws Refusal `bad-signature`, `not-listed`, `generation-old`, `generation-unknown`, `malformed` or `wrong-kind`
+ * @example
+ * ```ts
+ * const signed = decodeRequest(await signRequest(request, device, trust.externalAad));
+ * checkRequest(signed, trust, checks).certificate.index; // => request.index
+ * ```
+ */
+export function checkRequest(
+  signed: SignedRequest,
+  trust: CertificateTrust & { readonly meshId: Uint8Array },
+  checks: SignatureChecks,
+  memory?: RequestMemory,
+): CheckedRequest {
+  const { request } = signed;
+  const { signer, deviceClass, renewed } = checkSubject(request, trust, checks, memory);
+  if (!isSignedByDevice(signed, signer, trust.externalAad, checks.device)) {
+    const expected = renewed === undefined ? "manifest key" : "renewed certificate's key";
+    throw new Refusal("bad-signature", `the request is not signed by the ${expected} for this mesh`);
+  }
+  checkCertifiedKey(request, signer, trust.meshId, checks);
+  const { meshId, generation } = trust;
+  return { certificate: requestedCertificate(request, { meshId, generation, deviceClass }), signer, renewed };
+}
+
+/** Determines the required signer: the listed device, or the holder of the certificate to renew. */
+function checkSubject(
+  request: IssuanceRequest,
+  trust: CertificateTrust,
+  checks: SignatureChecks,
+  memory: RequestMemory | undefined,
+): { signer: DeviceKey; deviceClass: number; renewed: CertificateFields | undefined } {
+  if (request.kind === REQUEST_KIND.enrol) {
+    const { enrolment, index } = request;
+    checkManifest({ ...enrolment, index }, enrolment, memory?.nodes);
+    return { signer: enrolment.key, deviceClass: enrolment.deviceClass, renewed: undefined };
+  }
+  const renewed = decodeCertificate(request.certificate);
+  const keys = keysOf(renewed.generation, trust, undefined);
+  if (renewed.index !== request.index) {
+    throw new Refusal(
+      "not-listed",
+      `the request of device ${request.index} contains the certificate of device ${renewed.index}`,
+    );
+  }
+  const message = certificateToSign(renewed.algorithm, trust.externalAad, renewed.payload);
+  if (memory?.hasSigned?.(renewed.index, message) !== true)
+    checkCertificateSignature(renewed, { ...trust, keys }, checks);
+  return { signer: renewed.key, deviceClass: renewed.deviceClass, renewed };
+}
+
+/**
+ * A certified key that did not sign the request needs its own proof; otherwise a device could have another party's key
+ * certified as its own.
+ */
+function checkCertifiedKey(
+  { key, index, csr, keyProof }: IssuanceRequest,
+  signer: DeviceKey,
+  meshId: Uint8Array,
+  checks: SignatureChecks,
+): void {
+  if (csr !== undefined && !isSameKey(verifyCertificateRequest(csr, checks.device).key, key)) {
+    throw malformed("request.csr", "does not contain the key to certify");
+  }
+  if (keyProof !== undefined) {
+    if (!verifyByDevice(key, certifiedKeyProof(meshId, index, key), keyProof, checks.device)) {
+      throw new Refusal("bad-signature", "the proof of the certified key (key 15) is not a valid signature");
+    }
+  } else if (csr === undefined && !isSameKey(key, signer)) {
+    throw malformed(
+      "request",
+      "needs a proof of the key to certify (key 14 or 15), since another key signs the request",
+    );
+  }
+}

@@ -1,0 +1,115 @@
+/** Verifies a presentation: whether it proves the identity of a device of this mesh, here and now. */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { scopesOverlap } from "../../base/statements/scope.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import {
+  type Certificate,
+  type CertificateFields,
+  type CertificateTrust,
+  checkCertificateSignature,
+  checkValidity,
+  decodeCertificate,
+} from "./certificate.js";
+import { type DrlHead, type HeadTrust, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "./drl.js";
+import type { HeadMemory } from "./head-memory.js";
+import { type Answer, checkAnswerSignature, decodeAnswer, decodePresentation } from "./presentation.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { keysOf } from "./succession.js";
+
+export interface VerificationRequest {
+  /** A verified trust bundle (`verifyBundle`), or the same data from another source. */
+  readonly trust: CertificateTrust & HeadTrust;
+  readonly presentation: Uint8Array;
+  /** The challenge that this verifier created for the presenter; use it once. */
+  readonly challenge: Uint8Array;
+  /** Expected audience of the answer. Default: the empty text. */
+  readonly audience?: string;
+  /** The required scope. */
+  readonly scope: string;
+  /** `overlap` (default): one scope contains the other. `equal`: both are the same. */
+  readonly scopeRule?: "overlap" | "equal";
+  /**
+   * Seconds since 1970; undefined on a device without a clock, which then uses the time of the newest revocation head.
+   */
+  readonly now: number | undefined;
+  readonly memory: HeadMemory;
+  readonly checks: SignatureChecks;
+}
+
+/** Data of an accepted presenter. */
+export interface Accepted extends CertificateFields {
+  readonly accepted: true;
+  /** The revocation head under which it was accepted. */
+  readonly head: DrlHead;
+}
+
+export interface Refused {
+  readonly accepted: false;
+  readonly refusal: Refusal;
+}
+
+/**
+ * Verifies a presentation with at most three signature checks. Any input gives either the device's data or a refusal.
+ * @throws only errors of `memory` when it cannot store a newer head
+ * @example
+ * ```ts
+ * const memory = new HeadMemory(undefined, () => undefined);
+ * const here = { audience: "gate 7", scope: "geo:u33d" };
+ * verifyPresentation({ trust, presentation, challenge, ...here, now, memory, checks }).accepted; // => true
+ * ```
+ */
+export function verifyPresentation(request: VerificationRequest): Accepted | Refused {
+  try {
+    return judge(request);
+  } catch (refusal) {
+    if (refusal instanceof Refusal) return { accepted: false, refusal };
+    throw refusal;
+  }
+}
+
+function judge(request: VerificationRequest): Accepted {
+  const { trust, memory, checks, now } = request;
+  const presentation = decodePresentation(request.presentation);
+  const certificate = decodeCertificate(presentation.certificate);
+  const proof = decodeDrlProof(presentation.drlProof);
+  const answer = decodeAnswer(presentation.answer);
+
+  checkAddressee(answer, request, presentation.certificate);
+  const keys = keysOf(certificate.generation, trust, now ?? proof.head.issued);
+  if (now !== undefined) checkValidity(certificate, now);
+  checkScope(certificate, request);
+  checkNotRevoked(proof, certificate.index);
+
+  checkAnswerSignature(answer, certificate.key, trust.externalAad, checks.device);
+  checkCertificateSignature(certificate, { ...trust, keys }, checks);
+  verifyDrlHead(proof, trust, now, memory, checks);
+  if (now === undefined) checkValidity({ ...certificate, notBefore: 0 }, proof.head.issued);
+
+  const { notBefore, expires, serial, key, scope, generation, index, deviceClass } = certificate;
+  const fields = { notBefore, expires, serial, key, scope, generation, index, deviceClass };
+  return { accepted: true, ...fields, head: proof.head };
+}
+
+function checkAddressee(answer: Answer, request: VerificationRequest, certificate: Uint8Array): void {
+  if (!equalBytes(answer.challenge, request.challenge)) {
+    throw new Refusal("wrong-challenge", "the presentation answers another challenge: it may be a replay");
+  }
+  if (!equalBytes(answer.certificateHash, sha256(certificate))) {
+    throw new Refusal(
+      "wrong-certificate",
+      "the answer was made with another certificate than the one in the presentation",
+    );
+  }
+  const audience = request.audience ?? "";
+  if (answer.audience !== audience) {
+    const [found, wanted] = [JSON.stringify(answer.audience), JSON.stringify(audience)];
+    throw new Refusal("wrong-audience", `the presentation is intended for ${found}, not for ${wanted}`);
+  }
+}
+
+function checkScope({ scope }: Certificate, request: VerificationRequest): void {
+  const counts = request.scopeRule === "equal" ? scope === request.scope : scopesOverlap(scope, request.scope);
+  if (!counts) throw new Refusal("out-of-scope", `the certificate is valid in ${scope}, not in ${request.scope}`);
+}

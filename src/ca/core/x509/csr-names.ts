@@ -1,0 +1,73 @@
+/**
+ * The names requested in a certificate request, from the extensions in its attribute `extensionRequest` (RFC 2985,
+ * section 5.4.2).
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { DER, DerReader } from "../../../base/encoding/der.js";
+import { type CertificateRequest, EXTENSION_REQUEST } from "./pkcs10.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import {
+  type AlternativeNames,
+  SUBJECT_ALT_NAME,
+  readAlternativeNames,
+} from "../../../base/encoding/x509/x509-extensions.js";
+
+/** DNS names are in lower case, sorted and without duplicates. */
+export interface RequestedNames extends AlternativeNames {
+  /** Number of names of other types, such as e-mail addresses. */
+  readonly others: number;
+}
+
+/**
+ * Reads the requested names. Other extensions are only checked for their format, because the swarm decides which
+ * extensions a certificate has.
+ * @throws Refusal `malformed`
+ * @example
+ * ```ts
+ * readRequestedNames(decodeCertificateRequest(csr)).dns; // => ["lamp.example"]
+ * ```
+ */
+export function readRequestedNames({ attributes }: CertificateRequest): RequestedNames {
+  const none: RequestedNames = { dns: [], ip: [], uri: [], others: 0 };
+  const values = attributes.get(bytesToHex(EXTENSION_REQUEST));
+  if (values === undefined) return none;
+  const set = new DerReader(values, "csr");
+  const extensions = set.enter(DER.sequence, "extensions");
+  if (!set.done) throw set.problem("has more than one list of extensions (RFC 2985 allows one)");
+  const seen = new Set<string>();
+  let names = none;
+  while (!extensions.done) {
+    const item = extensions.enter(DER.sequence, "extension");
+    const oid = item.whole(DER.oid);
+    item.isTrue();
+    const value = item.content(DER.octetString);
+    item.end();
+    if (seen.has(bytesToHex(oid))) throw item.problem("appears twice");
+    seen.add(bytesToHex(oid));
+    if (bytesToHex(oid) === bytesToHex(SUBJECT_ALT_NAME)) names = readAlternativeNames(value, "csr.names");
+  }
+  return { ...names, dns: [...new Set(names.dns.map((name) => name.toLowerCase()))].sort() };
+}
+
+/**
+ * Returns the requested DNS names, sorted and without duplicates. The subject is ignored: a device's name is assigned
+ * by the swarm.
+ * @throws Refusal `malformed`; `name-not-allowed` for names of other types
+ * @example
+ * ```ts
+ * const bare = await makeCertificateRequest({ commonName: "lamp", key: device.key }, device.sign);
+ * requestedNames(decodeCertificateRequest(bare)); // => []
+ * ```
+ */
+export function requestedNames(request: CertificateRequest): string[] {
+  const { dns, ip, uri, others } = readRequestedNames(request);
+  if (ip.length + uri.length + others === 0) return [...dns];
+  throw new Refusal(
+    "name-not-allowed",
+    "the request contains an address, a URI or another name that is not a DNS name",
+    {
+      field: "csr.names",
+    },
+  );
+}

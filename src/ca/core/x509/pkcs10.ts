@@ -1,0 +1,104 @@
+/**
+ * Certificate requests (PKCS#10, RFC 2986) with an Ed25519 or P-256 key, which prove possession of the key. The
+ * requested names are read in `csr-names.ts`.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { KEY_TYPE } from "../../../base/statements/cose.js";
+import { type DeviceKey, verifyByDevice } from "../../../base/encoding/cose-key.js";
+import { DER, DerReader, derOid, readSequence } from "../../../base/encoding/der.js";
+import {
+  readAlgorithmName,
+  readSignatureBits,
+  readSubjectPublicKeyInfo,
+  signatureAlgorithm,
+} from "../../../base/encoding/public-key-info.js";
+import { Refusal, malformed } from "../../../base/encoding/refusal.js";
+import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
+
+/** Maximum length of a request in bytes. */
+export const MAXIMUM_CSR_LENGTH = 4_096;
+
+/** Labels of requests in PEM: the first is that of RFC 7468, the second is written by older software. */
+export const REQUEST_LABELS: readonly string[] = ["CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST"];
+
+export interface CertificateRequest {
+  readonly key: DeviceKey;
+  /** The Name, DER. Ignored by Swarmkeep. */
+  readonly subject: Uint8Array;
+  /** CertificationRequestInfo, DER: the signed data. */
+  readonly signed: Uint8Array;
+  /** 64 bytes. */
+  readonly signature: Uint8Array;
+  /** Value sets of its attributes, DER without the set's header, by the hex of their DER object identifier. */
+  readonly attributes: ReadonlyMap<string, Uint8Array>;
+}
+
+/** The attribute with requested extensions (RFC 2985, section 5.4.2). */
+export const EXTENSION_REQUEST: Uint8Array = derOid("1.2.840.113549.1.9.14");
+
+/**
+ * Decodes without verification. @throws Refusal `malformed`, or `wrong-kind` for an unsupported key
+ * @example
+ * ```ts
+ * decodeCertificateRequest(csr).key; // => device.key
+ * ```
+ */
+export function decodeCertificateRequest(encoded: Uint8Array): CertificateRequest {
+  if (encoded.length > MAXIMUM_CSR_LENGTH) {
+    throw malformed("csr", `has ${encoded.length} bytes, above the limit of ${MAXIMUM_CSR_LENGTH}`);
+  }
+  const request = readSequence(encoded, "csr", "request");
+  const signed = request.whole(DER.sequence);
+  const info = new DerReader(signed, "csr").enter(DER.sequence, "info");
+  if (info.integer(1)[0] !== 0) throw info.problem("has a version that is not 1 (0 in the encoding)");
+  const subject = info.whole(DER.sequence);
+  const key = readSubjectPublicKeyInfo(info);
+  // RFC 2986 requires the attributes field even if it is empty, but requests of embedded devices lack it.
+  const attributes = info.done
+    ? new Map<string, Uint8Array>()
+    : readAttributes(info.enter(DER.context(0), "attributes"));
+  info.end();
+  if (!request.skipIf(signatureAlgorithm(key.type))) {
+    const wanted = key.type === KEY_TYPE.ed25519 ? "Ed25519" : "ECDSA with SHA-256";
+    throw new Refusal(
+      "wrong-kind",
+      `the request is signed with ${readAlgorithmName(request)}, but its key requires ${wanted}`,
+      {
+        advice: "Sign it with ECDSA and SHA-256 for a P-256 key, or with Ed25519 for an Ed25519 key.",
+      },
+    );
+  }
+  const signature = readSignatureBits(key.type, request, "csr.signature");
+  request.end();
+  return { key, subject, signed, signature, attributes };
+}
+
+function readAttributes(list: DerReader): Map<string, Uint8Array> {
+  const found = new Map<string, Uint8Array>();
+  while (!list.done) {
+    const attribute = list.enter(DER.sequence, "attribute");
+    const oid = bytesToHex(attribute.whole(DER.oid));
+    if (found.has(oid)) throw attribute.problem("appears twice");
+    found.set(oid, attribute.content(DER.set));
+    attribute.end();
+  }
+  return found;
+}
+
+/**
+ * Decodes a request and verifies its signature. @throws Refusal `malformed`, `wrong-kind` or `bad-signature`
+ * @example
+ * ```ts
+ * verifyCertificateRequest(csr, checks.device).key; // => device.key
+ * ```
+ */
+export function verifyCertificateRequest(encoded: Uint8Array, signatures: DeviceSignatures): CertificateRequest {
+  const request = decodeCertificateRequest(encoded);
+  if (!verifyByDevice(request.key, request.signed, request.signature, signatures)) {
+    throw new Refusal("bad-signature", "the certificate request is not signed by its own key", {
+      advice: "Sign the request with the private key of its public key.",
+    });
+  }
+  return request;
+}

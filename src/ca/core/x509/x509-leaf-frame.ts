@@ -1,0 +1,51 @@
+/** What all X.509 certificates of the swarm for TLS have in common (docs/protocol.md, section 6.2). */
+import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
+import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { encodeTbsCertificate, keyIdentifier } from "../../../base/encoding/x509/x509.js";
+import { type MeshAuthority, authorityName } from "./x509-authority.js";
+import {
+  type AlternativeNames,
+  authorityKeyIdentifier,
+  crlDistributionPoints,
+  endEntityExtensions,
+  subjectAltName,
+  subjectKeyIdentifier,
+} from "../../../base/encoding/x509/x509-extensions.js";
+
+/** Fields of a certificate for TLS in which the kinds differ. */
+export interface Leaf {
+  readonly serial: Uint8Array;
+  readonly subject: Uint8Array;
+  readonly notBefore: number;
+  readonly expires: number;
+  readonly key: DeviceKey;
+  readonly names: AlternativeNames;
+  /** Swarmkeep's extension. */
+  readonly own: Uint8Array;
+  /** Whether it identifies a client in TLS too. */
+  readonly isClient: boolean;
+}
+
+/** The TBSCertificate of a device, a member or a server. */
+export function leafToSign(leaf: Leaf, authority: MeshAuthority): Uint8Array {
+  const { serial, subject, key, names, own, isClient } = leaf;
+  const { label, keyId, crlUrl } = authority;
+  return encodeTbsCertificate({
+    serial,
+    issuer: authorityName(label),
+    subject,
+    // TLS software allows no clock skew, and the last second of an X.509 validity is included.
+    notBefore: leaf.notBefore - CLOCK_SKEW_SECONDS,
+    notAfter: leaf.expires - 1,
+    key,
+    issuerKeyType: KEY_TYPE.ed25519,
+    extensions: [
+      ...endEntityExtensions(isClient),
+      subjectKeyIdentifier(keyIdentifier(key)),
+      authorityKeyIdentifier(keyId),
+      subjectAltName(names),
+      ...(crlUrl === undefined ? [] : [crlDistributionPoints(crlUrl)]),
+      own,
+    ],
+  });
+}

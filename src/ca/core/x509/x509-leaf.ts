@@ -1,0 +1,325 @@
+/**
+ * X.509 certificates that the swarm issues for TLS: for devices, with the same fields as the compact form, and for
+ * members (docs/protocol.md, section 6.2). Every signer builds the bytes itself; a reader encodes the decoded fields
+ * again and accepts only identical bytes.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+
+import { equalBytes, toBytes } from "../../../base/crypto/bytes.js";
+import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
+import { isScope } from "../../../base/statements/scope.js";
+import { TAG } from "../../../base/statements/tags.js";
+import { X509_OID } from "../../../base/statements/x509.js";
+import { type CertificateFields, checkValidity } from "../certificate.js";
+import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
+import { Refusal, malformed } from "../../../base/encoding/refusal.js";
+import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
+import { type GenerationTrust, keysOf } from "../succession.js";
+import {
+  type X509Certificate,
+  decodeX509Certificate,
+  distinguishedName,
+  extension,
+} from "../../../base/encoding/x509/x509.js";
+import { type MeshAuthority, checkSignedBySwarm } from "./x509-authority.js";
+import {
+  type AlternativeNames,
+  AUTHORITY_KEY_IDENTIFIER,
+  CRL_DISTRIBUTION_POINTS,
+  SUBJECT_ALT_NAME,
+  derNumber,
+  readAlternativeNames,
+  readDistributionPoint,
+  readNumber,
+} from "../../../base/encoding/x509/x509-extensions.js";
+import { leafToSign } from "./x509-leaf-frame.js";
+import {
+  deviceName,
+  deviceNames,
+  deviceUri,
+  memberName,
+  memberUri,
+  meshLabel,
+  meshName,
+} from "../../../base/encoding/x509/x509-names.js";
+import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
+
+const DEVICE = derOid(X509_OID.device);
+const MEMBER = derOid(X509_OID.member);
+
+// ---- Devices -------------------------------------------------------------------------------------------------------
+
+/**
+ * The TBSCertificate of a device.
+ * @param requested additional names, strictly ascending
+ * @throws Refusal `name-not-allowed`; `malformed` if the key is not a point of its curve
+ * @example
+ * ```ts
+ * const tbs = deviceCertificateToSign(fields, [], meshAuthority(facts));
+ * verifyDeviceCertificate(signedBySwarm(tbs, signByGroup(tbs)), trust, now, checks.device).index; // => fields.index
+ * ```
+ */
+export function deviceCertificateToSign(
+  fields: CertificateFields,
+  requested: readonly string[],
+  authority: MeshAuthority,
+): Uint8Array {
+  const { serial, notBefore, expires, key, scope, generation, index, deviceClass } = fields;
+  const { label } = authority;
+  const own = derSequence(
+    derNumber(generation),
+    derNumber(index),
+    derNumber(deviceClass),
+    der(DER.utf8String, utf8ToBytes(scope)),
+  );
+  const names = { dns: deviceNames(label, index, scope, requested), ip: [], uri: [deviceUri(label, index, scope)] };
+  const subject = distinguishedName(deviceName(label, index), { organization: meshName(label), unit: scope });
+  const leaf = { serial, subject, notBefore, expires, key, names, own: extension(DEVICE, false, own), isClient: true };
+  return buildable(() => leafToSign(leaf, authority), key);
+}
+
+/** A decoded device certificate. */
+export interface DeviceCertificate extends CertificateFields {
+  readonly x509: X509Certificate;
+  /** All DNS names. */
+  readonly names: readonly string[];
+  readonly authority: MeshAuthority;
+}
+
+/**
+ * Decodes a device's certificate without verification. @throws Refusal `malformed`, `wrong-kind` or `name-not-allowed`
+ * @example
+ * ```ts
+ * decodeDeviceCertificate(deviceCertificate).scope; // => "geo:u33db"
+ * ```
+ */
+export function decodeDeviceCertificate(encoded: Uint8Array): DeviceCertificate {
+  const field = "certificate";
+  const x509 = decodeX509Certificate(encoded, field);
+  const own = ownExtension(x509, DEVICE, "device", field);
+  const [generation, index, deviceClass] = [readNumber(own), readNumber(own), readNumber(own)];
+  const scope = readScope(own);
+  own.end();
+  if (deviceClass > 0xff) throw malformed(`${field}.class`, `${deviceClass} is above 255`);
+  const { authority, names } = surroundings(x509, field);
+  const [, , ...requested] = names.dns;
+  const fields = { ...common(x509), scope, generation, index, deviceClass };
+  expectRebuilt(x509, deviceCertificateToSign(fields, requested, authority), field);
+  return { ...fields, x509, names: names.dns, authority };
+}
+
+/** Data of a mesh that is needed to verify its TLS certificates; a verified trust bundle contains it. */
+export interface X509Trust extends GenerationTrust {
+  readonly meshId: Uint8Array;
+}
+
+/**
+ * Decodes a device's certificate and verifies mesh, generation, validity and signature. The caller has to check
+ * revocation, and possession of the key, which TLS proves.
+ * @param now seconds since 1970
+ * @throws Refusal
+ * @example
+ * ```ts
+ * verifyDeviceCertificate(deviceCertificate, trust, now, checks.device).scope; // => "geo:u33db"
+ * ```
+ */
+export function verifyDeviceCertificate(
+  encoded: Uint8Array,
+  trust: X509Trust,
+  now: number,
+  signatures: DeviceSignatures,
+): DeviceCertificate {
+  return trusted(decodeDeviceCertificate(encoded), trust, now, signatures);
+}
+
+// ---- Members -------------------------------------------------------------------------------------------------------
+
+export interface MemberFields {
+  /** 20 bytes. */
+  readonly account: Uint8Array;
+  readonly generation: number;
+  /** As registered; may be empty. */
+  readonly scope: string;
+  /** 16 bytes; see `memberSerial`. */
+  readonly serial: Uint8Array;
+  readonly notBefore: number;
+  readonly expires: number;
+  /** P-256: the registered TLS key. */
+  readonly key: DeviceKey;
+  /** Host of its endpoint, if the authority's name constraints permit it. */
+  readonly hosts: MemberHosts;
+}
+
+/**
+ * Serial, determined by member, period and number. 16 bytes.
+ * @example
+ * ```ts
+ * memberSerial(meshId, account, 20833, 0).length; // => 16
+ * ```
+ */
+export function memberSerial(meshId: Uint8Array, account: Uint8Array, period: number, k: number): Uint8Array {
+  const tag = utf8ToBytes(TAG.memberSerial);
+  return sha256(concatBytes(tag, meshId, account, toBytes(period, 8), toBytes(k, 4))).slice(0, 16);
+}
+
+/**
+ * The TBSCertificate of a member. @throws Refusal `malformed` if the key is not a point of its curve
+ * @example
+ * ```ts
+ * const tbs = memberCertificateToSign(member, meshAuthority(facts));
+ * verifyMemberCertificate(signedBySwarm(tbs, signByGroup(tbs)), trust, now, checks.device).account; // => member.account
+ * ```
+ */
+export function memberCertificateToSign(fields: MemberFields, authority: MeshAuthority): Uint8Array {
+  const { account, generation, scope, serial, notBefore, expires, key, hosts } = fields;
+  const { label } = authority;
+  const own = derSequence(
+    derNumber(generation),
+    der(DER.octetString, account),
+    der(DER.utf8String, utf8ToBytes(scope)),
+  );
+  const name = memberName(label, account);
+  const names = { dns: [name, ...hosts.dns], ip: hosts.ip, uri: [memberUri(label, account)] };
+  const subject = distinguishedName(`0x${bytesToHex(account)}`, { organization: meshName(label), unit: "validator" });
+  const leaf = { serial, subject, notBefore, expires, key, names, own: extension(MEMBER, false, own), isClient: true };
+  return buildable(() => leafToSign(leaf, authority), key);
+}
+
+/**
+ * Whether a certificate has the extension of a member; nothing is verified.
+ * @example
+ * ```ts
+ * isMemberCertificate(decodeX509Certificate(memberCertificate, "certificate")); // => true
+ * ```
+ */
+export function isMemberCertificate({ extensions }: X509Certificate): boolean {
+  return extensions.has(bytesToHex(MEMBER));
+}
+
+export interface MemberCertificate extends MemberFields {
+  readonly x509: X509Certificate;
+  readonly authority: MeshAuthority;
+}
+
+/**
+ * Decodes a member's certificate without verification. @throws Refusal `malformed` or `wrong-kind`
+ * @example
+ * ```ts
+ * decodeMemberCertificate(memberCertificate).account; // => member.account
+ * ```
+ */
+export function decodeMemberCertificate(encoded: Uint8Array): MemberCertificate {
+  const field = "certificate";
+  const x509 = decodeX509Certificate(encoded, field);
+  const own = ownExtension(x509, MEMBER, "member", field);
+  const generation = readNumber(own);
+  const account = own.content(DER.octetString);
+  if (account.length !== 20) throw own.problem(`has an account of ${account.length} bytes`);
+  const scope = own.has(DER.utf8String) ? readScope(own) : "";
+  own.end();
+  const { authority, names } = surroundings(x509, field);
+  const [, ...dns] = names.dns;
+  const fields = { ...common(x509), account, generation, scope, hosts: { dns, ip: names.ip } };
+  expectRebuilt(x509, memberCertificateToSign(fields, authority), field);
+  return { ...fields, x509, authority };
+}
+
+/**
+ * Same as `verifyDeviceCertificate`, for a member's certificate. @throws Refusal
+ * @example
+ * ```ts
+ * verifyMemberCertificate(memberCertificate, trust, now, checks.device).scope; // => "geo:u33"
+ * ```
+ */
+export function verifyMemberCertificate(
+  encoded: Uint8Array,
+  trust: X509Trust,
+  now: number,
+  signatures: DeviceSignatures,
+): MemberCertificate {
+  return trusted(decodeMemberCertificate(encoded), trust, now, signatures);
+}
+
+// ---- Both ----------------------------------------------------------------------------------------------------------
+
+/**
+ * Returns the decoded certificate if mesh, generation, validity and signature are correct. @throws Refusal
+ * @example
+ * ```ts
+ * trusted(decodeDeviceCertificate(deviceCertificate), trust, now, checks.device).index; // => fields.index
+ * ```
+ */
+export function trusted<Certificate extends DeviceCertificate | MemberCertificate>(
+  certificate: Certificate,
+  trust: X509Trust,
+  now: number,
+  signatures: DeviceSignatures,
+): Certificate {
+  const { x509, authority, generation } = certificate;
+  if (authority.label !== meshLabel(trust.meshId)) {
+    throw new Refusal("wrong-mesh", `the certificate belongs to mesh ${authority.label}`, {
+      field: "certificate.issuer",
+    });
+  }
+  const keys = keysOf(generation, trust, now);
+  checkValidity(certificate, now);
+  checkSignedBySwarm(x509, keys.ed25519, signatures, "certificate");
+  return certificate;
+}
+
+/** Converts the error for a key that is not a point of its curve. */
+function buildable(build: () => Uint8Array, key: DeviceKey): Uint8Array {
+  try {
+    return build();
+  } catch (cause) {
+    if (cause instanceof Refusal || key.type !== KEY_TYPE.p256) throw cause;
+    throw malformed("key", "is not a point of P-256", cause);
+  }
+}
+
+function ownExtension(x509: X509Certificate, oid: Uint8Array, what: string, field: string): DerReader {
+  const value = x509.extensions.get(bytesToHex(oid));
+  if (value === undefined) {
+    throw new Refusal("wrong-kind", `${field}: lacks the extension of a Swarmkeep ${what}`, { field });
+  }
+  const outer = new DerReader(value, field);
+  const own = outer.enter(DER.sequence, what);
+  outer.end();
+  return own;
+}
+
+function readScope(own: DerReader): string {
+  const scope = String.fromCharCode(...own.content(DER.utf8String));
+  if (scope !== "" && !isScope(scope)) throw own.problem("has an invalid scope");
+  return scope;
+}
+
+/** Reads the authority and the names of a leaf. */
+function surroundings(
+  x509: X509Certificate,
+  field: string,
+): { readonly authority: MeshAuthority; readonly names: AlternativeNames } {
+  const value = (oid: Uint8Array): Uint8Array | undefined => x509.extensions.get(bytesToHex(oid));
+  const names = readAlternativeNames(value(SUBJECT_ALT_NAME) ?? new Uint8Array(), `${field}.names`);
+  const [own = ""] = names.dns;
+  const label = /([0-9a-f]{8})\.swarm\.internal$/.exec(own)?.[1];
+  if (label === undefined) throw malformed(`${field}.names`, "does not start with the name of a mesh");
+  const identifier = new DerReader(value(AUTHORITY_KEY_IDENTIFIER) ?? new Uint8Array(), `${field}.authority`);
+  const keyId = identifier.enter(DER.sequence, "keyIdentifier").content(0x80);
+  const point = value(CRL_DISTRIBUTION_POINTS);
+  const crlUrl = point === undefined ? undefined : readDistributionPoint(point, `${field}.crl`);
+  return { authority: { label, keyId, crlUrl }, names };
+}
+
+/** Fields that all leaves have, in the terms of the compact form. */
+function common({ serial, notBefore, notAfter, key }: X509Certificate) {
+  const padded = new Uint8Array(16);
+  if (serial.length <= 16) padded.set(serial, 16 - serial.length);
+  return { serial: padded, notBefore: notBefore + CLOCK_SKEW_SECONDS, expires: notAfter + 1, key };
+}
+
+function expectRebuilt(x509: X509Certificate, tbs: Uint8Array, field: string): void {
+  if (!equalBytes(x509.tbs, tbs)) throw malformed(field, "is not in the required encoding");
+}

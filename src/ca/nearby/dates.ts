@@ -1,0 +1,37 @@
+/** The age that public data claims, before it is verified. */
+import { decodeBundle } from "../core/bundle.js";
+import { decodeCommitteeList } from "../core/committee-list.js";
+import { decodeDrlProof, decodeSignedDrlHead } from "../core/drl.js";
+import { decodeCrl } from "../core/x509/x509-crl.js";
+import { PATH } from "../../committee/core/api.js";
+
+/** Seconds since 1970. */
+export interface Dates {
+  readonly issued: number;
+  readonly expires: number;
+}
+
+/** Whether neighbours hand over the data of this path. */
+export function isHandedOver(path: string): boolean {
+  return [PATH.bundle, PATH.drlHead, PATH.crl].some((one) => one === path) || path.startsWith(`${PATH.drlProof}/`);
+}
+
+/** Of a head, a proof or a certificate revocation list. @throws Refusal `malformed` */
+export function datesOf(path: string, body: Uint8Array): Dates {
+  if (path !== PATH.crl) return (path === PATH.drlHead ? decodeSignedDrlHead(body) : decodeDrlProof(body)).head;
+  const { thisUpdate, nextUpdate } = decodeCrl(body);
+  return { issued: thisUpdate, expires: nextUpdate };
+}
+
+/**
+ * Returns a pair that is higher for newer data. The generation comes first for bundles: a thief of replaced keys
+ * can sign a list of any tick.
+ * @throws Refusal `malformed`
+ */
+export function rankOf(path: string, body: Uint8Array): readonly [number, number] {
+  if (path !== PATH.bundle) return [datesOf(path, body).issued, 0];
+  const { committeeList } = decodeBundle(body);
+  if (committeeList === undefined) return [0, 0];
+  const { generation, tick } = decodeCommitteeList(committeeList);
+  return [generation, tick];
+}

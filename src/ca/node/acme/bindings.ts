@@ -1,0 +1,125 @@
+/** External account bindings (RFC 8555, section 7.3.4; docs/protocol.md, section 23.1): who may create an account with a credential. */
+import type { Bls } from "../../../base/crypto/bls.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { assembleSignature, verifyPartial } from "../../../base/crypto/threshold-bls.js";
+import { encodeAcmeAccount } from "../../core/acme/acme.js";
+import {
+  bind,
+  capsuleIdentity,
+  decapsulate,
+  decodeAcmeKeyId,
+  derivedSecret,
+  encodeAcmeOpening,
+  isAcmeKeyId,
+  isBound,
+  publicKeyOf,
+} from "../../core/acme/credential.js";
+import { PATH, decodePartialAnswer } from "../../../committee/core/api.js";
+import { gather } from "../../../committee/core/gather.js";
+import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import { canonicalKey, isSignedWith, parseJson, parseJws } from "./jws.js";
+import { tooFew } from "./problems.js";
+import { type SubscriberChecks, expectCredential } from "./subscriber.js";
+
+/** Secrets that stay in memory, so that guesses at a MAC and many servers with one credential cost the members nothing. */
+const KEPT_SECRETS = 1_024;
+
+export interface BindingOptions {
+  readonly checks: () => SubscriberChecks;
+  readonly office: () => InOfficeParts;
+  readonly bls: Bls;
+  /** Aborted when the validator stops. */
+  readonly signal: AbortSignal;
+}
+
+export class Bindings {
+  readonly #options: BindingOptions;
+  /** By generation and capsule, the oldest first. */
+  readonly #secrets = new Map<string, Promise<Uint8Array>>();
+
+  constructor(options: BindingOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the encoded account that a binding permits for a key.
+   * @param address at which the client creates it
+   * @throws SwarmkeepError `binding-needed`, `no-credential`, `credential-outdated`, `too-few-validators`, and those of `expectCredential`
+   */
+  async accountOf(binding: unknown, key: string, address: string): Promise<Uint8Array> {
+    if (binding === undefined) {
+      throw refused(
+        "binding-needed",
+        "accounts need a binding to a fleet",
+        "Register the client with the key identifier and HMAC key from `swarmkeep fleet acme`.",
+      );
+    }
+    const jws = parseJws(binding);
+    const { kid, url, nonce } = jws.header;
+    const isForKey = canonicalKey(parseJson(jws.payload.toString("utf8"), "payload of the binding")) === key;
+    if (url !== address || nonce !== undefined || !isForKey) throw wrongBinding();
+    const keyId = new Uint8Array(Buffer.from(typeof kid === "string" ? kid : "", "base64url"));
+    const checks = this.#options.checks();
+    if (!isAcmeKeyId(keyId)) {
+      if (!isSignedWith(derivedSecret(keyId), jws)) throw wrongBinding();
+      // Anybody can take a bound credential from the URL of an account.
+      if (expectCredential(keyId, checks).bindingKey !== undefined) throw wrongBinding();
+      return encodeAcmeAccount({ credential: keyId, key });
+    }
+    const { credential, capsule, signature } = decodeAcmeKeyId(keyId);
+    const { bindingKey } = expectCredential(credential, checks);
+    if (bindingKey === undefined || !isBound(bindingKey, { capsule }, signature, checks.signatures))
+      throw wrongBinding();
+    const secret = await this.#secretOf(capsule);
+    if (!equalBytes(publicKeyOf(secret), bindingKey)) {
+      throw refused(
+        "credential-outdated",
+        "the credential was made for group keys that have been replaced",
+        "Request a new one from the fleet's registrar. Accounts that exist go on working.",
+      );
+    }
+    if (!isSignedWith(secret, jws)) throw wrongBinding();
+    return encodeAcmeAccount({ credential, key, proof: bind(secret, { key }) });
+  }
+
+  #secretOf(capsule: Uint8Array): Promise<Uint8Array> {
+    const office = this.#options.office();
+    const name = `${office.signing.committee.generation} ${capsule.join()}`;
+    const known = this.#secrets.get(name);
+    if (known !== undefined) return known;
+    const [oldest] = this.#secrets.keys();
+    if (oldest !== undefined && this.#secrets.size >= KEPT_SECRETS) this.#secrets.delete(oldest);
+    const secret = this.#open(office, capsule);
+    this.#secrets.set(name, secret);
+    secret.catch(() => this.#secrets.delete(name));
+    return secret;
+  }
+
+  /** Has the committee sign the identity of a capsule. */
+  async #open({ signing: { signer, committee }, peers }: InOfficeParts, capsule: Uint8Array): Promise<Uint8Array> {
+    const { bls, signal } = this.#options;
+    const identity = capsuleIdentity(capsule);
+    const body = encodeAcmeOpening({ seat: signer.seat, capsule });
+    const own = { seat: signer.seat, signature: signer.partial(identity).partial };
+    const ask = async (seat: number, given: AbortSignal): Promise<typeof own> => {
+      const { partial } = decodePartialAnswer(await peers.post(seat, PATH.acmeOpening, body, given));
+      if (verifyPartial(bls, committee.blsKey, identity, { seat, signature: partial }))
+        return { seat, signature: partial };
+      throw new Error(`the signature part of seat ${seat} is invalid`);
+    };
+    const { parts } = await gather({ members: peers.seats, needed: committee.quorum.t - 1, ask, signal }).catch(
+      (cause: unknown) => Promise.reject(tooFew(cause)),
+    );
+    const partials = [own, ...parts.map(({ part }) => part)];
+    return decapsulate(capsule, assembleSignature(bls, committee.blsKey, identity, partials).signature);
+  }
+}
+
+function wrongBinding(): SwarmkeepError {
+  return refused(
+    "no-credential",
+    "the external account binding is not valid for this key and address",
+    "Use the key identifier and HMAC key exactly as `swarmkeep fleet acme` printed them.",
+  );
+}

@@ -1,0 +1,239 @@
+/**
+ * Verifies that an account controls a name, by the challenges of RFC 8555 (section 8) and RFC 8737. Each member does so
+ * from its own place in the network. Addresses, time, redirects and the size of answers are limited.
+ */
+import { createHash } from "node:crypto";
+import { Resolver } from "node:dns/promises";
+import { request as requestHttp } from "node:http";
+import { request as requestHttps } from "node:https";
+import { isIP } from "node:net";
+import { connect } from "node:tls";
+
+import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import type { AcmeChallengeType } from "../../core/acme/acme.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import type { ChallengeAddresses } from "./addresses.js";
+
+/** For everything that one challenge needs; less than members wait for one another. */
+export const CHALLENGE_MILLISECONDS = 4_000;
+const REDIRECTS = 3;
+const ANSWER_BYTES = 1_024;
+/** Addresses of a name that are tried. */
+const ADDRESSES = 3;
+const ACME_PROTOCOL = "acme-tls/1";
+/** id-pe-acmeIdentifier (RFC 8737, section 3). */
+const ACME_IDENTIFIER = derOid("1.3.6.1.5.5.7.1.31");
+
+export interface Challenge {
+  readonly name: string;
+  readonly type: AcmeChallengeType;
+  readonly token: string;
+  /** Of the account's key. */
+  readonly thumbprint: string;
+}
+
+export interface ChallengeNetwork {
+  readonly addresses: ChallengeAddresses;
+  /** `address:port` of name servers; those of the machine by default. */
+  readonly resolvers?: readonly string[] | undefined;
+}
+
+const unreachable = (problem: string): SwarmkeepError =>
+  refused(
+    "challenge-unreachable",
+    `the server of the name cannot be reached: ${problem}`,
+    "Check the name's address and the server, then order the certificate again.",
+  );
+const wrong = (problem: string): SwarmkeepError =>
+  refused(
+    "challenge-failed",
+    `the challenge is not answered: ${problem}`,
+    "Check that the ACME client answers for this name, then order the certificate again.",
+  );
+
+export class ChallengeVerifier {
+  readonly #network: ChallengeNetwork;
+
+  constructor(network: ChallengeNetwork) {
+    this.#network = network;
+  }
+
+  /** @throws SwarmkeepError `challenge-dns`, `challenge-address`, `challenge-unreachable`, `challenge-failed` */
+  async verify({ name, type, token, thumbprint }: Challenge): Promise<void> {
+    const signal = AbortSignal.timeout(CHALLENGE_MILLISECONDS);
+    const authorization = `${token}.${thumbprint}`;
+    const digest = createHash("sha256").update(authorization).digest();
+    if (type === "dns-01") return this.#dns(name, digest.toString("base64url"), signal);
+    if (type === "tls-alpn-01") return this.#each(name, signal, (address) => checkAlpn(address, name, digest, signal));
+    const url = new URL(`http://${name}/.well-known/acme-challenge/${token}`);
+    const answer = await this.#fetch(url, signal, REDIRECTS);
+    if (answer.trimEnd() !== authorization)
+      throw wrong(`the server of ${name} did not answer with the key authorization`);
+  }
+
+  async #dns(name: string, digest: string, signal: AbortSignal): Promise<void> {
+    const record = `_acme-challenge.${name}`;
+    const texts = await this.#resolver(signal)
+      .resolveTxt(record)
+      .catch((cause: unknown) => {
+        throw unresolved(record, cause);
+      });
+    if (!texts.some((parts) => parts.join("") === digest))
+      throw wrong(`no TXT record of ${record} has the expected value`);
+  }
+
+  /** Its queries end with the signal: the resolver's own limit applies to each name server. */
+  #resolver(signal: AbortSignal): Resolver {
+    const resolver = new Resolver({ timeout: 1_500, tries: 2 });
+    if (this.#network.resolvers !== undefined) resolver.setServers(this.#network.resolvers);
+    signal.addEventListener("abort", () => resolver.cancel(), { once: true });
+    return resolver;
+  }
+
+  /** Returns permitted addresses of a host. Connections are made to these, so that a second look-up changes nothing. */
+  async #addressesOf(host: string, signal: AbortSignal): Promise<string[]> {
+    const literal = host.replace(/^\[|\]$/g, "");
+    const found = isIP(literal) === 0 ? await this.#lookUp(host, signal) : [literal];
+    const permitted = found.filter((address) => this.#network.addresses.permits(address));
+    if (permitted.length > 0) return permitted.slice(0, ADDRESSES);
+    throw refused(
+      "challenge-address",
+      `${host} has the address ${found[0]}, to which this validator does not connect`,
+      "Have the validators' operators permit its network with `validator init --acme-network`, or use dns-01.",
+    );
+  }
+
+  async #lookUp(host: string, signal: AbortSignal): Promise<string[]> {
+    const resolver = this.#resolver(signal);
+    const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
+    const found = answers.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    if (found.length > 0) return found;
+    throw unresolved(host, answers.find((one) => one.status === "rejected")?.reason);
+  }
+
+  /** Tries the addresses of a host until one can be reached. */
+  async #each<T>(host: string, signal: AbortSignal, attempt: (address: string) => Promise<T>): Promise<T> {
+    let last: unknown;
+    for (const address of await this.#addressesOf(host, signal)) {
+      try {
+        return await attempt(address);
+      } catch (error) {
+        last = error;
+        if (!(error instanceof SwarmkeepError) || error.code !== "challenge-unreachable") throw error;
+      }
+    }
+    throw last;
+  }
+
+  async #fetch(url: URL, signal: AbortSignal, redirects: number): Promise<string> {
+    const { status, location, body } = await this.#each(url.hostname, signal, (address) => get(url, address, signal));
+    if (status === 200) return body;
+    if (![301, 302, 303, 307, 308].includes(status) || location === undefined) {
+      throw wrong(`${url.host} answered with status ${status}`);
+    }
+    const next = URL.canParse(location, url.href) ? new URL(location, url) : undefined;
+    // The default ports only: a redirect must not reach other services.
+    if (redirects === 0 || next === undefined || next.port !== "" || !/^https?:$/.test(next.protocol)) {
+      throw wrong(`${url.host} redirects too often, to another port or protocol`);
+    }
+    return this.#fetch(next, signal, redirects - 1);
+  }
+}
+
+function unresolved(name: string, cause: unknown): SwarmkeepError {
+  const { code = "no answer" } = (cause ?? {}) as { code?: string };
+  const reason = code === "ECANCELLED" ? "no answer in time" : code;
+  return refused("challenge-dns", `${name} cannot be resolved: ${reason}`, "Check the name's DNS records.");
+}
+
+interface HttpAnswer {
+  readonly status: number;
+  readonly location: string | undefined;
+  readonly body: string;
+}
+
+function get(url: URL, address: string, signal: AbortSignal): Promise<HttpAnswer> {
+  return new Promise((resolve, reject) => {
+    const failed = (error: Error): void => reject(unreachable(`${url.host} at ${address}: ${error.message}`));
+    const options = {
+      host: address,
+      path: `${url.pathname}${url.search}`,
+      headers: { host: url.host, "user-agent": "swarmkeep-acme" },
+      maxHeaderSize: 8_192,
+      agent: false,
+      signal,
+    };
+    const isTls = url.protocol === "https:";
+    // RFC 8555, section 8.3: the certificate behind a redirect need not be valid, since it may be the one to renew.
+    const names = isIP(url.hostname) === 0 ? { servername: url.hostname } : {};
+    const sent = isTls ? requestHttps({ ...options, ...names, rejectUnauthorized: false }) : requestHttp(options);
+    sent.on("error", failed);
+    sent.on("response", (response) => {
+      const parts: Buffer[] = [];
+      let size = 0;
+      const { statusCode: status = 0 } = response;
+      response.on("error", failed);
+      response.on("data", (part: Buffer) => {
+        size += part.length;
+        parts.push(part);
+        if (size <= ANSWER_BYTES) return;
+        sent.destroy();
+        reject(wrong(`the answer of ${url.host} is longer than ${ANSWER_BYTES} bytes`));
+      });
+      response.on("end", () =>
+        resolve({ status, location: response.headers.location, body: Buffer.concat(parts).toString("latin1") }),
+      );
+    });
+    sent.end();
+  });
+}
+
+function checkAlpn(address: string, name: string, digest: Uint8Array, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({
+      host: address,
+      port: 443,
+      servername: name,
+      ALPNProtocols: [ACME_PROTOCOL],
+      // The certificate is self-signed; its content is the answer.
+      rejectUnauthorized: false,
+    });
+    const stop = (): void => void socket.destroy(new Error("no handshake in time"));
+    signal.addEventListener("abort", stop, { once: true });
+    socket.on("close", () => signal.removeEventListener("abort", stop));
+    socket.on("error", (error) => reject(unreachable(`${name} at ${address}, port 443: ${error.message}`)));
+    // Another address may have used up the time, and the signal does not repeat its event.
+    if (signal.aborted) stop();
+    socket.on("secureConnect", () => {
+      const certificate = socket.getPeerX509Certificate();
+      const isAnswer =
+        socket.alpnProtocol === ACME_PROTOCOL &&
+        certificate?.subjectAltName === `DNS:${name}` &&
+        equalBytes(acmeIdentifier(new Uint8Array(certificate.raw)) ?? new Uint8Array(), digest);
+      socket.destroy();
+      if (isAnswer) resolve();
+      else
+        reject(wrong(`the server of ${name} did not show a certificate for ${ACME_PROTOCOL} with the expected value`));
+    });
+  });
+}
+
+/** Returns the value of a certificate's critical extension acmeIdentifier; undefined without one. */
+export function acmeIdentifier(encoded: Uint8Array): Uint8Array | undefined {
+  try {
+    const tbs = new DerReader(encoded, "certificate").enter(DER.sequence, "content").enter(DER.sequence, "tbs");
+    while (!tbs.done && !tbs.has(DER.context(3))) tbs.any();
+    const extensions = tbs.enter(DER.context(3), "extensions").enter(DER.sequence, "extensions");
+    while (!extensions.done) {
+      const item = extensions.enter(DER.sequence, "extension");
+      const oid = item.whole(DER.oid);
+      const isCritical = item.isTrue();
+      const value = item.content(DER.octetString);
+      if (isCritical && equalBytes(oid, ACME_IDENTIFIER)) return new DerReader(value, "value").content(DER.octetString);
+    }
+  } catch {
+    // The server's certificate is not encoded as required.
+  }
+  return undefined;
+}

@@ -1,0 +1,139 @@
+/** JSON Web Signatures of ACME clients (RFC 7515, flattened; RFC 8555, section 6.2), verified by node:crypto. */
+import { type JsonWebKey, createHash, createHmac, createPublicKey, timingSafeEqual, verify } from "node:crypto";
+
+import { HttpError } from "../../../base/net/error-body.js";
+
+/** Algorithm of a signature for each supported kind of key: type and curve. */
+const ALGORITHMS: Readonly<Record<string, { readonly name: string; readonly hash: string | undefined }>> = {
+  "EC P-256": { name: "ES256", hash: "sha256" },
+  "EC P-384": { name: "ES384", hash: "sha384" },
+  "OKP Ed25519": { name: "EdDSA", hash: undefined },
+  RSA: { name: "RS256", hash: "sha256" },
+};
+/** Members that determine a key, in the order of RFC 7638, section 3. */
+const MEMBERS: Readonly<Record<string, readonly string[]>> = {
+  EC: ["crv", "kty", "x", "y"],
+  OKP: ["crv", "kty", "x"],
+  RSA: ["e", "kty", "n"],
+};
+const BASE64URL = /^[A-Za-z0-9_-]*$/;
+/** Length of an RSA modulus in base64url: 2,048 to 4,096 bits. */
+const MODULUS = { minimum: 342, maximum: 684 } as const;
+
+export type JsonObject = Readonly<Record<string, unknown>>;
+
+export interface Jws {
+  readonly header: JsonObject;
+  /** Decoded. */
+  readonly payload: Buffer;
+  readonly signedText: string;
+  readonly signature: Buffer;
+}
+
+export function badRequest(problem: string): HttpError {
+  return new HttpError(`the ACME request is invalid: ${problem}`, {
+    status: 400,
+    kind: "usage",
+    code: "bad-jws",
+    advice: "Use an ACME client that follows RFC 8555.",
+  });
+}
+
+function badKey(): HttpError {
+  return new HttpError("the key of the ACME account is not supported", {
+    status: 400,
+    kind: "usage",
+    code: "bad-key",
+    advice: "Use a P-256, P-384 or Ed25519 key, or an RSA key of 2048 to 4096 bits.",
+  });
+}
+
+export function parseJson(text: string, what: string): JsonObject {
+  try {
+    const value: unknown = JSON.parse(text);
+    if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as JsonObject;
+  } catch {
+    // Reported below.
+  }
+  throw badRequest(`the ${what} is not a JSON object`);
+}
+
+/** Decodes a signature without verifying it. @throws HttpError `bad-jws` */
+export function parseJws(value: unknown): Jws {
+  const { protected: head, payload, signature, header } = (value ?? {}) as Record<string, unknown>;
+  const isText = (part: unknown): part is string => typeof part === "string" && BASE64URL.test(part);
+  if (!isText(head) || !isText(payload) || !isText(signature) || header !== undefined) {
+    throw badRequest("it is not a flattened JWS with protected header, payload and signature");
+  }
+  const parsed = parseJson(Buffer.from(head, "base64url").toString("utf8"), "protected header");
+  // RFC 7515, section 4.1.11: no extension is supported.
+  if (parsed["crit"] !== undefined) throw badRequest("the protected header has critical extensions");
+  return {
+    header: parsed,
+    payload: Buffer.from(payload, "base64url"),
+    signedText: `${head}.${payload}`,
+    signature: Buffer.from(signature, "base64url"),
+  };
+}
+
+/** Returns the canonical JSON of a public key (RFC 7638). @throws HttpError `bad-key` */
+export function canonicalKey(jwk: unknown): string {
+  const key = (jwk ?? {}) as Record<string, unknown>;
+  const members = typeof key["kty"] === "string" ? MEMBERS[key["kty"]] : undefined;
+  const values = members?.map((name) => [name, key[name]] as const) ?? [];
+  const isComplete = values.length > 0 && values.every(([, text]) => typeof text === "string" && text.length <= 1_024);
+  if (!isComplete || algorithmOf(key) === undefined) {
+    throw badKey();
+  }
+  const { length } = String(key["n"] ?? "");
+  if (key["kty"] === "RSA" && (length < MODULUS.minimum || length > MODULUS.maximum)) {
+    throw badKey();
+  }
+  return JSON.stringify(Object.fromEntries(values));
+}
+
+function algorithmOf({ kty, crv }: Record<string, unknown>) {
+  return ALGORITHMS[crv === undefined ? String(kty) : `${String(kty)} ${String(crv)}`];
+}
+
+/** SHA-256 of the canonical key in base64url (RFC 7638). */
+export function thumbprintOf(key: string): string {
+  return createHash("sha256").update(key).digest("base64url");
+}
+
+/** Returns whether a signature is valid under a canonical key, with the one algorithm for its type. */
+export function isSignedBy(key: string, { header, signedText, signature }: Jws): boolean {
+  const jwk = JSON.parse(key) as JsonWebKey;
+  const algorithm = algorithmOf(jwk as Record<string, unknown>);
+  if (algorithm === undefined || header["alg"] !== algorithm.name) return false;
+  try {
+    const publicKey = createPublicKey({ key: jwk, format: "jwk" });
+    const scheme = jwk.kty === "EC" ? ({ dsaEncoding: "ieee-p1363" } as const) : {};
+    return verify(algorithm.hash, Buffer.from(signedText), { key: publicKey, ...scheme }, signature);
+  } catch {
+    // A point that is not on its curve.
+    return false;
+  }
+}
+
+/** Returns whether a signature is an HMAC-SHA256 under a secret, for external account bindings. */
+export function isSignedWith(secret: Uint8Array, { header, signedText, signature }: Jws): boolean {
+  const expected = createHmac("sha256", secret).update(signedText).digest();
+  return header["alg"] === "HS256" && signature.length === expected.length && timingSafeEqual(signature, expected);
+}
+
+/** Returns the encoded account in its address; the host is that of the validator at which it was created. */
+export function accountIn(kid: unknown): Uint8Array {
+  const id = typeof kid === "string" ? /\/acme\/account\?id=([A-Za-z0-9_-]+)$/.exec(kid)?.[1] : undefined;
+  if (id === undefined) throw unknownAccount();
+  return new Uint8Array(Buffer.from(id, "base64url"));
+}
+
+export function unknownAccount(): HttpError {
+  return new HttpError("there is no account for this request", {
+    status: 400,
+    kind: "refused",
+    code: "account-unknown",
+    advice: "Register the client with the key identifier and HMAC key from the fleet's registrar.",
+  });
+}

@@ -1,0 +1,219 @@
+/** Has names verified and certificates signed by the committee, for ACME clients of this validator. */
+import { requestedNames } from "../../core/x509/csr-names.js";
+import { HttpError } from "../../../base/net/error-body.js";
+import { overloaded, typed } from "../../../base/net/server-errors.js";
+import { encodeAcmeChallenge, encodeAcmeOrder } from "../../core/acme/acme.js";
+import { PATH } from "../../../committee/core/api.js";
+import { checkPolicy, expectDevice } from "../../core/issuance-rules.js";
+import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import type { Clock } from "../../../base/runtime/clock.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import { collectCertificate, withQuotaRetry } from "../issuing/collecting.js";
+import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
+import { type Authorization, type Order, expectReady } from "./orders.js";
+import { tooFew } from "./problems.js";
+import type { Proofs } from "./proofs.js";
+import type { Subscriber } from "./subscriber.js";
+
+/** Attempts at a challenge, since a client's records and servers may take a moment, and the milliseconds between them. */
+const ATTEMPTS = { number: 4, pause: 2_000 } as const;
+/** Further attempts that are granted while only members are missing that are busy or cannot be reached. */
+const BUSY_ATTEMPTS = 30;
+/** Milliseconds for which the remaining members are awaited once a name is proven: any of them may be asked to sign. */
+const STRAGGLER_MILLISECONDS = 1_000;
+/** For one attempt at a signature; and for the start of further ones, which have to end before the used proofs do. */
+const SIGNING = { milliseconds: 12_000, repeatedFor: 20_000 } as const;
+/** Challenges and signatures in progress. */
+const AT_ONCE = { challenges: 8, signatures: 3 } as const;
+/** For clients whose order finds a queue full. */
+const RETRY_SECONDS = 60;
+
+export interface OrderingOptions extends Pick<IssuingOptions, "signingStatus" | "issued" | "nowSeconds"> {
+  readonly proofs: Proofs;
+  readonly office: () => InOfficeParts;
+  readonly clock: Clock;
+  /** Has the committee sign. */
+  readonly collect?: typeof collectCertificate;
+}
+
+interface Terms {
+  readonly period: number;
+  readonly k: number;
+  /** Seconds since 1970. */
+  readonly notBefore: number;
+  /** End of the period. */
+  readonly ends: number;
+}
+
+export class Ordering {
+  readonly #options: OrderingOptions;
+  readonly #challenges = new WorkQueue(AT_ONCE.challenges, () => overloaded(RETRY_SECONDS));
+  readonly #signatures = new WorkQueue(AT_ONCE.signatures, () => overloaded(RETRY_SECONDS));
+
+  constructor(options: OrderingOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Checks that a device may have one more certificate now, before its client answers challenges.
+   * @throws SwarmkeepError of `expectDevice` and `checkPolicy`; HttpError `quota-exceeded` (429)
+   */
+  expectPermitted({ index, scope }: Subscriber): void {
+    const { signingStatus } = this.#options;
+    const { projection, finalised } = signingStatus.inOffice();
+    const ledger = issuanceLedger(projection, finalised);
+    const device = expectDevice(ledger, index);
+    const terms = this.#nextTerms(index);
+    const expires = terms.notBefore + device.policy.maximumLifetime;
+    try {
+      const request = { ...terms, index, scope, expires, isX509: true };
+      checkPolicy({ request, device, ledger, now: terms.notBefore });
+    } catch (error) {
+      throw withQuotaRetry(error, terms.ends - terms.notBefore);
+    }
+  }
+
+  /** Returns the next serial of a device and the current time. */
+  #nextTerms(index: number): Terms {
+    const { signingStatus, issued, nowSeconds } = this.#options;
+    const { projection, finalised } = signingStatus.inOffice();
+    const seconds = Number(projection.genesis?.parameters.certificatePeriodSeconds ?? 1n);
+    const period = Math.floor(finalised.timestamp / seconds);
+    return { period, k: issued.nextSerial(index, period), notBefore: nowSeconds(), ends: (period + 1) * seconds };
+  }
+
+  /**
+   * Has all members verify the chosen challenge, each from its own place. The name is proven once t members have, this
+   * one among them, since it signs too. Resolves when the authorization has its final status.
+   */
+  async authorize({ account }: Order, authorization: Authorization, signal: AbortSignal): Promise<void> {
+    const { name, token, chosen } = authorization;
+    if (chosen === undefined) return;
+    const encoded = encodeAcmeChallenge({ account, name, token, type: chosen });
+    const proven = new Set<number>();
+    let missing: unknown;
+    try {
+      for (let [failed, busy] = [0, 0]; ; await this.#options.clock.sleep(ATTEMPTS.pause, signal)) {
+        const round = await this.#challenges.run(() => this.#askMembers(encoded, proven, signal));
+        if (round === undefined) {
+          authorization.validated = this.#options.nowSeconds();
+          authorization.status = "valid";
+          return;
+        }
+        missing = round.missing;
+        if (round.isBusy && busy < BUSY_ATTEMPTS) busy++;
+        else if (++failed === ATTEMPTS.number) break;
+      }
+    } catch (error) {
+      missing = error;
+    }
+    authorization.error = missing instanceof SwarmkeepError ? missing : tooFew(missing);
+    authorization.status = "invalid";
+  }
+
+  /**
+   * Asks the members that are not in `proven`, and adds those that succeed.
+   * @returns undefined if the name is proven; otherwise an error, and whether members that gave no verdict could prove it
+   */
+  async #askMembers(
+    challenge: Uint8Array,
+    proven: Set<number>,
+    signal: AbortSignal,
+  ): Promise<{ readonly missing: unknown; readonly isBusy: boolean } | undefined> {
+    signal.throwIfAborted();
+    const { signing, peers } = this.#options.office();
+    const [own, { t }] = [signing.signer.seat, signing.committee.quorum];
+    const isProven = (): boolean => proven.has(own) && proven.size >= t;
+    const [verdicts, absences]: [unknown[], unknown[]] = [[], []];
+    await new Promise<unknown>((resolve) => {
+      const ask = async (seat: number): Promise<void> => {
+        try {
+          if (seat === own) await this.#options.proofs.prove(challenge);
+          else await peers.post(seat, PATH.acmeChallenge, challenge, signal);
+          proven.add(seat);
+          if (isProven()) setTimeout(resolve, STRAGGLER_MILLISECONDS).unref();
+        } catch (error) {
+          if (seat === own) verdicts.unshift(error);
+          else (isPassing(error) ? absences : verdicts).push(error);
+        }
+      };
+      void Promise.all([own, ...peers.seats].filter((seat) => !proven.has(seat)).map(ask)).then(resolve);
+    });
+    return isProven()
+      ? undefined
+      : { missing: verdicts[0] ?? absences[0], isBusy: proven.has(own) && proven.size + absences.length >= t };
+  }
+
+  /**
+   * Has the committee sign the certificate of a ready order. If that has to wait or takes long, it returns while the
+   * order is being processed, and the client finds the certificate or the error in it later (RFC 8555, section 7.4).
+   * @param request the client's signed request, as sent
+   * @param signal aborted when the validator stops
+   * @param onIssued gets the certificate, DER
+   * @throws HttpError `order-not-ready`, `bad-csr`, `too-few-validators`, `quota-exceeded`; refusals of the members
+   */
+  async finalize(
+    order: Order,
+    subscriber: Subscriber,
+    request: Uint8Array,
+    signal: AbortSignal,
+    onIssued: (certificate: Uint8Array) => void,
+  ): Promise<void> {
+    expectReady(order);
+    const names = requestedNames(this.#options.proofs.requestOf(request, subscriber));
+    if (names.join() !== order.names.join()) throw otherNames(order.names);
+    let isAwaited = !this.#signatures.isBusy;
+    order.isWorking = true;
+    const work = this.#signatures
+      .run(async () => {
+        order.certificate = await this.#sign(order, subscriber, request, signal);
+        onIssued(order.certificate);
+      })
+      .catch((error: unknown) => {
+        if (isAwaited) throw error;
+        order.error = typed(error);
+      })
+      .finally(() => (order.isWorking = false));
+    if (!isAwaited) return;
+    const ended = new AbortController();
+    const late = this.#options.clock.sleep(SIGNING.milliseconds, ended.signal);
+    await Promise.race([work, late]).finally(() => ended.abort());
+    isAwaited = false;
+  }
+
+  /** Repeats the same request while members are busy, which uses no further serial. */
+  async #sign({ account }: Order, { index }: Subscriber, request: Uint8Array, stop: AbortSignal): Promise<Uint8Array> {
+    const { office, clock, collect = collectCertificate } = this.#options;
+    const { period, k: first, notBefore, ends } = this.#nextTerms(index);
+    const encode = (k: number): Uint8Array => encodeAcmeOrder({ period, k, notBefore, account, request });
+    const begun = clock.now();
+    for (;;) {
+      stop.throwIfAborted();
+      const signal = AbortSignal.timeout(SIGNING.milliseconds);
+      try {
+        return await collect(office().signing, { kind: FROST_KIND.acme, k: first, encode }, signal);
+      } catch (raised) {
+        const error = raised === signal.reason ? tooFew(raised) : raised;
+        if (!isPassing(error) || clock.now() - begun > SIGNING.repeatedFor)
+          throw withQuotaRetry(error, ends - notBefore);
+      }
+      await clock.sleep(ATTEMPTS.pause, stop);
+    }
+  }
+}
+
+/** Whether members were busy or unreachable, and have refused nothing. */
+function isPassing(error: unknown): boolean {
+  return error instanceof SwarmkeepError && error.kind === "network";
+}
+
+function otherNames(names: readonly string[]): HttpError {
+  return new HttpError(`the certificate request does not have exactly the names of the order: ${names.join(", ")}`, {
+    status: 400,
+    kind: "usage",
+    code: "bad-csr",
+    advice: "Request the names of the order, all as DNS names.",
+  });
+}

@@ -1,0 +1,151 @@
+/**
+ * Proofs that accounts control names, as this member has verified them itself, and its part in certificates for them
+ * (docs/protocol.md, sections 23.2 and 23.3). State is lost on exit: the client then has to order again.
+ */
+import { verifyCertificateRequest, type CertificateRequest } from "../../core/x509/pkcs10.js";
+import { requestedNames } from "../../core/x509/csr-names.js";
+import { certificateSerial } from "../../core/certificate.js";
+import { expectServerNames, serverCertificateToSign } from "../../core/acme/server-certificate.js";
+import { meshAuthority } from "../../core/x509/x509-authority.js";
+import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { expectToken } from "../../../base/net/server-errors.js";
+import { TokenBuckets } from "../../../base/net/token-buckets.js";
+import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder, encodeAcmeAccount } from "../../core/acme/acme.js";
+import { checkPolicy, expectDevice, issuanceContext } from "../../core/issuance-rules.js";
+import { refused } from "../../../base/statements/errors.js";
+import { neededAuthority } from "../issuing/authority.js";
+import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
+import {
+  type FrostTopic,
+  type FrostTopicAnswer,
+  claimCertificate,
+} from "../../../committee/node/signing/frost-signing.js";
+import type { ChallengeVerifier } from "./challenges.js";
+import { accountIn, badRequest, isSignedBy, parseJson, parseJws } from "./jws.js";
+import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
+
+/** Seconds for which a proof counts, from the challenge on. */
+export const PROOF_SECONDS = 3_600;
+/** Seconds for which it still counts after a signature, for attempts with the next serial. */
+const USED_SECONDS = 30;
+const MAXIMUM_PROOFS = 16_384;
+/** Challenges of one device. */
+const VERIFYING = { perSecond: 0.2, burst: 40 } as const;
+
+export interface ProofOptions extends IssuingOptions {
+  readonly verifier: ChallengeVerifier;
+}
+
+export class Proofs {
+  readonly #options: ProofOptions;
+  readonly #verifying = new TokenBuckets(VERIFYING);
+  /** End of their validity, by account and name. */
+  readonly #proven = new Map<string, number>();
+
+  constructor(options: ProofOptions) {
+    this.#options = options;
+  }
+
+  get checks(): SubscriberChecks {
+    const { context, signingStatus, checks, nowSeconds } = this.#options;
+    return { context, projection: signingStatus.projection, signatures: checks.device, now: nowSeconds() };
+  }
+
+  /**
+   * Verifies an encoded challenge from this place in the network, and remembers its success.
+   * @throws Refusal; SwarmkeepError of `expectSubscriber` and `ChallengeVerifier.verify`; HttpError 429
+   */
+  async prove(encoded: Uint8Array): Promise<void> {
+    const { signingStatus, verifier, context } = this.#options;
+    const { account, name, type, token } = decodeAcmeChallenge(encoded);
+    const subscriber = expectSubscriber(account, this.checks);
+    const { projection, finalised } = signingStatus.inOffice();
+    expectDevice(issuanceLedger(projection, finalised), subscriber.index);
+    expectServerNames(meshLabel(context.meshId), subscriber.scope, [name]);
+    expectToken(this.#verifying.take(String(subscriber.index)), `for device ${subscriber.index}`);
+    await verifier.verify({ name, type, token, thumbprint: subscriber.thumbprint });
+    this.#remember(keyOf(subscriber, name), this.checks.now + PROOF_SECONDS);
+  }
+
+  #remember(key: string, until: number): void {
+    this.#proven.delete(key);
+    const { now } = this.checks;
+    // Insertion order is that of the challenges, so the oldest is first.
+    for (const [one, end] of this.#proven) {
+      if (end > now && this.#proven.size < MAXIMUM_PROOFS) break;
+      this.#proven.delete(one);
+    }
+    this.#proven.set(key, until);
+  }
+
+  /** Returns the message that this member signs for an order of this or another validator. */
+  get topic(): FrostTopic {
+    return async ({ request }): Promise<FrostTopicAnswer> => {
+      const { signingStatus, prover, devices, issued, inheritance } = this.#options;
+      const order = decodeAcmeOrder(request ?? new Uint8Array());
+      const { subscriber, names, message } = this.#judge(order);
+      const { index } = subscriber;
+      const serial = { index, period: order.period, k: order.k };
+      expectToken(devices.take(String(index)), `for device ${index}`);
+      inheritance.expectKnown(order.period);
+      await prover.prove(index, signingStatus.inOffice().finalised);
+      return {
+        message,
+        asker: `device ${index}`,
+        claim: async () => {
+          await claimCertificate(issued, serial, message)();
+          // Prevents: another member that repeats the request until the quota is used up.
+          const end = this.checks.now + USED_SECONDS;
+          for (const name of names) {
+            const key = keyOf(subscriber, name);
+            this.#proven.set(key, Math.min(end, this.#proven.get(key) ?? end));
+          }
+        },
+      };
+    };
+  }
+
+  #judge(order: AcmeOrder): { subscriber: Subscriber; names: readonly string[]; message: Uint8Array } {
+    const { context, signingStatus, nowSeconds } = this.#options;
+    const subscriber = expectSubscriber(order.account, this.checks);
+    const csr = this.requestOf(order.request, subscriber);
+    const names = requestedNames(csr);
+    for (const name of names) {
+      if ((this.#proven.get(keyOf(subscriber, name)) ?? 0) > nowSeconds()) continue;
+      throw refused(
+        "name-not-proven",
+        `this validator has not verified that the account controls ${name.slice(0, 80)}`,
+        "Order the certificate again.",
+      );
+    }
+    const { committee, projection, finalised } = signingStatus.inOffice();
+    const { period, k, notBefore } = order;
+    const { index, scope } = subscriber;
+    const wanted = { index, scope, key: csr.key, period, k, notBefore, isX509: true };
+    const issuance = issuanceContext(wanted, issuanceLedger(projection, finalised), nowSeconds());
+    checkPolicy(issuance);
+    const { meshId } = context;
+    const serial = certificateSerial({ meshId, index, period, k });
+    const { crlUrl } = neededAuthority(projection, committee.generation).facts;
+    const authority = meshAuthority({ meshId, keys: committee.keys, crlUrl });
+    const { generation } = committee;
+    const account = new Uint8Array(Buffer.from(subscriber.thumbprint, "base64url"));
+    const message = serverCertificateToSign({ ...issuance.request, serial, generation, account }, names, authority);
+    return { subscriber, names, message };
+  }
+
+  /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`, `account-unknown`; Refusal */
+  requestOf(body: Uint8Array, subscriber: Subscriber): CertificateRequest {
+    const jws = parseJws(parseJson(Buffer.from(body).toString("utf8"), "body"));
+    if (!isSignedBy(subscriber.key, jws)) throw badRequest("it is not signed by the account's key");
+    // Prevents: a validator that forwards the request with the credential of another device.
+    if (!equalBytes(accountIn(jws.header["kid"]), encodeAcmeAccount(subscriber)))
+      throw badRequest("it is signed for another account than that of the order");
+    const { csr } = parseJson(jws.payload.toString("utf8"), "payload");
+    if (typeof csr !== "string") throw badRequest("the payload has no certificate request");
+    return verifyCertificateRequest(new Uint8Array(Buffer.from(csr, "base64url")), this.#options.checks.device);
+  }
+}
+
+const keyOf = ({ thumbprint }: Subscriber, name: string): string => `${thumbprint} ${name}`;

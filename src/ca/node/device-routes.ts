@@ -1,0 +1,208 @@
+/** Routes of a validator for certificates and revocations (docs/protocol.md, section 9). */
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import { encodeSignedDrlHead } from "../core/drl.js";
+import { addressKey } from "../../base/net/addresses.js";
+import { indexParameter } from "../../base/net/parameters.js";
+import type { Peer } from "../../base/net/server.js";
+import type { TlsIdentity } from "../../base/net/tls-identity.js";
+import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
+import {
+  type CommitmentAnswer,
+  PATH,
+  decodeFrostSignRequest,
+  encodePartialAnswer,
+  encodeShareAnswer,
+  encodeStatus,
+} from "../../committee/core/api.js";
+import { COSE_ALG } from "../../base/statements/cose.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import type { AcmeService } from "./acme/service.js";
+import { hostNameRoutes } from "./est/host-name-routes.js";
+import type { EstService } from "./est/service.js";
+import type { MemberHost } from "../../committee/node/module.js";
+import { type CalledRoute, expectValidator } from "../../committee/node/network/caller.js";
+import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
+import { x509Routes } from "./revocation/x509-routes.js";
+import type { SigningStatus } from "../../committee/node/signing-status.js";
+import { HealthStatements, signedDigests } from "../../committee/node/signing/transparency.js";
+import type { Stores } from "../../committee/node/stores.js";
+import { currentBundle } from "./issuing/bundle.js";
+import { issue } from "./issuing/issuing.js";
+
+export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "files" | "listPath"> {
+  readonly revoking: RevokingOptions;
+  readonly est: Pick<EstService, "codes" | "hostNames">;
+  readonly acme: AcmeService;
+  readonly identity: TlsIdentity;
+  readonly rootCertificate: Uint8Array;
+}
+
+/** Limit in bytes of a list of revocations, pre-shared keys or codes. */
+const LIST_BODY_BYTES = 1 << 20;
+
+export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRouteOptions): CalledRoute[] {
+  const { context, signingStatus, nowSeconds } = issuing;
+  const { revoking, est, acme, psk, heads, files, listPath, identity, rootCertificate } = options;
+  const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
+  return [
+    {
+      method: "GET",
+      path: PATH.status,
+      handle: () => ({
+        body: encodeStatus({
+          time: nowSeconds(),
+          finalisedBlock: signingStatus.finalised?.number ?? 0,
+          blockTime: signingStatus.finalised?.timestamp ?? 0,
+          certificatePeriodSeconds: Number(signingStatus.projection.genesis?.parameters.certificatePeriodSeconds ?? 0n),
+          generation: signingStatus.committee?.generation ?? 0,
+          epoch: signingStatus.committee?.epoch ?? 0,
+          seat: signingStatus.signer?.seat ?? 0,
+          headNumber: heads.newest?.head.number ?? 0,
+        }),
+      }),
+    },
+    {
+      method: "GET",
+      path: PATH.bundle,
+      handle: async ({ query, peer }) => {
+        const bundle = (): Promise<Uint8Array> => currentBundle(signingStatus.projection, rootCertificate, listPath);
+        const ahead = query.get(AHEAD);
+        if (ahead === undefined) return { body: await bundle(), maximumAge: 1 };
+        return {
+          body: encodeIntroduction({
+            bundle: query.get("bundle") === "none" ? undefined : await bundle(),
+            authority: files.get("authority")?.content,
+            ahead: commitmentsFor(signingStatus, peer, messagesAhead(ahead)),
+          }),
+        };
+      },
+    },
+    {
+      method: "GET",
+      path: PATH.drlHead,
+      handle: () => {
+        if (heads.newest !== undefined) return { body: encodeSignedDrlHead(heads.newest), maximumAge: 1 };
+        throw new SwarmkeepError("there is no signed revocation head yet", {
+          kind: "network",
+          code: "no-head",
+          advice: "Try again in a few seconds.",
+        });
+      },
+    },
+    {
+      method: "GET",
+      path: `${PATH.drlProof}/:index`,
+      handle: ({ parameters, query }) => ({
+        body: heads.proof(
+          indexParameter(parameters["index"]),
+          query.get("alg") === "ed25519" ? COSE_ALG.eddsa : COSE_ALG.bls,
+        ),
+        maximumAge: 1,
+      }),
+    },
+    {
+      method: "POST",
+      path: PATH.issue,
+      handle: async ({ body, peer, query }, caller) => {
+        const device = caller.kind === "device" ? caller : undefined;
+        return { body: await issue(issuing, body, { binding: peer.channelBinding, device }, query.get(AHEAD)) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.frostSign,
+      handle: ({ body }) => {
+        const { signer } = signingStatus.inOffice();
+        const { session, commitments } = decodeFrostSignRequest(body);
+        return { body: encodeShareAnswer(signer.share(session, commitments)) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.revoke,
+      handle: (exchange) => {
+        limited(exchange);
+        return { body: encodePartialAnswer(coSignRevocation(revoking, exchange.body, exchange.peer.channelBinding)) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.revocations,
+      bodyBytes: LIST_BODY_BYTES,
+      handle: async (exchange) => {
+        limited(exchange);
+        return { body: encodeCbor(await submitRevocation(revoking, exchange.body)) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.preSharedKeys,
+      bodyBytes: LIST_BODY_BYTES,
+      handle: async (exchange) => {
+        limited(exchange);
+        return { body: encodeCbor(await psk.take(exchange.body, signingStatus, nowSeconds())) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.enrolmentCodes,
+      bodyBytes: LIST_BODY_BYTES,
+      handle: async (exchange) => {
+        limited(exchange);
+        return { body: encodeCbor(await est.codes.take(exchange.body, signingStatus, nowSeconds())) };
+      },
+    },
+    ...hostNameRoutes({
+      book: est.hostNames,
+      checks: () => ({ projection: signingStatus.projection, now: nowSeconds() }),
+      limited,
+    }),
+    {
+      method: "GET",
+      path: PATH.log,
+      handle: ({ query }) => {
+        // Its records may be incomplete if another process signed.
+        signingStatus.expectPlace();
+        return {
+          body: health.statement(indexParameter(query.get("period")), nowSeconds()),
+          maximumAge: 1,
+        };
+      },
+    },
+    {
+      method: "GET",
+      path: PATH.logEntries,
+      handle: (exchange) => {
+        limited(exchange);
+        return { body: signedDigests(issuing.issued, indexParameter(exchange.query.get("period"))) };
+      },
+    },
+    { method: "GET", path: PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.place) }) },
+    {
+      method: "POST",
+      path: PATH.acmeOpening,
+      handle: ({ body }, caller) => ({ body: encodePartialAnswer(acme.openCapsule(body, caller)) }),
+    },
+    {
+      method: "POST",
+      path: PATH.acmeChallenge,
+      handle: async ({ body }, caller) => {
+        expectValidator(caller);
+        await acme.proofs.prove(body);
+        return { body: encodeCbor(null) };
+      },
+    },
+    ...x509Routes(files),
+  ];
+}
+
+/** Returns commitments for a device that is about to enrol; none from a validator that cannot sign now. */
+function commitmentsFor(signingStatus: SigningStatus, { address }: Peer, count: number): readonly CommitmentAnswer[] {
+  try {
+    const { signer } = signingStatus.inOffice();
+    return Array.from({ length: count }, () => signer.commitAhead("stranger", addressKey(address)));
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * One-time codes that registrars sent to this validator (docs/protocol.md, section 14.3). `use-book.ts` records which
+ * were used.
+ */
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { malformed } from "../../../base/encoding/refusal.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import {
+  type EnrolmentCode,
+  type EnrolmentCodes,
+  MAXIMUM_CODE_LIFETIME,
+  decodeEnrolmentCodes,
+  encodeCodeList,
+  encodeEnrolmentCodes,
+  hashOfCode,
+} from "../../core/est/enrolment-codes.js";
+import { readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { when } from "../../../base/statements/time.js";
+import { FileUses } from "../issuing/file-uses.js";
+import type { MeshContext } from "../../../committee/node/mesh-context.js";
+import { expectOfRegistrar } from "../../../committee/node/network/registrar-message.js";
+import type { SigningStatus } from "../../../committee/node/signing-status.js";
+
+/** Maximum number of valid codes for one device; the oldest is dropped first. */
+const CODES_PER_DEVICE = 4;
+const SUFFIX = ".codes.cbor";
+
+/** A code as received, and its expiry in seconds since 1970. */
+export interface OpenCode extends EnrolmentCode {
+  readonly expiry: number;
+}
+
+/** With the file that contains it. */
+interface KeptCode extends OpenCode {
+  readonly path: string;
+}
+
+export class CodeBook {
+  readonly #folder: string;
+  readonly #context: MeshContext;
+  readonly #codes = new Map<number, readonly KeptCode[]>();
+  readonly #files = new FileUses();
+
+  private constructor(folder: string, context: MeshContext) {
+    this.#folder = folder;
+    this.#context = context;
+  }
+
+  /** @param now seconds since 1970; expired codes are deleted, on disk as well */
+  static async open(folder: string, context: MeshContext, now: number): Promise<CodeBook> {
+    const book = new CodeBook(folder, context);
+    for (const name of (await readdir(folder)).filter((file) => file.endsWith(SUFFIX))) {
+      const path = join(folder, name);
+      await book.#keep(path, decodeEnrolmentCodes(await readLimited(path)), now);
+    }
+    return book;
+  }
+
+  /**
+   * Stores codes of a fleet that its registrar signed. @returns their number
+   * @throws Refusal `malformed`; SwarmkeepError `bad-expiry`, and those of `expectOfRegistrar`
+   */
+  async take(body: Uint8Array, signingStatus: SigningStatus, now: number): Promise<number> {
+    const message = decodeEnrolmentCodes(body);
+    const { fleetId, expiry, codes, signature } = message;
+    // Its holder could otherwise displace the codes of the device.
+    if (codes.some(({ keyHash }) => keyHash.every((byte) => byte === 0))) {
+      throw malformed("codes", "contains the credential of an ACME client, which is not a one-time code");
+    }
+    const codesHash = keccak_256(encodeCodeList(codes));
+    const digest = statementDigest(this.#context.separators.fleets, "EnrolmentCodes", { fleetId, codesHash, expiry });
+    if (expiry <= now || expiry > now + MAXIMUM_CODE_LIFETIME) {
+      throw new SwarmkeepError(`the codes expire at ${when(expiry)}, but the current time is ${when(now)}`, {
+        kind: "refused",
+        code: "bad-expiry",
+        advice: "Choose an expiry within 30 days.",
+      });
+    }
+    expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: codes }, "codes");
+    const path = join(this.#folder, `${fleetId}-${bytesToHex(codesHash.subarray(0, 16))}${SUFFIX}`);
+    await writeAtomically(path, encodeEnrolmentCodes(message));
+    await this.#keep(path, message, now);
+    return codes.length;
+  }
+
+  /**
+   * Keeps the codes of each device that expire last, so that an old message that is sent again replaces no newer code.
+   * Deletes files without any of these.
+   */
+  async #keep(path: string, { codes, expiry }: EnrolmentCodes, now: number): Promise<void> {
+    this.#files.count(path, 0);
+    for (const code of codes) {
+      const others = (this.#codes.get(code.index) ?? []).filter(({ codeHash }) => !equalBytes(codeHash, code.codeHash));
+      this.#set(code.index, [...others, { ...code, expiry, path }], now);
+    }
+    // Remove expired codes here, since no further message may arrive for their devices.
+    for (const [index, kept] of this.#codes) if (kept.some((one) => one.expiry <= now)) this.#set(index, kept, now);
+    await this.#files.removeUnused();
+  }
+
+  #set(index: number, codes: readonly KeptCode[], now: number): void {
+    const open = codes.filter(({ expiry }) => expiry > now).toSorted((a, b) => a.expiry - b.expiry);
+    const after = open.slice(-CODES_PER_DEVICE);
+    for (const { path } of this.#codes.get(index) ?? []) this.#files.count(path, -1);
+    for (const { path } of after) this.#files.count(path, 1);
+    if (after.length === 0) this.#codes.delete(index);
+    else this.#codes.set(index, after);
+  }
+
+  /** Returns the code of a device with these characters, used or not; undefined if it has none. */
+  find(index: number, characters: string, now: number): OpenCode | undefined {
+    const hash = hashOfCode(characters);
+    return this.#codes.get(index)?.find(({ codeHash, expiry }) => equalBytes(codeHash, hash) && expiry > now);
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * EST on a validator (docs/protocol.md, section 14): its stored state, its signatures for other members, and its port.
+ */
+import type { DataFolder } from "../../../base/runtime/data-folder.js";
+import { type Journal, openJournal } from "../../../base/runtime/journal.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import type { Metrics } from "../../../base/runtime/metrics.js";
+import { EST_ERRORS } from "../../../base/net/est-body.js";
+import {
+  type Route,
+  type RunningServer,
+  type ServerCredentials,
+  type ServerLimits,
+  type ServerOptions,
+  startServer,
+} from "../../../base/net/server.js";
+import type { TlsIdentity } from "../../../base/net/tls-identity.js";
+import { OPEN_TLS_PROFILE } from "../../../base/net/tls-profile.js";
+import { neededAuthority } from "../issuing/authority.js";
+import type { FrostTopic } from "../../../committee/node/signing/frost-signing.js";
+import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import { parseListen } from "../../../base/net/endpoint.js";
+import type { X509Files } from "../revocation/x509-files.js";
+import { CodeBook } from "./code-book.js";
+import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
+import { HostNameBook } from "./host-name-book.js";
+import { RecentTerms } from "./recent-terms.js";
+import { estRoutes } from "./routes.js";
+import { UseBook } from "./use-book.js";
+
+/** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */
+const BODY_BYTES = 8_192;
+
+export interface EstServiceOptions extends Omit<EnrollingOptions, "codes" | "uses" | "terms" | "hostNames"> {
+  readonly folder: DataFolder;
+  readonly files: X509Files;
+  /** DER. */
+  readonly rootCertificate: Uint8Array;
+  readonly office: () => InOfficeParts;
+}
+
+export interface EstListening {
+  /** `host:port`; port 0 selects any free one. */
+  readonly listen: string;
+  readonly identity: TlsIdentity;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+  readonly limits?: Partial<ServerLimits> | undefined;
+  readonly explain: NonNullable<ServerOptions["explain"]>;
+  /** Other interfaces for third-party clients on the same port. */
+  readonly routes?: readonly Route[];
+}
+
+export class EstService {
+  readonly codes: CodeBook;
+  readonly hostNames: HostNameBook;
+  /** Signs on another member's request. */
+  readonly topic: FrostTopic;
+  readonly #options: EnrollingOptions & EstServiceOptions;
+  readonly #journal: Journal;
+  #server: RunningServer | undefined;
+
+  private constructor(options: EnrollingOptions & EstServiceOptions, journal: Journal) {
+    this.codes = options.codes;
+    this.hostNames = options.hostNames;
+    this.topic = estTopic(options);
+    this.#options = options;
+    this.#journal = journal;
+  }
+
+  static async open(options: EstServiceOptions): Promise<EstService> {
+    const { folder, context, nowSeconds } = options;
+    const journal = await openJournal(await folder.folder("uses"));
+    const uses = await UseBook.open(journal, nowSeconds());
+    const codes = await CodeBook.open(await folder.folder("codes"), context, nowSeconds());
+    const hostNames = await HostNameBook.open(await folder.folder("host-names"), context);
+    return new EstService({ ...options, codes, uses, hostNames, terms: new RecentTerms() }, journal);
+  }
+
+  /** The server, once it is running. */
+  get server(): RunningServer | undefined {
+    return this.#server;
+  }
+
+  /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
+  async listen({ listen, limits, routes = [], ...listening }: EstListening): Promise<void> {
+    const { context, office } = this.#options;
+    const enrolment = new EstEnrolment(this.#options, office);
+    this.#server = await startServer({
+      ...parseListen(listen),
+      ...listening,
+      limits: { ...limits, bodyBytes: BODY_BYTES },
+      metricsPrefix: "swarmkeep_est",
+      profile: OPEN_TLS_PROFILE,
+      errors: EST_ERRORS,
+      routes: [
+        ...estRoutes({
+          meshId: context.meshId,
+          authorities: () => this.#authorities(),
+          enrol: (csr, proofs, signal) => enrolment.enrol(csr, proofs, signal),
+          nameOf: (proofs) => enrolment.nameOf(proofs),
+        }),
+        ...routes,
+      ],
+    });
+  }
+
+  /** Presents this certificate from now on, and requests client certificates of its issuer. */
+  renew({ key, chain }: ServerCredentials): void {
+    this.#server?.renew({ key, chain, ...(chain.length > 1 ? { clientAuthorities: chain.slice(1) } : {}) });
+  }
+
+  /**
+   * Returns the authorities as last certified by the root, also while no committee is in office: a client needs them
+   * first.
+   */
+  #authorities(): readonly Uint8Array[] {
+    const { signingStatus, files, rootCertificate } = this.#options;
+    const { projection } = signingStatus;
+    const newest = [...projection.certificates.keys()].reduce((last, one) => (one > last ? one : last), 0n);
+    // Whether they exist is unknown until the ledger was read.
+    if (newest === 0n) signingStatus.expectLedger();
+    const { crossCertificate } = neededAuthority(projection, Number(newest));
+    const own = files.get("authority");
+    // Until the swarm has signed the mesh certificate, which requires a head, clients can trust the root.
+    return [...(own === undefined ? [] : [own.content]), crossCertificate, rootCertificate];
+  }
+
+  async close(): Promise<void> {
+    await this.#server?.close();
+    await this.#journal.close();
+  }
+}

@@ -1,0 +1,88 @@
+/** Collects an X.509 certificate that the members build from a request of a third-party client, for EST and ACME. */
+import { signedBySwarm } from "../../core/x509/x509-authority.js";
+import { HttpError } from "../../../base/net/error-body.js";
+import { GatherError } from "../../../committee/core/gather.js";
+import type { FrostKind } from "../../../committee/core/member-messages.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { type FrostSigning, signByCommittee } from "../../../committee/node/signing/frost-signing.js";
+
+/** Attempts with serials that other members report as free. */
+const MAXIMUM_TRIES = 8;
+
+export interface CertificateOrder {
+  readonly kind: FrostKind;
+  /** Number of the first serial to try. */
+  readonly k: number;
+  /** Returns the request to members for the certificate with this number. */
+  readonly encode: (k: number) => Uint8Array;
+}
+
+/**
+ * Returns the certificate, DER.
+ * @throws the refusal that more than f members report; HttpError `too-few-validators`; errors of this member's own topic
+ */
+export async function collectCertificate(
+  signing: FrostSigning,
+  { kind, k: first, encode }: CertificateOrder,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
+  for (let k = first, attempt = 1; ; attempt++) {
+    try {
+      const { message, signature } = await signByCommittee(signing, { kind, number: 0, request: encode(k) }, signal);
+      return signedBySwarm(message, signature);
+    } catch (error) {
+      const refusals = refusalsIn(error);
+      // The lowest one: a dishonest member can cost one more round with it, but not exhaust the device's quota.
+      const taken = refusals.filter(({ code }) => code === "serial-taken");
+      const next = Math.min(...taken.map(({ details }) => nextOf(details, k)));
+      if (next === Infinity || attempt >= MAXIMUM_TRIES) throw reliable(error, refusals, signing.committee.quorum.f);
+      k = next;
+    }
+  }
+}
+
+/** Returns an error that more than f members report, which is reliable. */
+function reliable(error: unknown, refusals: readonly SwarmkeepError[], f: number): unknown {
+  if (!(error instanceof GatherError)) return error;
+  const said = refusals.find(({ code }) => refusals.filter((other) => other.code === code).length > f);
+  if (said !== undefined && said.kind === "refused") return said;
+  return new HttpError("too few validators respond to sign a certificate", {
+    status: 503,
+    kind: "network",
+    code: "too-few-validators",
+    advice: "Send the same request again after the time in Retry-After.",
+    retryAfter: 2,
+    cause: error,
+  });
+}
+
+export function isRefusal(error: unknown, code: string): error is SwarmkeepError {
+  return error instanceof SwarmkeepError && error.code === code;
+}
+
+/**
+ * The quota of a period is a rate limit, so Retry-After of its refusal contains the time until the next period. Returns other
+ * errors unchanged.
+ */
+export function withQuotaRetry(error: unknown, seconds: number): unknown {
+  if (!isRefusal(error, "quota-exceeded")) return error;
+  const { message, code, advice, details } = error;
+  return new HttpError(message, {
+    status: 429,
+    kind: "refused",
+    code,
+    advice,
+    details,
+    retryAfter: Math.max(1, seconds),
+  });
+}
+
+function refusalsIn(error: unknown): SwarmkeepError[] {
+  const errors = error instanceof GatherError ? error.failures.map((failure) => failure.error) : [error];
+  return errors.filter((one) => one instanceof SwarmkeepError);
+}
+
+function nextOf(details: Readonly<Record<string, unknown>>, k: number): number {
+  const next = details["next"];
+  return typeof next === "number" && Number.isSafeInteger(next) && next > k && next <= 0xffff ? next : Infinity;
+}

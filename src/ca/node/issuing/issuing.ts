@@ -1,0 +1,182 @@
+/**
+ * Issues certificates: checks a device's request, records its serial on disk, and returns this member's part of the
+ * signature.
+ */
+import { getBytes } from "ethers";
+
+import type { ManifestNodes } from "../../core/manifest-nodes.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import type { SignatureChecks } from "../../../base/encoding/signatures.js";
+import { CryptoError } from "../../../base/crypto/errors.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import { expectToken } from "../../../base/net/server-errors.js";
+import type { TokenBuckets } from "../../../base/net/token-buckets.js";
+import { decodeAhead, encodeAheadAnswer } from "../../core/ahead.js";
+import {
+  type CommitmentAnswer,
+  type FrostSignRequest,
+  type ShareAnswer,
+  encodeIssueAnswer,
+} from "../../../committee/core/api.js";
+import { type IssuanceOrder, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
+import { type IssuanceLedger, type RegisteredDevice } from "../../core/issuance-rules.js";
+import { knownAuthority } from "./authority.js";
+import type { Inheritance } from "../../../committee/node/office/inheritance.js";
+import { FORM, type IssuedBook } from "./issued-book.js";
+import type { MeshContext } from "../../../committee/node/mesh-context.js";
+import type { Signer } from "../../../committee/node/signing/signer.js";
+import { type SigningStatus, notInOffice } from "../../../committee/node/signing-status.js";
+import type { WordProver } from "./word-prover.js";
+import { COSE_ALG } from "../../../base/statements/cose.js";
+import { failpoint } from "../../../base/runtime/failpoint.js";
+import { PooledSignatures } from "../../../base/runtime/pooled-signatures.js";
+import { formerKeys } from "../../../committee/node/office/generations.js";
+
+/** Returns the state of the projection at its last block, as input for the issuance rules. */
+export function issuanceLedger(projection: Projection, block: { number: number; timestamp: number }): IssuanceLedger {
+  const parameters = projection.genesis?.parameters;
+  return {
+    blockTime: block.timestamp,
+    certificatePeriodSeconds: Number(parameters?.certificatePeriodSeconds ?? 1n),
+    headLifetimeSeconds: Number(parameters?.headLifetimeSeconds ?? 0n),
+    deviceAt: (index) => registeredDevice(projection, index),
+    isRevoked: (index) => isRevoked(projection, index, block.number),
+    isUnattested: (index) => isUnattested(projection, index, block.number),
+  };
+}
+
+/** Returns whether a device is revoked or held at a block. */
+export function isRevoked(projection: Projection, index: number, block: number): boolean {
+  return projection.bitmap.lists(index, block);
+}
+
+/** Returns whether a device is held because of its attestation at a block, and for no other reason. */
+export function isUnattested({ bitmap }: Projection, index: number, block: number): boolean {
+  return bitmap.isUnattested(index, block) && !bitmap.isBarred(index, block);
+}
+
+/** Returns a device on the ledger; undefined for an index without a batch. */
+export function registeredDevice(projection: Projection, index: number): RegisteredDevice | undefined {
+  const batch = projection.batchOf(BigInt(index));
+  const fleet = batch && projection.fleets.get(batch.fleetId);
+  if (batch === undefined || fleet === undefined) return undefined;
+  const { policy } = fleet;
+  const appraisal = projection.attestation.policyOf(batch.fleetId);
+  return {
+    fleetId: Number(batch.fleetId),
+    batch: Number(batch.batch),
+    manifestRoot: getBytes(batch.manifestRoot),
+    base: Number(batch.base),
+    count: Number(batch.count),
+    policy: {
+      scopes: policy.scopes,
+      maximumLifetime: Number(policy.maximumLifetime),
+      quota: Number(policy.quota),
+      joinMethods: Number(policy.joinMethods),
+      graceSeconds: Number(policy.graceSeconds),
+    },
+    appraisal: appraisal && getBytes(appraisal.digest),
+  };
+}
+
+export interface IssuingOptions {
+  readonly context: MeshContext;
+  readonly signingStatus: SigningStatus;
+  readonly issued: IssuedBook;
+  readonly inheritance: Pick<Inheritance, "expectKnown">;
+  readonly prover: WordProver;
+  readonly checks: SignatureChecks;
+  /** Nodes of manifests that devices have presented. */
+  readonly nodes: ManifestNodes;
+  /** Rate limit for each device, applied once the request is verified as the device's own. */
+  readonly devices: TokenBuckets;
+  readonly nowSeconds: () => number;
+}
+
+/**
+ * Answers a request of `PATH.issue`: a partial signature for BLS, nonce commitments for Ed25519, and further
+ * commitments for the X.509 form if it is requested. Both forms have their serials on disk before either response is
+ * sent.
+ * @param ahead the parameter of this name in the request's query (`src/ca/core/ahead.ts`), if present; empty from a
+ * device without commitments
+ */
+export async function issue(
+  options: IssuingOptions,
+  request: Uint8Array,
+  channel: RequestChannel,
+  ahead?: string,
+): Promise<Uint8Array> {
+  const sessions = ahead === undefined ? undefined : ahead === "" ? [] : decodeAhead(ahead);
+  const { context, signingStatus, issued, inheritance, prover, checks, nodes, devices } = options;
+  const device = new PooledSignatures();
+  const { signer, committee, projection, finalised } = signingStatus.inOffice();
+  const trust = {
+    externalAad: context.separators.anchor,
+    meshId: context.meshId,
+    generation: committee.generation,
+    keys: committee.keys,
+    former: formerKeys(projection, committee.generation, options.nowSeconds()),
+    crlUrl: knownAuthority(projection, committee.generation)?.facts.crlUrl,
+  };
+  const judge = (): IssuanceOrder =>
+    judgeIssuance(
+      request,
+      trust,
+      issuanceLedger(projection, finalised),
+      channel,
+      options.nowSeconds(),
+      { bls: checks.bls, device },
+      { nodes, hasSigned: (index, message) => issued.hasSigned(index, message) },
+    );
+  const order = await signedByDevice(device, judge);
+  expectToken(devices.take(String(order.serial.index)), `for device ${order.serial.index}`);
+  inheritance.expectKnown(order.serial.period);
+  await prover.prove(order.serial.index, finalised);
+  await Promise.all([
+    issued.claim(order.serial, order.message),
+    order.x509 === undefined ? undefined : issued.claim(order.serial, order.x509, FORM.x509),
+  ]);
+  // A member that left office in the meantime has reported its records to the next committee, and signs nothing more.
+  if (signingStatus.inOffice().signer !== signer) throw notInOffice();
+  failpoint("issuing.before-answer");
+  const asker = `device ${order.serial.index}`;
+  const commit = (message: Uint8Array): CommitmentAnswer => {
+    const { session, commitment } = signer.commit(message, asker);
+    return { ...commitment, session };
+  };
+  const isByBls = order.algorithm === COSE_ALG.bls;
+  const answer = {
+    compact: isByBls ? await signer.partialInPool(order.message) : commit(order.message),
+    x509: order.x509 === undefined ? undefined : commit(order.x509),
+  };
+  if (sessions === undefined) return encodeIssueAnswer(answer);
+  const messages = [...(isByBls ? [] : [order.message]), ...(order.x509 === undefined ? [] : [order.x509])];
+  return encodeAheadAnswer({
+    answer,
+    shares:
+      sessions.length === messages.length ? messages.map((message, i) => shareAhead(signer, message, sessions[i])) : [],
+    next: messages.map(() => signer.commitAhead("device", asker)),
+  });
+}
+
+/** Returns null for commitments that do not fit: the device continues with those in the response. */
+function shareAhead(signer: Signer, message: Uint8Array, session: FrostSignRequest | undefined): ShareAnswer | null {
+  try {
+    return session === undefined ? null : signer.shareAhead(message, session);
+  } catch (error) {
+    if (error instanceof CryptoError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Returns the result of `judge`, unless a signature that it assumed to be valid is not: that error takes precedence.
+ */
+async function signedByDevice<T>(device: PooledSignatures, judge: () => T): Promise<T> {
+  const [judgement] = await Promise.allSettled([new Promise<T>((resolve) => resolve(judge()))]);
+  if (!(await device.allValid())) {
+    throw new Refusal("bad-signature", "the request, or a key in it, is not signed by the device for this mesh");
+  }
+  if (judgement.status === "rejected") throw judgement.reason;
+  return judgement.value;
+}

@@ -1,0 +1,90 @@
+/**
+ * Proves that a device is registered and not revoked from the ledger's state, not only from logs: before a certificate
+ * is signed, the relevant words are proven under the state root of a finalised block (docs/protocol.md, section 10).
+ */
+import { isPassing } from "../../../base/ledger/errors.js";
+import type { MeshReader } from "../../../base/ledger/mesh-reader.js";
+import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
+import { deviceRevoked } from "../../../base/statements/errors.js";
+import type { SigningStatus } from "../../../committee/node/signing-status.js";
+
+/** Blocks for which a proven word is reused: many devices share a few words. */
+const FRESH_BLOCKS = 4;
+/** Maximum number of stored words. */
+const CAPACITY = 4_096;
+
+/** A word of the revocation list at a block. */
+interface Known {
+  readonly block: number;
+  /** Time of the block in seconds. */
+  readonly timestamp: number;
+  readonly effective: Promise<bigint>;
+}
+
+export class WordProver {
+  readonly #reader: Pick<MeshReader, "device" | "revocationWords">;
+  readonly #signingStatus: SigningStatus;
+  readonly #nowSeconds: () => number;
+  readonly #words = new Map<number, Known>();
+  readonly #batches = new Map<bigint, Promise<unknown>>();
+
+  constructor(
+    reader: Pick<MeshReader, "device" | "revocationWords">,
+    signingStatus: SigningStatus,
+    nowSeconds: () => number,
+  ) {
+    this.#reader = reader;
+    this.#signingStatus = signingStatus;
+    this.#nowSeconds = nowSeconds;
+  }
+
+  /** @throws SwarmkeepError `revoked`; LedgerError `bad-proof` if logs and state differ, and errors of reading */
+  async prove(index: number, header: VerifiedHeader): Promise<void> {
+    await this.#proveBatch(index, header);
+    const effective = await this.#word(Math.floor(index / 256), header);
+    if (((effective >> BigInt(index % 256)) & 1n) === 0n) return;
+    throw deviceRevoked(index);
+  }
+
+  async #proveBatch(index: number, header: VerifiedHeader): Promise<void> {
+    const { projection } = this.#signingStatus;
+    const base = projection.batchOf(BigInt(index))?.base;
+    if (base === undefined) return;
+    let proof = this.#batches.get(base);
+    if (proof === undefined) {
+      proof = this.#reader.device(projection, BigInt(index), header);
+      this.#batches.set(base, proof);
+      proof.catch(() => this.#batches.delete(base));
+    }
+    await proof;
+  }
+
+  async #word(word: number, header: VerifiedHeader): Promise<bigint> {
+    const known = this.#words.get(word);
+    if (known !== undefined && header.number - known.block < FRESH_BLOCKS) return known.effective;
+    const { number: block, timestamp } = header;
+    const effective = this.#reader
+      .revocationWords([word], header)
+      .then(([found]) => (found?.revoked ?? 0n) | (found?.held ?? 0n))
+      .catch((error: unknown) => {
+        if (known === undefined || !this.#mayStand(known) || !isPassing(error)) throw error;
+        // During the next few blocks, other requests need not wait for the same error.
+        this.#words.set(word, { ...known, block });
+        return known.effective;
+      });
+    this.#words.delete(word);
+    this.#words.set(word, { block, timestamp, effective });
+    effective.catch(() => this.#words.delete(word));
+    if (this.#words.size > CAPACITY) this.#words.delete(this.#words.keys().next().value as number);
+    return effective;
+  }
+
+  /**
+   * Returns whether a word may be reused while the ledger is unavailable: within a head's lifetime, no revocation is
+   * missed that a verifier would already know.
+   */
+  #mayStand({ timestamp }: Known): boolean {
+    const lifetime = Number(this.#signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n);
+    return this.#nowSeconds() <= timestamp + lifetime;
+  }
+}

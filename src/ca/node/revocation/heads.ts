@@ -1,0 +1,304 @@
+/**
+ * Creates objects due at ticks: heads of the revocation list, checkpoints, the committee list (docs/protocol.md,
+ * sections 3.7 and 5). Each is a function of the finalised chain, so members agree without communication; they vote,
+ * and the member whose turn it is collects the Ed25519 signature and posts to the ledger. If it does not, the next one
+ * does.
+ */
+import { getBytes } from "ethers";
+
+import {
+  type CommitteeList,
+  committeeListPayload,
+  committeeListToSign,
+  encodeCommitteeList,
+  listedEndpoint,
+  listedScope,
+} from "../../core/committee-list.js";
+import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
+import type { SignatureChecks } from "../../../base/encoding/signatures.js";
+import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { signatureStruct } from "../../../base/ledger/points.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import type { TransactionSender } from "../../../base/ledger/sender.js";
+import type { LedgerSource } from "../../../base/ledger/source.js";
+import { type DueHead, TickClock, type TickParameters, headTimes } from "../../../base/ledger/ticks.js";
+import { VOTE_KIND } from "../../../committee/core/member-messages.js";
+import { placeInTurn } from "../../../committee/core/turns.js";
+import type { Clock } from "../../../base/runtime/clock.js";
+import { writeAtomically } from "../../../base/runtime/atomic-file.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { COSE_ALG } from "../../../base/statements/cose.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import type { Committee } from "../../../committee/node/office/committee.js";
+import { type HeadStore, ListTree } from "./head-store.js";
+import { FrostObjects } from "../../../committee/node/signing/frost-objects.js";
+import type { MeshContext } from "../../../committee/node/mesh-context.js";
+import type { Peers } from "../../../committee/node/network/peers.js";
+import { RevocationFiles } from "./revocation-files.js";
+import { rotationPhase } from "../../../committee/node/office/rotation.js";
+import type { Signer } from "../../../committee/node/signing/signer.js";
+import type { FinalisedBlock, SigningStatus } from "../../../committee/node/signing-status.js";
+import type { Voting } from "../../../committee/node/signing/voting.js";
+import type { X509Files } from "./x509-files.js";
+
+/** Minimum milliseconds between the turns of two members. */
+const TURN_MILLISECONDS = 3_000;
+/** Blocks until a transaction is included and visible to members. */
+const TURN_BLOCKS = 2;
+
+export interface HeadMakerOptions {
+  readonly context: MeshContext;
+  readonly projection: Projection;
+  readonly signingStatus: SigningStatus;
+  readonly source: LedgerSource;
+  readonly sender: TransactionSender;
+  readonly committee: Committee;
+  readonly signer: Signer;
+  readonly voting: Voting;
+  readonly peers: Peers;
+  readonly heads: HeadStore;
+  readonly files: X509Files;
+  /** File of the signed committee list. */
+  readonly listPath: string;
+  readonly checks: SignatureChecks;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
+  readonly postEvery: number;
+  /** Timestamp of the genesis block, the zero of all ticks. */
+  readonly start: number;
+}
+
+export class HeadMaker {
+  readonly #options: HeadMakerOptions;
+  readonly #ticks: TickClock;
+  readonly #tree: ListTree;
+  readonly #stop = new AbortController();
+  /** The last processed tick. */
+  #done = 0;
+  #deciding: AbortController | undefined;
+  /** Objects signed with the Ed25519 group key. */
+  readonly frost: FrostObjects;
+
+  constructor(options: HeadMakerOptions) {
+    this.#options = options;
+    const { genesis } = options.projection;
+    if (genesis === undefined) throw new RangeError("heads require the genesis");
+    const { parameters } = genesis;
+    this.#tree = new ListTree(options.projection);
+    this.#ticks = new TickClock(
+      {
+        start: options.start,
+        tickSeconds: Number(parameters.tickSeconds),
+        headSeconds: Number(parameters.headSeconds),
+        headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
+      },
+      genesis.blockNumber,
+      (number) => options.source.knownBlock(number),
+    );
+    this.#done = options.heads.newest?.head.number ?? 0;
+    const lists = new RevocationFiles({
+      projection: options.projection,
+      ticks: this.#ticks,
+      generation: options.committee.generation,
+      meshId: options.context.meshId,
+      timeOf: async (block) => (await options.source.knownBlock(block)).timestamp,
+    });
+    this.frost = new FrostObjects({
+      ...options,
+      lists,
+      trust: this.trust,
+      inTurn: (number, signal, done, work) => this.#inTurn(number, signal, done, work),
+    });
+  }
+
+  get trust(): HeadTrust {
+    const { context, committee } = this.#options;
+    return {
+      revocations: context.separators.revocations,
+      externalAad: context.separators.anchor,
+      keys: committee.keys,
+    };
+  }
+
+  /** Creates the objects that a new finalised block makes due, in the background. */
+  async advance(finalised: FinalisedBlock): Promise<void> {
+    const { projection, source, log } = this.#options;
+    const changed = (from: number, to: number): boolean =>
+      projection.listDiffers(from, to) || projection.officeAt(from) !== projection.officeAt(to);
+    const due = await this.#ticks.newestDueHead(this.#done, finalised, changed);
+    if (due === undefined) return;
+    // Read before the first vote, so that all votes of a tick share one write to the disk and one request.
+    const { hash } = await source.knownBlock(due.blockNumber);
+    this.#done = due.number;
+    // A newer head replaces one that is not decided yet: members that were unavailable join at the newest.
+    this.#deciding?.abort(new Error(`head ${due.number} is due`));
+    this.#deciding = new AbortController();
+    const signal = AbortSignal.any([this.#deciding.signal, this.#stop.signal]);
+    this.#make(due, hash, signal).catch((error: unknown) => {
+      if (!signal.aborted) log.warn({ head: due.number, error }, "a head was not signed");
+    });
+  }
+
+  close(): void {
+    this.#stop.abort(new Error("the validator stops"));
+  }
+
+  async #make(due: DueHead, blockHash: string, signal: AbortSignal): Promise<void> {
+    const { projection, postEvery } = this.#options;
+    const posted = goesToLedger(due, projection, this.#ticks.parameters, postEvery);
+    await Promise.all([
+      this.#makeHead(due, posted, signal),
+      this.#makeList(due.number, due.blockNumber, signal),
+      due.scheduled ? this.#makeCheckpoint(due, blockHash, posted, signal) : undefined,
+    ]);
+  }
+
+  async #makeHead(due: DueHead, posted: boolean, signal: AbortSignal): Promise<void> {
+    const { voting, heads, log } = this.#options;
+    const head = this.#head(due.number, due.blockNumber);
+    const digest = drlHeadToSign(COSE_ALG.bls, head, this.trust);
+    const bls = await voting.decide(VOTE_KIND.head, due.number, digest, signal);
+    await heads.put({ head, bls, ed25519: null });
+    log.info(
+      { head: head.number, words: head.words, block: head.blockNumber, scheduled: due.scheduled },
+      "head signed",
+    );
+    await Promise.all([this.frost.sign(head, signal), posted ? this.#postHead(head, bls, signal) : undefined]);
+  }
+
+  #head(number: number, blockNumber: number): DrlHead {
+    const tree = this.#tree.at(blockNumber);
+    return { number, root: tree.root(), words: tree.words, blockNumber, ...headTimes(this.#ticks.parameters, number) };
+  }
+
+  /** Executes `work` when this member's turn comes, unless it is done by then. */
+  async #inTurn(
+    number: number,
+    signal: AbortSignal,
+    done: () => boolean,
+    work: () => Promise<void>,
+    milliseconds = TURN_MILLISECONDS,
+  ): Promise<void> {
+    const { committee, signer, clock } = this.#options;
+    await clock.sleep(placeInTurn(signer.seat, number, committee.quorum.n) * milliseconds, signal);
+    if (!done()) await work();
+  }
+
+  async #postHead(head: DrlHead, bls: Uint8Array, signal: AbortSignal): Promise<void> {
+    const { projection } = this.#options;
+    const isPosted = (): boolean => (projection.latestHead?.number ?? 0n) >= BigInt(head.number);
+    const post = () => this.#send("post a revocation head", "postHead", [head, signatureStruct(bls)], signal);
+    await this.#inTurn(head.number, signal, isPosted, post, await this.#postingTurn(head.blockNumber));
+  }
+
+  async #makeCheckpoint(
+    { number, blockNumber }: DueHead,
+    hash: string,
+    posted: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { voting, context, projection } = this.#options;
+    const checkpoint = { number, blockNumber, blockHash: getBytes(hash) };
+    const digest = statementDigest(context.separators.revocations, "Checkpoint", checkpoint);
+    const signature = await voting.decide(VOTE_KIND.checkpoint, number, digest, signal);
+    if (!posted) return;
+    const isPosted = (): boolean => (projection.latestCheckpoint?.number ?? 0n) >= BigInt(number);
+    const post = () =>
+      this.#send("post a checkpoint", "postCheckpoint", [checkpoint, signatureStruct(signature)], signal);
+    await this.#inTurn(number, signal, isPosted, post, await this.#postingTurn(blockNumber));
+  }
+
+  /** Computed from the mean time between blocks since the genesis. */
+  async #postingTurn(blockNumber: number): Promise<number> {
+    const { source, projection, start } = this.#options;
+    const { timestamp } = await source.knownBlock(blockNumber);
+    return postingTurn(timestamp - start, blockNumber - (projection.genesis?.blockNumber ?? 0));
+  }
+
+  async #send(
+    action: string,
+    name: "postHead" | "postCheckpoint",
+    values: unknown[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { sender, context, log } = this.#options;
+    const data = INTERFACES.revocations.encodeFunctionData(name, values);
+    try {
+      const { transactionHash, gasUsed } = await sender.send({
+        to: context.addresses.revocations,
+        data,
+        action,
+        signal,
+      });
+      log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+    } catch (error) {
+      // The newest block has it, but not yet the finalised one, by which members decide.
+      const isKnown = error instanceof LedgerError && error.details["error"] === "NotNewer";
+      log[isKnown ? "debug" : "info"]({ action, error }, isKnown ? "posted by another member" : "not sent");
+    }
+  }
+
+  /**
+   * Creates the committee list with every head, so that a device sees the age of its list. Skips a block at which
+   * another committee was in office: that one lists it, and no member signs two lists for a tick.
+   */
+  async #makeList(tick: number, blockNumber: number, signal: AbortSignal): Promise<void> {
+    const { voting, context, projection, committee, listPath, log } = this.#options;
+    const { generation, epoch } = committee;
+    const office = projection.officeAt(blockNumber);
+    if (Number(office?.generation) !== generation || Number(office?.epoch) !== epoch) return;
+    const members = listedMembers(projection, committee, blockNumber);
+    const { issued } = headTimes(this.#ticks.parameters, tick);
+    const payload = committeeListPayload({ generation, epoch, tick, issued, members });
+    const message = committeeListToSign(context.separators.anchor, payload);
+    const signature = await voting.decide(VOTE_KIND.committeeList, tick, message, signal);
+    await writeAtomically(listPath, encodeCommitteeList(payload, signature));
+    log.debug({ tick, members: members.length }, "committee list signed");
+  }
+}
+
+/**
+ * Returns the milliseconds between the turns of members for a transaction. A member that sends while another one's
+ * transaction is pending pays for one that the contract refuses.
+ */
+export function postingTurn(seconds: number, blocks: number): number {
+  return blocks > 0 ? Math.max(TURN_MILLISECONDS, (TURN_BLOCKS * 1_000 * seconds) / blocks) : TURN_MILLISECONDS;
+}
+
+/**
+ * Returns the committee at a block for the list: every seat, so that its size is known; an empty seat has no contact.
+ */
+function listedMembers(projection: Projection, committee: Committee, block: number): CommitteeList["members"] {
+  return committee.keys.verificationKeys.map(({ seat, g1, ed25519 }) => {
+    const account = committee.accounts.get(seat);
+    const contact = account === undefined ? undefined : projection.memberAt(account, block)?.contact;
+    return {
+      seat,
+      account: account === undefined ? new Uint8Array(20) : getBytes(account),
+      endpoint: listedEndpoint(contact?.endpoint ?? ""),
+      tlsPin: contact === undefined ? new Uint8Array(32) : getBytes(contact.tlsPin),
+      scope: listedScope(contact?.scope ?? ""),
+      blsKey: g1,
+      ed25519Key: ed25519,
+    };
+  });
+}
+
+/**
+ * Returns whether a head is posted to the ledger.
+ * @param postEvery interval of posted scheduled heads; 0 for none. During a probation, every head from the required
+ * number on is posted, scheduled or urgent, since one of them ends it, and urgent heads may replace each scheduled one
+ */
+export function goesToLedger(
+  { number, scheduled }: Pick<DueHead, "number" | "scheduled">,
+  projection: Projection,
+  { tickSeconds, headSeconds }: Pick<TickParameters, "tickSeconds" | "headSeconds">,
+  postEvery: number,
+): boolean {
+  const { office } = projection;
+  const owed = office === undefined ? undefined : projection.takeoverOf(office)?.probationHead;
+  if (owed !== undefined && rotationPhase(projection) === "probation" && BigInt(number) >= owed) return true;
+  return scheduled && postEvery > 0 && ((number * tickSeconds) / headSeconds) % postEvery === 0;
+}

@@ -1,0 +1,131 @@
+/**
+ * Certificate revocation lists for TLS software, created with every head (docs/protocol.md, section 8.1) from the
+ * ledger at the head's block, so that all members build the same bytes. The complete list has the head's number and
+ * times; the delta CRL has the changes since an earlier scheduled head.
+ */
+import type { DrlHead } from "../../core/drl.js";
+import { crlToSign } from "../../core/x509/x509-crl.js";
+import type { ListedBit } from "../../../base/ledger/bitmap.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import type { TickClock } from "../../../base/ledger/ticks.js";
+import { type CrlTimes, type ListedDevice, crlEntries, isOnList, isX509Offered, listChanges } from "../../core/crl.js";
+import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import { neededAuthority } from "../issuing/authority.js";
+import { registeredDevice } from "../issuing/issuing.js";
+import type { FinalisedBlock } from "../../../committee/node/signing-status.js";
+
+export type ListKind = typeof FROST_KIND.crl | typeof FROST_KIND.deltaCrl;
+
+/** Age of the base of a delta CRL, in scheduled heads at least. */
+const DELTA_HEADS = 6;
+
+export interface RevocationFilesOptions {
+  readonly projection: Projection;
+  readonly ticks: TickClock;
+  readonly generation: number;
+  readonly meshId: Uint8Array;
+  /** Returns the time of a finalised block in seconds since 1970. */
+  readonly timeOf: (block: number) => Promise<number>;
+}
+
+export class RevocationFiles {
+  readonly #options: RevocationFilesOptions;
+  readonly #times = new Map<number, number>();
+  /** Lists of the last requested head: members request each several times. */
+  #made: { readonly number: number; readonly lists: Map<ListKind, Promise<Uint8Array | undefined>> } | undefined;
+
+  constructor(options: RevocationFilesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the TBSCertList of a head; undefined for a delta CRL whose base would be before the mesh began. @throws
+   * SwarmkeepError `no-bundle` before the root has certified the group keys
+   */
+  toSign(kind: ListKind, head: DrlHead, finalised: FinalisedBlock): Promise<Uint8Array | undefined> {
+    if (this.#made?.number !== head.number) this.#made = { number: head.number, lists: new Map() };
+    const { lists } = this.#made;
+    let list = lists.get(kind);
+    if (list === undefined) {
+      list = this.#make(kind, head, finalised);
+      lists.set(kind, list);
+      // Failed attempts are repeated.
+      list.catch(() => lists.delete(kind));
+    }
+    return list;
+  }
+
+  async #make(kind: ListKind, head: DrlHead, finalised: FinalisedBlock): Promise<Uint8Array | undefined> {
+    const { projection, generation, meshId, ticks } = this.#options;
+    const { authority } = neededAuthority(projection, generation);
+    const { number, issued: thisUpdate, expires: nextUpdate } = head;
+    const times = this.#crlTimes();
+    const after = await this.#listed(head.blockNumber);
+    const fields = { number, thisUpdate, nextUpdate };
+    if (kind === FROST_KIND.crl) {
+      const listed = after.filter((device) => isOnList(device, thisUpdate, times));
+      const entries = crlEntries(meshId, listed, thisUpdate, times);
+      return crlToSign({ ...fields, base: undefined, entries }, authority);
+    }
+    const base = this.#base(number);
+    if (base < 1) return undefined;
+    const baseBlock = await ticks.referenceBlock(base, finalised);
+    const before = await this.#listed(baseBlock);
+    const released = await this.#released(baseBlock, head.blockNumber);
+    const { added, removed } = listChanges({ before, after, released }, thisUpdate, times);
+    const entries = [
+      ...crlEntries(meshId, added, thisUpdate, times),
+      ...crlEntries(meshId, removed, thisUpdate, times, "removeFromCRL"),
+    ];
+    return crlToSign({ ...fields, base, entries }, authority);
+  }
+
+  #base(number: number): number {
+    const { tickSeconds, headSeconds } = this.#options.ticks.parameters;
+    const each = headSeconds / tickSeconds;
+    return (Math.floor(number / each) - DELTA_HEADS) * each;
+  }
+
+  #crlTimes(): CrlTimes {
+    const parameters = this.#options.projection.genesis?.parameters;
+    return {
+      certificatePeriodSeconds: Number(parameters?.certificatePeriodSeconds ?? 1n),
+      headLifetimeSeconds: Number(parameters?.headLifetimeSeconds ?? 0n),
+    };
+  }
+
+  /** Returns devices that are revoked or held at the end of `block`. */
+  #listed(block: number): Promise<ListedDevice[]> {
+    return this.#devices((word) => this.#options.projection.bitmap.listedSince(word, block));
+  }
+
+  /** Returns devices that were held after any block from `from` to `to` and are released at the end of `to`. */
+  #released(from: number, to: number): Promise<ListedDevice[]> {
+    const { bitmap } = this.#options.projection;
+    return this.#devices((word) => bitmap.releasedBetween(word, from, to).map((bit) => ({ ...bit, held: true })));
+  }
+
+  /** Returns the devices of these bits that can have X.509 certificates, ascending. */
+  async #devices(bitsOf: (word: number) => readonly ListedBit[]): Promise<ListedDevice[]> {
+    const { projection } = this.#options;
+    const times = this.#crlTimes();
+    const devices: ListedDevice[] = [];
+    for (const word of projection.bitmap.touchedWords()) {
+      for (const { bit, since, held } of bitsOf(word)) {
+        const index = 256 * word + bit;
+        const policy = registeredDevice(projection, index)?.policy;
+        // A bit without a device: the rest of a batch's last word.
+        if (policy === undefined || !isX509Offered(policy, times)) continue;
+        const { maximumLifetime, quota } = policy;
+        devices.push({ index, since: await this.#timeOf(since), held, maximumLifetime, quota });
+      }
+    }
+    return devices;
+  }
+
+  async #timeOf(block: number): Promise<number> {
+    let time = this.#times.get(block);
+    if (time === undefined) this.#times.set(block, (time = await this.#options.timeOf(block)));
+    return time;
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * Revocation: signs for the fleet's registrar or the device itself, and submits revocations by devices, which have no
+ * account on the ledger (docs/protocol.md, sections 3.6 and 8).
+ */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { hexlify } from "ethers";
+
+import { checkManifest } from "../../core/manifest.js";
+import { verifyDeviceRevocation } from "../../core/revocation-request.js";
+import type { SignatureChecks } from "../../../base/encoding/signatures.js";
+import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
+import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { signatureStruct } from "../../../base/ledger/points.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import type { TransactionSender } from "../../../base/ledger/sender.js";
+import {
+  type PartialAnswer,
+  type RevokeRequest,
+  decodeRevokeRequest,
+  decodeSignedRevocation,
+} from "../../../committee/core/api.js";
+import { MAXIMUM_WORDS, revocationDigest, revocationEntries } from "../../core/revocation.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { when } from "../../../base/statements/time.js";
+import { type ServerTrust, expectServerRevocation } from "../acme/server-revocation.js";
+import { registeredDevice } from "../issuing/issuing.js";
+import type { MeshContext } from "../../../committee/node/mesh-context.js";
+import { recover } from "../../../committee/node/network/registrar-message.js";
+import type { SigningStatus } from "../../../committee/node/signing-status.js";
+import { formerKeys } from "../../../committee/node/office/generations.js";
+
+/**
+ * Minimum seconds for which a transaction counts as pending; at least a phase of the mesh, which is longer than the
+ * chain's finality (`mesh-times.ts`).
+ */
+const LEAST_UNDER_WAY_SECONDS = 900;
+/** Maximum seconds until the expiry of a device's request: enough to submit it, but not to store it. */
+const MAXIMUM_EXPIRY_SECONDS = 3_600;
+
+export interface RevokingOptions {
+  readonly context: MeshContext;
+  readonly signingStatus: SigningStatus;
+  readonly checks: SignatureChecks;
+  readonly sender: Pick<TransactionSender, "send">;
+  /** Words submitted by this validator, so that they are not paid for again before the finalised ledger has them. */
+  readonly submitted: Map<number, Submission>;
+  readonly nowSeconds: () => number;
+}
+
+export interface Submission {
+  readonly mask: bigint;
+  /** Seconds; a transaction that a reorganisation dropped may be sent again later. */
+  readonly time: number;
+}
+
+function alreadyRevoked(cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError("all of these devices are revoked, or their revocation is pending", {
+    kind: "refused",
+    code: "already-revoked",
+    advice: "No action is needed.",
+    cause,
+  });
+}
+
+/** Returns this member's part of a revocation's signature. @throws SwarmkeepError of kind `refused`, Refusal */
+export function coSignRevocation(options: RevokingOptions, body: Uint8Array, binding: Uint8Array): PartialAnswer {
+  const { context, signingStatus } = options;
+  const { signer, projection } = signingStatus.inOffice();
+  const request = decodeRevokeRequest(body);
+  const asked = askedBy(options, projection, request, binding);
+  expectExpiry("revocation", asked.expiry, options.nowSeconds());
+  const entries = revocationEntries(asked.indexes);
+  if (entries.words.length > MAXIMUM_WORDS) throw tooManyWords(entries.words.length);
+  const digest = revocationDigest(context.separators.revocations, entries, asked.reason, asked.expiry);
+  return signer.partial(digest);
+}
+
+function tooManyWords(words: number): SwarmkeepError {
+  return refused(
+    "too-many-words",
+    `these devices are in ${words} words of the revocation list, but a transaction can change only ${MAXIMUM_WORDS}`,
+    "Revoke fewer devices at once.",
+  );
+}
+
+/** @throws SwarmkeepError `wrong-channel` */
+export function expectSameChannel(signed: Uint8Array, binding: Uint8Array): void {
+  if (equalBytes(signed, binding)) return;
+  throw refused(
+    "wrong-channel",
+    "the request was made for another connection",
+    "Sign this connection's exporter value.",
+  );
+}
+
+interface Asked {
+  readonly indexes: readonly number[];
+  readonly reason: number;
+  readonly expiry: number;
+}
+
+/** @param what the device's request, for errors @throws SwarmkeepError `bad-expiry` */
+export function expectExpiry(what: string, expiry: number, now: number): void {
+  if (expiry <= now || expiry > now + MAXIMUM_EXPIRY_SECONDS) {
+    throw refused(
+      "bad-expiry",
+      `the ${what} expires at ${when(expiry)}, but the current time is ${when(now)}`,
+      `Choose an expiry within ${MAXIMUM_EXPIRY_SECONDS} s.`,
+    );
+  }
+}
+
+function askedBy(options: RevokingOptions, projection: Projection, request: RevokeRequest, binding: Uint8Array): Asked {
+  if (request.by === "registrar") return byRegistrar(options, projection, request);
+  if (request.by === "device") return byDevice(options, request.request, binding);
+  const { index, reason } = expectServerRevocation(request.request, trustOf(options), options.checks.device);
+  return { indexes: [index], reason, expiry: request.expiry };
+}
+
+/** Trust in certificates of the committee in office, and of the previous generation in its handover period. */
+export function trustOf({ context, signingStatus, nowSeconds }: RevokingOptions): ServerTrust {
+  const { committee, projection } = signingStatus.inOffice();
+  const { generation, keys } = committee;
+  const now = nowSeconds();
+  return {
+    externalAad: context.separators.anchor,
+    generation,
+    keys,
+    former: formerKeys(projection, generation, now),
+    now,
+  };
+}
+
+function byRegistrar(
+  { context }: RevokingOptions,
+  projection: Projection,
+  request: Extract<RevokeRequest, { by: "registrar" }>,
+): Asked {
+  const { indexes, reason, expiry, signature } = request;
+  const indexesHash = keccak_256(concatBytes(...indexes.map((index) => toBytes(index, 32))));
+  const digest = statementDigest(context.separators.revocations, "RevocationRequest", { indexesHash, reason, expiry });
+  const account = recover(digest, signature);
+  for (const index of indexes) {
+    const batch = projection.batchOf(BigInt(index));
+    const fleet = batch && projection.fleets.get(batch.fleetId);
+    if (fleet?.registrar.toLowerCase() !== account) {
+      throw refused(
+        "not-registrar",
+        `the request is signed by ${account}, who did not register device ${index}`,
+        "Sign the request with the account that registered the fleet.",
+      );
+    }
+  }
+  return { indexes, reason, expiry };
+}
+
+function byDevice(options: RevokingOptions, encoded: Uint8Array, binding: Uint8Array): Asked {
+  const { projection } = options.signingStatus.inOffice();
+  const asked = verifyDeviceRevocation(encoded, trustOf(options), options.checks);
+  const { index, reason, expiry, channelBinding, subject } = asked;
+  expectSameChannel(channelBinding, binding);
+  if (!(subject instanceof Uint8Array)) {
+    const device = registeredDevice(projection, index);
+    if (device === undefined || !equalBytes(device.manifestRoot, subject.root)) {
+      throw refused(
+        "unknown-device",
+        `device ${index} is not in a batch with this root`,
+        "Check the provisioning file.",
+      );
+    }
+    checkManifest(
+      { ...subject, index },
+      { ...subject, root: device.manifestRoot, base: device.base, count: device.count },
+    );
+  }
+  return { indexes: [index], reason, expiry };
+}
+
+/**
+ * Submits a revocation signed by the swarm to the ledger.
+ * @returns the transaction's hash
+ * @throws SwarmkeepError, `already-revoked` if it would change nothing, also because another transaction was first;
+ * LedgerError
+ */
+export async function submitRevocation(options: RevokingOptions, body: Uint8Array): Promise<string> {
+  const { context, signingStatus, checks, sender } = options;
+  const { committee, projection, finalised } = signingStatus.inOffice();
+  const revocation = decodeSignedRevocation(body);
+  const digest = revocationDigest(context.separators.revocations, revocation, revocation.reason, revocation.expiry);
+  if (!checks.bls.verify(committee.keys.bls, digest, revocation.signature)) {
+    throw refused("bad-signature", "the revocation is not signed by the swarm", "Collect the members' parts again.");
+  }
+  const { words, masks, reason, expiry, signature } = revocation;
+  const { submitted, nowSeconds } = options;
+  const now = nowSeconds();
+  const underWay = Math.max(LEAST_UNDER_WAY_SECONDS, Number(projection.genesis?.parameters.phaseSeconds ?? 0n));
+  for (const [word, { time }] of submitted) if (time + underWay < now) submitted.delete(word);
+  const wanted = words.map((word, i) => [word, BigInt(hexlify(masks[i] as Uint8Array))] as const);
+  const isNew = wanted.some(([word, mask]) => {
+    const known = projection.bitmap.at(word, finalised.number).revoked | (submitted.get(word)?.mask ?? 0n);
+    return (mask & ~known) !== 0n;
+  });
+  if (!isNew) {
+    throw alreadyRevoked();
+  }
+  const before = wanted.map(([word]) => [word, submitted.get(word)] as const);
+  for (const [word, mask] of wanted) {
+    submitted.set(word, { mask: mask | (submitted.get(word)?.mask ?? 0n), time: now });
+  }
+  const values = [words, masks.map((mask) => hexlify(mask)), reason, expiry, signatureStruct(signature)];
+  const data = INTERFACES.revocations.encodeFunctionData("revoke", values);
+  try {
+    const receipt = await sender.send({ to: context.addresses.revocations, data, action: "revoke devices" });
+    return receipt.transactionHash;
+  } catch (error) {
+    for (const [word, submission] of before) {
+      if (submission === undefined) submitted.delete(word);
+      else submitted.set(word, submission);
+    }
+    // Another validator's transaction was first: the ledger accepts a statement once.
+    if (error instanceof LedgerError && error.details["error"] === "StatementUsed") throw alreadyRevoked(error);
+    throw error;
+  }
+}

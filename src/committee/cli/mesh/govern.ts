@@ -1,0 +1,76 @@
+/**
+ * `swarmkeep mesh grant | admit | ...`, one command for each kind of proposal, which the swarm signs only if the validators' operators
+ * approve it. Each creates a proposal, or with --statement collects the signature and submits it.
+ */
+import type { Command } from "commander";
+
+import { withLedger, withSender } from "../../client/ledger.js";
+import { PROPOSAL_KINDS } from "../../client/proposals/kinds.js";
+import type { ProposalPlace } from "../../client/proposals/proposal-fields.js";
+import { type AnyProposalKind, proposedDigest } from "../../client/proposals/proposal-kind.js";
+import { PUBLIC_FILE } from "../../../base/runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../../../base/runtime/output.js";
+import { shellWord } from "../../../base/statements/shell.js";
+import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
+import { text, withOperator, withValidators } from "../../../cli/shared/sessions.js";
+
+export function registerGovernance(group: Command): void {
+  for (const kind of PROPOSAL_KINDS) {
+    const { name, alias, description, options } = kind.command;
+    const command = group.command(name).description(description);
+    if (alias !== undefined) command.alias(alias);
+    for (const option of options) command.option(...option);
+    command
+      .option("--out <file>", "file for the proposal", kind.fileName)
+      .option("--statement <file>", "a proposal that enough operators have approved")
+      .action(action<GovernOptions>((context, given) => govern(context, given, kind)));
+  }
+}
+
+interface GovernOptions {
+  readonly out: string;
+  readonly statement?: string;
+}
+
+async function govern(context: CommandContext, options: GovernOptions, kind: AnyProposalKind): Promise<void> {
+  const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
+  const statement = options.statement === undefined ? undefined : kind.parse(await read(options.statement));
+  await withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), async (ledger) => {
+      if (statement === undefined) {
+        return propose(context, kind, await kind.propose(ledger, options, read), options.out);
+      }
+      const { receipt, outcome } = await withValidators(ledger, (validators) =>
+        withSender(ledger.endpoint, operator.privateKey, (sender) =>
+          kind.submit(ledger, validators, sender, statement),
+        ),
+      );
+      const transaction = receipt.transactionHash;
+      const { grantId } = outcome;
+      const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
+      context.print({ ...outcome, transaction }, `${kind.proposed(statement).description}\n${done}`);
+    }),
+  );
+}
+
+async function propose(
+  context: CommandContext,
+  kind: AnyProposalKind,
+  proposal: ProposalPlace,
+  out: string,
+): Promise<void> {
+  const isReplaced = (await readReplaced(out)) !== undefined;
+  await writeOutput(out, kind.format(proposal), PUBLIC_FILE);
+  const proposed = kind.proposed(proposal);
+  context.print(
+    { statement: out, digest: proposedDigest(proposed) },
+    [
+      proposed.description,
+      `written to ${out}. To approve it, each operator runs: swarmkeep validator approve --statement ${shellWord(out)}`,
+      `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}`)}`,
+      ...(isReplaced
+        ? ["it replaces an earlier proposal: operators who approved that one have to approve this one too"]
+        : []),
+    ].join("\n"),
+  );
+}

@@ -1,0 +1,66 @@
+/**
+ * `validator approve`: the validator's operator approves one exact statement, on this machine (docs/protocol.md,
+ * section 8).
+ */
+import { join } from "node:path";
+
+import type { Command } from "commander";
+
+import { PROPOSAL_KINDS, kindOf } from "../../client/proposals/kinds.js";
+import { proposedDigest } from "../../client/proposals/proposal-kind.js";
+import { makeFolder } from "../../../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { readMeshFile } from "../../../base/runtime/mesh-file.js";
+import { approve, isApproved } from "../../node/signing/approvals.js";
+import { action, readInput } from "../../../cli/shared/command.js";
+import { text } from "../../../cli/shared/sessions.js";
+
+const COMMANDS = PROPOSAL_KINDS.map(({ command }) => command.name).join(" | ");
+
+interface ApproveOptions {
+  readonly statement: string;
+  readonly mesh?: string;
+  readonly yes?: boolean;
+}
+
+export function registerApprove(group: Command): void {
+  group
+    .command("approve")
+    .description("approve a statement, so that this validator signs it on request; without --yes only show it")
+    .requiredOption("--statement <file>", `the proposal, as written by one of: swarmkeep mesh ${COMMANDS}`)
+    .option("--mesh <file>", "mesh.json, to show the changes that a successor on the same chain makes")
+    .option("--yes", "approve the statement")
+    .action(
+      action<ApproveOptions>(async (context, options) => {
+        const statement = text(await readInput(options.statement, 65_536));
+        const kind = kindOf(statement);
+        const proposal = kind.parse(statement);
+        const proposed = kind.proposed(proposal);
+        const path = context.dataFolder("validator");
+        if (!(await hasDataFolder(path))) {
+          throw new SwarmkeepError(`there is no validator in ${path}`, {
+            kind: "usage",
+            code: "no-validator",
+            advice: "Run `swarmkeep validator init` first, or give its folder with --data.",
+            details: { path },
+          });
+        }
+        const changes =
+          options.mesh === undefined ? [] : await kind.changes(proposal, await readMeshFile(options.mesh));
+        const digest = proposedDigest(proposed);
+        const folder = await approvalsFolder(path);
+        if (options.yes === true) await approve(folder, digest, proposed.request);
+        const approved = await isApproved(folder, digest);
+        const verdict = approved ? "Approved." : "Not approved yet: run the command again with --yes to approve.";
+        context.print({ digest, approved }, [proposed.description, ...changes, verdict].join("\n"));
+      }),
+    );
+}
+
+/** Does not need the folder's lock, which a running validator holds: approvals are separate files. */
+async function approvalsFolder(path: string): Promise<string> {
+  const folder = join(path, "approvals");
+  await makeFolder(folder);
+  return folder;
+}

@@ -1,0 +1,49 @@
+/** `swarmkeep validator history | claim`: a validator's performance and its rewards. */
+import type { Command } from "commander";
+
+import { claimRewards } from "../../client/validators/rewards.js";
+import { readRotationHistory } from "../../client/mesh/rotation-history.js";
+import { describeHistory, validatorHistory } from "../../client/validators/validator-history.js";
+import { formatEther } from "../../../base/statements/ether.js";
+import { withLedger } from "../../client/ledger.js";
+import { parseAddress } from "../../../base/ledger/address.js";
+import { action } from "../../../cli/shared/command.js";
+import { FORMER, type MemberOptions, asValidator, meshFileOf } from "../../../cli/shared/sessions.js";
+
+interface HistoryOptions {
+  readonly validator: string;
+  readonly mesh?: string;
+}
+
+export function registerRewards(group: Command): void {
+  group
+    .command("history")
+    .description("show a validator's quality, reputation, epochs in office, rewards and slashes")
+    .requiredOption("--validator <address>", "account of the validator")
+    .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
+    .action(
+      action<HistoryOptions>(async (context, options) => {
+        const account = parseAddress(options.validator, "--validator");
+        const mesh = await meshFileOf(context, options.mesh);
+        const history = validatorHistory(await withLedger(mesh, readRotationHistory), account);
+        context.print(history, describeHistory(history));
+      }),
+    );
+  group
+    .command("claim")
+    .description("claim the rewards of this validator")
+    .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
+    .option("--former", FORMER)
+    .action(
+      action<MemberOptions>(async (context, options) => {
+        await asValidator(context, options, async (ledger, sender) => {
+          const { amount, receipt } = await claimRewards(ledger, sender);
+          const { transactionHash: transaction } = receipt;
+          context.print(
+            { account: sender.address, amount, transaction },
+            `claimed      ${formatEther(amount)} for ${sender.address}, transaction ${transaction}`,
+          );
+        });
+      }),
+    );
+}

@@ -1,0 +1,225 @@
+/** `swarmkeep validator ...`: commands for the operator of a validator. */
+import type { Command } from "commander";
+import { hexlify } from "ethers";
+
+import { parseListen } from "../../../base/net/endpoint.js";
+import { parseInterfaces } from "../../../ca/nearby/mdns/links.js";
+import { openDataFolder } from "../../../base/runtime/data-folder.js";
+import { createLogger } from "../../../base/runtime/log.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { limitYoungGeneration } from "../../../base/runtime/memory.js";
+import { readMeshFile } from "../../../base/runtime/mesh-file.js";
+import { runUntilStopped } from "../../../base/runtime/signals.js";
+import {
+  type ValidatorSettings,
+  checkSettings,
+  initialiseValidator,
+  openKeys,
+  readSettings,
+  readTlsPin,
+  writeMemberFile,
+} from "../../../daemon/settings.js";
+import { action, describe, parseAmount } from "../../../cli/shared/command.js";
+import {
+  type IpfsOptions,
+  type KeystoreOptions,
+  addressesOf,
+  customerOption,
+  customersOf,
+  fastKeystore,
+  ipfsSettings,
+  keystoreCost,
+  missing,
+  networkNews,
+  settingsBefore,
+  withIpfsOptions,
+} from "../../../cli/shared/options.js";
+import { registerApply } from "./apply.js";
+import { registerApprove } from "./approve.js";
+import { registerDeclare } from "./declare.js";
+import { registerRewards } from "./rewards.js";
+import { registerStake } from "./stake.js";
+
+interface InitOptions extends KeystoreOptions, IpfsOptions {
+  readonly operator?: string;
+  readonly listen?: string;
+  readonly endpoint?: string;
+  readonly scope?: string;
+  readonly stake?: string;
+  readonly estListen?: string;
+  readonly acmeNetwork?: readonly string[];
+  readonly acmeResolver?: readonly string[];
+  readonly announce?: string | false;
+  readonly sidePort?: string;
+  readonly crlListen?: string;
+  readonly postEvery?: string;
+  readonly maxFee?: string;
+  readonly customer?: readonly string[];
+}
+
+interface RunOptions {
+  readonly mesh: string;
+}
+
+const ROLE = "validator";
+
+function number(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : Number(text);
+}
+
+export function register(group: Command): void {
+  withIpfsOptions(
+    group
+      .command("init")
+      .description(
+        "create the keys and settings of a validator; a second run keeps the keys, and the settings that are not given",
+      )
+      .option(
+        "--operator <name>",
+        "name of its operator; a mesh admits one validator for each. Omit it for a gateway that applies",
+      )
+      .option("--listen <host:port>", "address to listen on; required in the first run")
+      .option("--endpoint <host:port>", "public address, for the registry (default: the listening address)")
+      .option(
+        "--scope <scope>",
+        "location of the validator, such as geo:u33 or grp:city/north; required in the first run",
+      )
+      .option("--stake <amount>", "stake for the registration, such as 2.5ETH (default: the mesh's minimum)")
+      .option("--est-listen <host:port>", "address for EST (RFC 7030) and ACME (RFC 8555); by default both are off")
+      .option(
+        "--acme-network <network...>",
+        "networks such as 10.20.0.0/16 to which it connects for ACME challenges, besides public addresses",
+      )
+      .option("--acme-resolver <address:port...>", "name servers for ACME challenges (default: those of this machine)")
+      .option(
+        "--announce <interfaces>",
+        "answer devices by multicast DNS on these interfaces, such as eth0,wlan0, or all",
+      )
+      .option("--no-announce", "stop answering multicast DNS, as by default")
+      .option("--side-port <port>", "loopback port of /health and /metrics")
+      .option("--crl-listen <host:port>", "address for certificate revocation lists over plain HTTP")
+      .option("--post-every <n>", "post every n-th scheduled revocation head to the ledger; 0 for none")
+      .option("--max-fee <gwei>", "highest price per gas for its transactions (default: 500)")
+      .addOption(customerOption()),
+  )
+    .addOption(fastKeystore())
+    .action(
+      action<InitOptions>(async (context, options) => {
+        // All checks come before the folder is created for this role: after a mistyped command the user may need it for
+        // another one.
+        const path = context.dataFolder(ROLE);
+        const before = await settingsBefore(() => readSettings(path));
+        const settings = settingsOf(options, before);
+        checkSettings(settings);
+        expectReachable(settings.endpoint);
+        if (options.operator?.trim() === "") throw noOperator();
+        const passphrase = await context.passphrase(path);
+        const folder = await openDataFolder(path, ROLE);
+        try {
+          const news = networkNews(options);
+          const account = await initialiseValidator(folder, passphrase, {
+            settings,
+            cost: keystoreCost(options),
+            ipfsNetwork: options.ipfsNetwork,
+          });
+          const { operator } = options;
+          const member = operator === undefined ? { account } : await writeMemberFile(folder, account, operator);
+          const pin = settings.customers && { pin: hexlify(await readTlsPin(folder, passphrase)) };
+          context.print(
+            { folder: folder.path, ...member, ...pin },
+            [describe({ folder: folder.path, ...member, ...pin }), ...news].join("\n"),
+          );
+        } finally {
+          await folder.close();
+        }
+      }),
+    );
+
+  group
+    .command("run")
+    .description("run the validator until stopped with SIGINT or SIGTERM; logs go to standard error as JSON")
+    .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
+    .action(
+      action<RunOptions>(async (context, options) => {
+        limitYoungGeneration();
+        const mesh = await readMeshFile(options.mesh);
+        const path = context.dataFolder(ROLE);
+        const settings = await readSettings(path);
+        const folder = await openDataFolder(path, ROLE);
+        try {
+          const keys = await openKeys(folder, await context.passphrase(path));
+          const log = createLogger({ name: ROLE });
+          // Loaded on demand: other commands do not need these modules.
+          const { startValidator } = await import("../../../daemon/daemon.js");
+          const validator = await startValidator({ folder, keys, settings, mesh, log });
+          const { server, plain, est, side } = validator.listening;
+          context.print({
+            ready: true,
+            account: validator.account,
+            listening: `${server.host}:${server.port}`,
+            ...(plain === undefined ? {} : { crl: `${plain.host}:${plain.port}` }),
+            ...(est === undefined ? {} : { est: `${est.host}:${est.port}` }),
+            ...(side === undefined ? {} : { side: `${side.host}:${side.port}` }),
+          });
+          await runUntilStopped(validator);
+        } finally {
+          await folder.close();
+        }
+      }),
+    );
+
+  registerApply(group);
+  registerApprove(group);
+  registerDeclare(group);
+  registerRewards(group);
+  registerStake(group);
+}
+
+/**
+ * Settings that are not given are kept from an earlier run. @throws SwarmkeepError `missing-mandatory-option-value`,
+ * `bad-amount`
+ */
+function settingsOf(options: InitOptions, before: ValidatorSettings | undefined): ValidatorSettings {
+  const addresses = addressesOf(options, before);
+  const scope = options.scope ?? before?.scope ?? missing("--scope <scope>");
+  const { announce } = options;
+  const sidePort = number(options.sidePort);
+  const postEvery = number(options.postEvery);
+  const maximumFeeGwei = number(options.maxFee);
+  return {
+    ...before,
+    ...addresses,
+    scope,
+    ...(options.stake === undefined ? {} : { stakeWei: parseAmount(options.stake, "--stake").toString() }),
+    ...(options.estListen === undefined ? {} : { estListen: options.estListen }),
+    ...(options.acmeNetwork === undefined ? {} : { acmeNetworks: options.acmeNetwork }),
+    ...(options.acmeResolver === undefined ? {} : { acmeResolvers: options.acmeResolver }),
+    ...(announce === undefined ? {} : { announce: announce === false ? [] : parseInterfaces(announce) }),
+    ...(sidePort === undefined ? {} : { sidePort }),
+    ...(options.crlListen === undefined ? {} : { crlListen: options.crlListen }),
+    ...(postEvery === undefined ? {} : { postEvery }),
+    ...(maximumFeeGwei === undefined ? {} : { maximumFeeGwei }),
+    ...ipfsSettings(options, before?.ipfs),
+    ...customersOf(options.customer),
+  };
+}
+
+/** @throws SwarmkeepError `bad-endpoint` for an address that other machines cannot reach */
+function expectReachable(endpoint: string): void {
+  const { host, port } = parseListen(endpoint);
+  if (port !== 0 && host !== "0.0.0.0" && host !== "::") return;
+  throw new SwarmkeepError(`others cannot reach a validator at ${endpoint}`, {
+    kind: "usage",
+    code: "bad-endpoint",
+    advice: "Give its public address and port with --endpoint.",
+    details: { endpoint },
+  });
+}
+
+function noOperator(): SwarmkeepError {
+  return new SwarmkeepError("--operator requires a name", {
+    kind: "usage",
+    code: "bad-name",
+    advice: "Give the name of the validator's operator, or omit the option for a gateway that applies.",
+  });
+}

@@ -1,0 +1,227 @@
+/** Access to a mesh on the ledger from its mesh file, for occasional reads and transactions. */
+import { type BaseWallet, Wallet, getBytes, toBeHex } from "ethers";
+
+import { expectAnchor } from "../../base/ledger/anchor-check.js";
+import {
+  type AcceptingName,
+  type ContractName,
+  type MeshAddresses,
+  type MeshContracts,
+  contractsAt,
+} from "../../base/ledger/contracts.js";
+import { Endpoint } from "../../base/ledger/endpoint.js";
+import { LedgerError, isPassing } from "../../base/ledger/errors.js";
+import { type Places, placesOf } from "../../base/ledger/places.js";
+import { type Release, releaseOf } from "../../base/ledger/release.js";
+import { TransactionSender } from "../../base/ledger/sender.js";
+import { SharedSender } from "../../base/ledger/shared-sender.js";
+import { hexNumber } from "../../base/ledger/source.js";
+import type { MeshFile } from "../../base/runtime/mesh-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { domainSeparator } from "../../base/statements/eip712.js";
+
+export interface MeshLedger {
+  readonly mesh: MeshFile;
+  readonly endpoint: Endpoint;
+  /** Current contracts of the mesh. */
+  readonly addresses: MeshAddresses;
+  readonly contracts: MeshContracts;
+  /** All contracts that it has had, and a named successor. */
+  readonly places: Places;
+  /** Returns the release of the current contracts. */
+  release(): Promise<Release>;
+  /**
+   * Returns the EIP-712 domain separator of the mesh's first contract, for statements that devices, members and
+   * registrars verify.
+   */
+  separator(contract: ContractName): Uint8Array;
+  /** Returns the EIP-712 domain separator of the current contract, for statements that only this contract accepts. */
+  placeSeparator(contract: AcceptingName): Uint8Array;
+  close(): void;
+}
+
+/**
+ * Opens the first endpoint that responds. If none is a local node, all responding endpoints must return the same
+ * contracts; later reads trust the first one.
+ * @throws LedgerError `wrong-chain`, `no-mesh`, `endpoints-disagree` and those of the connection; SwarmkeepError
+ * `wrong-mesh`
+ */
+export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
+  const endpoint = await firstEndpoint(mesh.rpc, mesh.chainId);
+  try {
+    await expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock);
+    const places = await placesOf(mesh.anchor, endpoint.provider);
+    const { addresses } = places.current;
+    const contracts = contractsAt(addresses, endpoint.provider);
+    const found = await contracts.anchor.meshId();
+    const expected = toBeHex(BigInt(`0x${Buffer.from(mesh.meshId).toString("hex")}`), 32);
+    if (found !== expected) {
+      throw new SwarmkeepError(`the trust anchor at ${mesh.anchor} belongs to mesh ${found}, not to ${expected}`, {
+        kind: "usage",
+        code: "wrong-mesh",
+        advice: "Use the mesh file of this ledger.",
+        details: { anchor: mesh.anchor, found, expected },
+      });
+    }
+    if (!mesh.ownNode) await expectAgreement(mesh, endpoint, places);
+    const { chainId, meshId } = mesh;
+    const separatorOf = (address: string): Uint8Array =>
+      domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+    let release: Promise<Release> | undefined;
+    return {
+      mesh,
+      endpoint,
+      addresses,
+      contracts,
+      places,
+      release: () => (release ??= releaseOf(addresses.anchor, endpoint.provider)),
+      separator: (contract) => separatorOf(places.first.addresses[contract]),
+      placeSeparator: (contract) => separatorOf(acceptingAddress({ mesh, addresses }, contract)),
+      close: () => endpoint.close(),
+    };
+  } catch (error) {
+    endpoint.close();
+    throw error;
+  }
+}
+
+/** Returns the address of the current contract that accepts a statement. @throws SwarmkeepError `no-attestation-log` */
+export function acceptingAddress(
+  { mesh, addresses }: Pick<MeshLedger, "mesh" | "addresses">,
+  name: AcceptingName,
+): string {
+  return name === "attestations" ? attestationLogOf(mesh) : addresses[name];
+}
+
+/** @throws SwarmkeepError `no-attestation-log` */
+export function attestationLogOf({ attestationLog }: MeshFile): string {
+  if (attestationLog !== undefined) return attestationLog;
+  throw new SwarmkeepError("the mesh file names no log of attestation records", {
+    kind: "usage",
+    code: "no-attestation-log",
+    advice: "Get a newer mesh file. The operator of the mesh adds a log with `swarmkeep mesh attestation-log`.",
+  });
+}
+
+/** Opens a mesh for the duration of `work`. @throws the errors of `openMeshLedger` */
+export async function withLedger<T>(mesh: MeshFile, work: (ledger: MeshLedger) => Promise<T>): Promise<T> {
+  const ledger = await openMeshLedger(mesh);
+  try {
+    return await work(ledger);
+  } finally {
+    ledger.close();
+  }
+}
+
+/**
+ * Returns the same mesh with its previous contracts, where a validator's stake and rewards stay until it withdraws
+ * them. @throws SwarmkeepError `never-moved`
+ */
+export function formerPlace(ledger: MeshLedger): MeshLedger {
+  const former = ledger.places.all.at(-2);
+  if (former === undefined) {
+    throw new SwarmkeepError("the mesh still has its first contracts", {
+      kind: "usage",
+      code: "never-moved",
+      advice: "Omit --former.",
+    });
+  }
+  const { addresses } = former;
+  return { ...ledger, addresses, contracts: contractsAt(addresses, ledger.endpoint.provider) };
+}
+
+/**
+ * Reads events of all places: contracts copy only hashes, and their content is in the events of the former contracts.
+ */
+export async function overPlaces<T>(
+  { places, endpoint }: Pick<MeshLedger, "places" | "endpoint">,
+  read: (contracts: MeshContracts) => Promise<readonly T[]>,
+): Promise<readonly T[]> {
+  const found: T[] = [];
+  for (const { addresses } of places.all) found.push(...(await read(contractsAt(addresses, endpoint.provider))));
+  return found;
+}
+
+/** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */
+export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
+  // Stolen shares suffice to name a successor without a genesis, which cannot take over.
+  if (places.next?.addresses === undefined) return;
+  const { anchor } = places.next;
+  throw new SwarmkeepError(`the mesh is moving to other contracts, with the trust anchor ${anchor}`, {
+    kind: "network",
+    code: "mesh-moving",
+    advice: "Try again after the move; `swarmkeep mesh status` shows its state.",
+    details: { anchor },
+  });
+}
+
+/** Compares all endpoints that respond. */
+async function expectAgreement(mesh: MeshFile, first: Endpoint, places: Places): Promise<void> {
+  await Promise.all(
+    mesh.rpc.map(async (url) => {
+      const other = new Endpoint({ url, chainId: mesh.chainId });
+      try {
+        const found = await placesOf(mesh.anchor, other.provider);
+        if (JSON.stringify(found.all) === JSON.stringify(places.all)) return;
+        const message = `the endpoints ${first.label} and ${other.label} return different contracts for the anchor ${mesh.anchor}`;
+        throw new LedgerError("endpoints-disagree", message, { endpoints: [first.label, other.label] });
+      } catch (error) {
+        if (!isPassing(error) || (error as LedgerError).code === "endpoints-disagree") throw error;
+      } finally {
+        other.close();
+      }
+    }),
+  );
+}
+
+/** Returns the first endpoint that serves the chain; fails with the last one's error if none does. */
+export async function firstEndpoint(urls: readonly string[], chainId: bigint): Promise<Endpoint> {
+  let last: unknown = new LedgerError("refused", "no ledger endpoint was given");
+  for (const url of urls) {
+    const endpoint = new Endpoint({ url, chainId });
+    try {
+      await endpoint.send("eth_blockNumber");
+      return endpoint;
+    } catch (error) {
+      endpoint.close();
+      if (!isPassing(error)) throw error;
+      last = error;
+    }
+  }
+  throw last;
+}
+
+/** An account that several processes use, with the folder of the lock by which they take turns. */
+export interface SharedAccount {
+  readonly wallet: BaseWallet;
+  readonly turns: string;
+}
+
+/** Runs `work` with a sender for one account, which a string gives by its private key, and closes it afterwards. */
+export async function withSender<T>(
+  endpoint: Endpoint,
+  account: string | BaseWallet | SharedAccount,
+  work: (sender: TransactionSender) => Promise<T>,
+): Promise<T> {
+  const given = typeof account === "string" ? new Wallet(account) : account;
+  const sender =
+    "turns" in given
+      ? new SharedSender({ endpoint, wallet: given.wallet, turns: given.turns, pollMs: 250 })
+      : new TransactionSender({ endpoint, wallet: given, pollMs: 250 });
+  try {
+    return await work(sender);
+  } finally {
+    sender.close();
+  }
+}
+
+/** States of a validator in the order of the registry's numbers. */
+export const VALIDATOR_STATES = ["none", "admitted", "active", "exiting", "exited"] as const;
+
+/** Returns the time of the newest block, or of the given one, in seconds since 1970. */
+export async function blockTime(endpoint: Endpoint, block: number | "latest" = "latest"): Promise<number> {
+  const tag = block === "latest" ? block : hexNumber(block);
+  const answer = (await endpoint.send("eth_getBlockByNumber", [tag, false])) as { timestamp?: unknown } | null;
+  if (typeof answer?.timestamp === "string") return Number(answer.timestamp);
+  throw new LedgerError("bad-answer", `${endpoint.label} returned no block ${block}`);
+}

@@ -1,0 +1,161 @@
+/**
+ * The root CA certifies group keys of a ceremony (docs/protocol.md, section 5), so that software that trusts the root
+ * trusts the swarm.
+ */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { getBytes, hexlify } from "ethers";
+
+import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { type MeshFacts, createCrossCertificate, isCrlUrl } from "../../../base/encoding/x509/x509-root.js";
+import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
+import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { g1Bytes } from "../../../base/ledger/points.js";
+import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import { endpointHosts } from "../../../base/net/endpoint.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { type MeshLedger, blockTime, overPlaces } from "../ledger.js";
+import type { RootAuthority } from "./root-ca.js";
+
+/** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */
+export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promise<MeshFacts> {
+  const office = await contracts.groupKeys.office();
+  if (office.generation === 0n) {
+    throw new SwarmkeepError("the mesh has no group keys yet", {
+      kind: "usage",
+      code: "no-group-keys",
+      advice: "Start the validators and wait until `swarmkeep mesh status` shows a committee in office.",
+    });
+  }
+  // Devices identify the mesh by its first contracts.
+  const { anchor, registry, revocations } = places.first.addresses;
+  return {
+    generation: Number(office.generation),
+    keys: { bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(), ed25519: getBytes(office.edKey) },
+    meshId: mesh.meshId,
+    chainId: mesh.chainId,
+    anchor: getBytes(anchor),
+    registry: getBytes(registry),
+    revocationList: getBytes(revocations),
+  };
+}
+
+/** Returns the hosts at which members were registered by `block`, which their certificates may contain. */
+async function memberHosts({ contracts, mesh }: MeshLedger, block: number | undefined): Promise<MemberHosts> {
+  const { registry } = contracts;
+  const [registered, updated] = await Promise.all([
+    registry.queryFilter(registry.filters.ValidatorRegistered(), mesh.deployedBlock, block),
+    registry.queryFilter(registry.filters.ValidatorUpdated(), mesh.deployedBlock, block),
+  ]);
+  const endpoints = new Map([...registered, ...updated].map(({ args }) => [args.account, args.endpoint]));
+  return endpointHosts([...endpoints.values()]);
+}
+
+/**
+ * Creates the cross-certificate of the newest generation. The same input gives the same TBS certificate, so that an
+ * external root signs it once: it is valid from the time of the block that put the keys into office, as long as the
+ * root.
+ * @param earlier number of earlier certificates of this generation
+ */
+async function crossCertificate(
+  ledger: MeshLedger,
+  root: RootAuthority,
+  facts: MeshFacts,
+  earlier: number,
+): Promise<Uint8Array> {
+  const { endpoint, mesh } = ledger;
+  const taken = await overPlaces(ledger, ({ groupKeys }) =>
+    groupKeys.queryFilter(groupKeys.filters.OfficeTaken(), mesh.deployedBlock),
+  );
+  const first = taken.find(({ args }) => Number(args.generation) === facts.generation);
+  const notBefore = await blockTime(endpoint, first?.blockNumber ?? "latest");
+  const { notAfter } = decodeX509Certificate(root.certificate, "root");
+  const serial = sha256(
+    concatBytes(
+      utf8ToBytes(`cross-certificate ${earlier}`),
+      root.certificate,
+      facts.meshId,
+      facts.keys.bls,
+      facts.keys.ed25519,
+    ),
+  ).slice(0, 16);
+  serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
+  // A later certificate is created for members that joined or moved after the first one.
+  const hosts = await memberHosts(ledger, earlier === 0 ? first?.blockNumber : undefined);
+  return createCrossCertificate({
+    root: root.certificate,
+    facts,
+    hosts,
+    serial,
+    notBefore,
+    notAfter,
+    sign: (tbs) => root.sign(`cross-certificate-${facts.generation}${suffix(earlier)}`, tbs),
+  });
+}
+
+export interface Certified {
+  readonly facts: MeshFacts;
+  /** X.509, DER. */
+  readonly certificate: Uint8Array;
+  /** Undefined if the ledger already had a certificate of this generation. */
+  readonly receipt: Receipt | undefined;
+}
+
+/** Suffix that distinguishes the files for an external root. */
+function suffix(earlier: number): string {
+  return earlier === 0 ? "" : `-${earlier}`;
+}
+
+export interface CertifyOptions {
+  /** Address of the mesh's certificate revocation list for software: `http://...`. */
+  readonly crlUrl?: string | undefined;
+  /** Certifies a generation again: for members that moved, or another address of the list. */
+  readonly again?: boolean | undefined;
+  /** Called before the root CA signs; a rejection prevents the signature. */
+  readonly confirm?: () => Promise<void>;
+}
+
+/**
+ * Certifies the newest generation on the ledger, unless it is already certified.
+ * @throws SwarmkeepError `no-group-keys`, `bad-crl-url`
+ */
+export async function certifyGroupKeys(
+  ledger: MeshLedger,
+  root: RootAuthority,
+  sender: TransactionSender,
+  { crlUrl, again = false, confirm }: CertifyOptions = {},
+): Promise<Certified> {
+  const { contracts, addresses, mesh } = ledger;
+  if (crlUrl !== undefined && !isCrlUrl(crlUrl)) {
+    throw new SwarmkeepError(`${JSON.stringify(crlUrl.slice(0, 80))} is not a valid address of a revocation list`, {
+      kind: "usage",
+      code: "bad-crl-url",
+      advice: "Use http:// and at most 240 visible characters; validators serve the list at /crl/mesh.crl.",
+    });
+  }
+  const facts = { ...(await groupFacts(ledger)), ...(crlUrl === undefined ? {} : { crlUrl }) };
+  const posted = await overPlaces(ledger, ({ anchor }) =>
+    anchor.queryFilter(anchor.filters.KeysCertified(facts.generation), mesh.deployedBlock),
+  );
+  const known = posted.at(-1);
+  if (known !== undefined && !again)
+    return { facts, certificate: getBytes(known.args.certificate), receipt: undefined };
+
+  await confirm?.();
+  const certificate = await crossCertificate(ledger, root, facts, posted.length);
+  const digest = statementDigest(ledger.placeSeparator("anchor"), "KeyCertification", {
+    generation: facts.generation,
+    certificateHash: keccak_256(certificate),
+  });
+  const signature = await root.sign(`key-certification-${facts.generation}${suffix(posted.length)}`, digest);
+  const data = contracts.anchor.interface.encodeFunctionData("certifyKeys", [
+    facts.generation,
+    certificate,
+    hexlify(signature.subarray(0, 32)),
+    hexlify(signature.subarray(32)),
+  ]);
+  const receipt = await sender.send({ to: addresses.anchor, data, action: "certify the group keys" });
+  return { facts, certificate, receipt };
+}

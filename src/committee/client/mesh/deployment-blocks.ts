@@ -1,0 +1,85 @@
+/** Waits for blocks during a deployment, also on development chains, which produce none without transactions. */
+import type { Endpoint } from "../../../base/ledger/endpoint.js";
+import { timedBlock } from "../../../base/ledger/finality.js";
+import { HeadSignal } from "../../../base/ledger/heads.js";
+
+type JsonRpc = Pick<Endpoint, "send" | "label">;
+
+/** More blocks than any development chain has before its first final one. */
+const MOST_MINED = 1_000;
+
+/**
+ * Returns whether the node is a development node that produces a block for each transaction. Other nodes do not support
+ * the method.
+ */
+export async function minesOnDemand(endpoint: JsonRpc): Promise<boolean> {
+  return (await endpoint.send("hardhat_getAutomine").catch(() => false)) === true;
+}
+
+/**
+ * Waits until a block after the genesis block is final, since nodes return no state proofs for the genesis block.
+ * Returns immediately if the node does not report final blocks: `expectFitNodes` reports that.
+ * @param finalityBlocks genesis parameter: 0 for the `finalized` tag, otherwise the number of blocks below the head
+ */
+export async function awaitFinalBlock(
+  endpoint: Endpoint,
+  finalityBlocks: number,
+  onWait?: (what: string) => void,
+): Promise<void> {
+  const isOnDemand = await minesOnDemand(endpoint);
+  const heads = new HeadSignal([endpoint]);
+  try {
+    for (let mined = 0; mined < MOST_MINED;) {
+      const missing = await missingBlocks(endpoint, finalityBlocks);
+      if (missing === 0) return;
+      if (isOnDemand) {
+        await endpoint.send("evm_mine");
+        mined++;
+        continue;
+      }
+      const blocks = missing === undefined ? "" : `: ${missing} more`;
+      onWait?.(`waiting for blocks until the chain's first one is final${blocks}`);
+      await heads.wait();
+    }
+  } finally {
+    heads.close();
+  }
+}
+
+/**
+ * Returns the number of blocks until one after the genesis block is final; undefined if the `finalized` tag decides.
+ */
+async function missingBlocks(endpoint: JsonRpc, finalityBlocks: number): Promise<number | undefined> {
+  if (finalityBlocks > 0) {
+    const { number } = await timedBlock(endpoint, "latest");
+    return Math.max(0, finalityBlocks + 1 - number);
+  }
+  const final = await timedBlock(endpoint, "finalized").catch(() => undefined);
+  return final === undefined || final.number > 0 ? 0 : undefined;
+}
+
+/** Reports the missing confirmations of a transaction, derived from the requests of the program that waits for them. */
+export class ConfirmationWatch {
+  readonly #required: number;
+  readonly #onWait: (what: string) => void;
+  #newest = 0;
+  /** The newest block at the last report, since several transactions may be waiting. */
+  #reported = 0;
+
+  constructor(required: number, onWait: (what: string) => void) {
+    this.#required = required;
+    this.#onWait = onWait;
+  }
+
+  /** Processes the node's response to a request. */
+  see(method: string, params: readonly unknown[], answer: unknown): void {
+    const { number, blockNumber } = (answer ?? {}) as Readonly<Record<string, unknown>>;
+    if (method === "eth_getBlockByNumber" && params[0] === "latest") this.#newest = Number(number);
+    if (method !== "eth_getTransactionReceipt" || blockNumber === undefined || this.#newest === this.#reported) return;
+    const missing = this.#required - (this.#newest - Number(blockNumber) + 1);
+    // The newest block was requested at the same time, and may be older than the receipt's.
+    if (missing <= 0 || missing >= this.#required) return;
+    this.#reported = this.#newest;
+    this.#onWait(`waiting for blocks: ${missing} of ${this.#required} confirmations are missing`);
+  }
+}

@@ -1,0 +1,88 @@
+/** State in the operator's folder from which an interrupted deployment continues. */
+import { randomBytes } from "node:crypto";
+
+import { getBytes, hexlify } from "ethers";
+
+import type { Endpoint } from "../../../base/ledger/endpoint.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+
+export interface DeploymentState {
+  readonly chainId: bigint;
+  /** 32 bytes. */
+  readonly nonce: Uint8Array;
+  /** The ledger's height before the first transaction. */
+  readonly firstBlock: number;
+  /** Hash of the chain's first block. Missing in files of earlier versions. */
+  readonly genesisHash?: string | undefined;
+}
+
+const BACK = "Continue there, or create another mesh in another folder with `swarmkeep mesh init`.";
+
+/**
+ * Returns the state in the file at `path`; undefined before the first deployment.
+ * @throws SwarmkeepError `wrong-chain` if the deployment was started on another chain, also one with the same number;
+ * `operator-folder-damaged`
+ */
+export async function readDeploymentState(path: string, endpoint: Endpoint): Promise<DeploymentState | undefined> {
+  const content = await readIfPresent(path, 4_096);
+  if (content === undefined) return undefined;
+  const state = parseState(content, path);
+  const wrong = (message: string, expected: unknown, found: unknown): SwarmkeepError =>
+    new SwarmkeepError(message, { kind: "usage", code: "wrong-chain", advice: BACK, details: { expected, found } });
+  const { chainId, genesisHash } = state;
+  if (chainId !== endpoint.chainId) {
+    throw wrong(
+      `the deployment was started on chain ${chainId}, not on ${endpoint.chainId}`,
+      chainId,
+      endpoint.chainId,
+    );
+  }
+  const found = genesisHash === undefined ? undefined : await genesisHashOf(endpoint);
+  if (found === genesisHash) return state;
+  throw wrong(
+    `chain ${chainId} at ${endpoint.label} was reset after the deployment started: its first block has changed`,
+    genesisHash,
+    found,
+  );
+}
+
+/** Called before the first transaction. */
+export async function writeDeploymentState(path: string, endpoint: Endpoint): Promise<DeploymentState> {
+  const state: DeploymentState = {
+    chainId: endpoint.chainId,
+    nonce: new Uint8Array(randomBytes(32)),
+    firstBlock: Number(await endpoint.send("eth_blockNumber")),
+    genesisHash: await genesisHashOf(endpoint),
+  };
+  const fields = { ...state, chainId: state.chainId.toString(), nonce: hexlify(state.nonce) };
+  await writeAtomically(path, `${JSON.stringify(fields)}\n`);
+  return state;
+}
+
+async function genesisHashOf(endpoint: Endpoint): Promise<string> {
+  const block = (await endpoint.send("eth_getBlockByNumber", ["0x0", false])) as { hash?: unknown } | null;
+  if (typeof block?.hash === "string") return block.hash.toLowerCase();
+  throw new LedgerError("bad-answer", `${endpoint.label} did not return the first block of the chain`);
+}
+
+function parseState(content: Uint8Array, path: string): DeploymentState {
+  try {
+    const fields = JSON.parse(Buffer.from(content).toString("utf8")) as Record<string, unknown>;
+    const { chainId, nonce, firstBlock, genesisHash } = fields;
+    const isHash = genesisHash === undefined || typeof genesisHash === "string";
+    if (typeof chainId !== "string" || typeof nonce !== "string" || !Number.isSafeInteger(firstBlock) || !isHash) {
+      throw new TypeError("a field is missing");
+    }
+    return { chainId: BigInt(chainId), nonce: getBytes(nonce), firstBlock: firstBlock as number, genesisHash };
+  } catch (cause) {
+    throw new SwarmkeepError(`${path} has invalid content`, {
+      kind: "environment",
+      code: "operator-folder-damaged",
+      advice: "Restore the file from a backup.",
+      details: { path },
+      cause,
+    });
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * Deploys the contracts of a mesh from `deploy/compiled`. Hardhat Ignition's engine keeps a journal, so that an
+ * interrupted deployment can be continued. Hardhat itself is not needed.
+ */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { Artifact, DeploymentResult, EIP1193Provider } from "@nomicfoundation/ignition-core";
+import { Wallet, type TransactionRequest, hexlify } from "ethers";
+
+import { CONTRACT_NAMES, type MeshAddresses } from "../../../base/ledger/contracts.js";
+import { Endpoint } from "../../../base/ledger/endpoint.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { ConfirmationWatch, minesOnDemand } from "./deployment-blocks.js";
+import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
+
+export interface DeploymentRequest {
+  readonly rpc: string;
+  readonly chainId: bigint;
+  /** Key of the account that pays: `0x` and 64 digits. */
+  readonly privateKey: string;
+  /** Affine coordinates of the root CA's key, 32 bytes each. */
+  readonly root: { readonly x: Uint8Array; readonly y: Uint8Array };
+  /** 32 random bytes, the same when a deployment is resumed. */
+  readonly nonce: Uint8Array;
+  /** The trust anchor from which a mesh moves. */
+  readonly predecessor?: string;
+  /** Folder of the journal. */
+  readonly journalFolder: string;
+  /** Blocks until a transaction counts; 5 by default. One is enough on a local chain. */
+  readonly confirmations?: number;
+  /** Called with the event that the deployment waits for. */
+  readonly onWait?: ((what: string) => void) | undefined;
+}
+
+/** @throws SwarmkeepError `deployment-failed` */
+export async function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
+  const { chainId, rpc: url, confirmations = 5, onWait = () => undefined } = request;
+  // Loaded on demand: it is as large as the rest of the program.
+  const { deploy, module } = await import("./ignition.js");
+  const endpoint = new Endpoint({ url, chainId });
+  const wallet = new Wallet(request.privateKey);
+  try {
+    // A chain that produces blocks on demand adds none after that of the transaction.
+    const required = (await minesOnDemand(endpoint)) ? 1 : confirmations;
+    const watch = new ConfirmationWatch(required, onWait);
+    const result = await deploy({
+      provider: signingProvider(endpoint, wallet, watch),
+      accounts: [wallet.address],
+      artifactResolver: { loadArtifact, getBuildInfo: () => Promise.resolve(undefined) },
+      ignitionModule: module,
+      deploymentDir: join(request.journalFolder, "deployments", `mesh-${chainId}`),
+      deploymentParameters: {
+        Mesh: {
+          rootX: hexlify(request.root.x),
+          rootY: hexlify(request.root.y),
+          nonce: hexlify(request.nonce),
+          ...(request.predecessor === undefined ? {} : { predecessor: request.predecessor }),
+        },
+      },
+      config: {
+        requiredConfirmations: required,
+        blockPollingInterval: required === 1 ? 200 : 1_000,
+        maxRetries: 10,
+        retryInterval: 500,
+      },
+    });
+    if (!("contracts" in result)) throw new Error(problemsOf(result));
+    const { contracts } = result;
+    const addresses = CONTRACT_NAMES.map((name) => [name, contracts[module.results[name].id]?.address]);
+    return Object.fromEntries(addresses) as MeshAddresses;
+  } catch (cause) {
+    const said = (cause instanceof Error ? cause.message : String(cause)).replace(/\s+/g, " ").slice(0, 400);
+    throw new SwarmkeepError(`the contracts could not be deployed: ${said}`, {
+      kind: "network",
+      code: "deployment-failed",
+      advice: "Correct the cause and run the command again, which continues the deployment.",
+      details: { journal: request.journalFolder },
+      cause,
+    });
+  } finally {
+    endpoint.close();
+  }
+}
+
+/** Reads an artifact in the repository's format; the engine uses no other fields. */
+async function loadArtifact(name: string): Promise<Artifact> {
+  const folder = new URL("deploy/compiled/", PACKAGE_FOLDER);
+  const compiled = JSON.parse(await readFile(new URL(`${name}.json`, folder), "utf8")) as Artifact;
+  return { ...compiled, _format: "hh3-artifact-1", deployedBytecode: "0x", deployedLinkReferences: {} };
+}
+
+/** Signs transactions with the wallet, since the engine leaves that to the node. */
+function signingProvider(endpoint: Endpoint, wallet: Wallet, watch: ConfirmationWatch): EIP1193Provider {
+  return {
+    async request({ method, params = [] }) {
+      if (method !== "eth_sendTransaction") {
+        const answer = await endpoint.send(method, params as unknown[]);
+        watch.see(method, params as unknown[], answer);
+        return answer;
+      }
+      const [{ gas, from: _, ...fields }] = params as [{ readonly gas: string; readonly from: string }];
+      const transaction = { ...fields, gasLimit: gas, chainId: endpoint.chainId } as TransactionRequest;
+      return endpoint.send("eth_sendRawTransaction", [await wallet.signTransaction(transaction)]);
+    },
+  };
+}
+
+/** Returns the engine's error for each contract that was not deployed. */
+function problemsOf(result: Exclude<DeploymentResult, { readonly contracts: unknown }>): string {
+  if ("errors" in result) return Object.values(result.errors).flat().join("; ");
+  const failed = result.failed.map(({ futureId, error }) => `${futureId}: ${error}`);
+  return [...failed, ...result.timedOut.map(({ futureId }) => `${futureId} timed out`)].join("; ");
+}

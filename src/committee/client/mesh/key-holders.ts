@@ -1,0 +1,79 @@
+/**
+ * Holders of the group keys that the root CA is asked to certify: its owner compares them with the intended members.
+ */
+import { ZeroAddress } from "ethers";
+
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { MeshLedger } from "../ledger.js";
+
+export interface KeyHolder {
+  readonly seat: number;
+  readonly account: string;
+  /** keccak256 of the operator's name, as in `member.json`. */
+  readonly operator: string;
+  readonly endpoint: string;
+  /** Position among the candidates, from 1; those of the genesis list are first, in its order. */
+  readonly position: number;
+  /** Whether the position is one of the seats that the genesis list fills first. */
+  readonly isOfFirst: boolean;
+}
+
+/** Returns the committee in office, by seat. */
+export async function keyHolders({ contracts }: MeshLedger): Promise<readonly KeyHolder[]> {
+  const { anchor, groupKeys, registry } = contracts;
+  const [{ committeeSize }, committee, candidates] = await Promise.all([
+    anchor.parameters(),
+    groupKeys.committee(),
+    registry.candidates(),
+  ]);
+  const seated = committee.map((account, i) => ({ account, seat: i + 1 })).filter((one) => one.account !== ZeroAddress);
+  return Promise.all(
+    seated.map(async ({ account, seat }) => {
+      const { operator, endpoint } = await registry.validator(account);
+      const position = candidates.indexOf(account) + 1;
+      return { seat, account, operator, endpoint, position, isOfFirst: position <= Number(committeeSize) };
+    }),
+  );
+}
+
+/** Returns one line for each seat. */
+export function describeHolders(holders: readonly KeyHolder[]): string {
+  const place = ({ position, isOfFirst }: KeyHolder): string =>
+    `${isOfFirst ? "one of the first" : "a reserve or a later candidate"}: number ${position}`;
+  const width = Math.max(0, ...holders.map(({ endpoint }) => endpoint.length));
+  return holders
+    .map((holder) => {
+      const { seat, account, operator, endpoint } = holder;
+      return `seat ${String(seat).padEnd(3)} ${account}  operator ${operator.slice(0, 18)}...  ${endpoint.padEnd(width)}  ${place(holder)}`;
+    })
+    .join("\n");
+}
+
+/** Interaction with the owner of a root CA. */
+export interface Terminal {
+  readonly write: (text: string) => void;
+  /** Undefined without a terminal: then no confirmation is requested. */
+  readonly ask: ((question: string) => Promise<string>) | undefined;
+}
+
+/**
+ * Prints the holders of the keys and requests a confirmation, unless `isAgreed` is set. @throws SwarmkeepError
+ * `not-confirmed`
+ */
+export async function confirmHolders(
+  holders: readonly KeyHolder[],
+  { write, ask }: Terminal,
+  isAgreed: boolean,
+): Promise<void> {
+  write(`The root CA is about to certify the group keys of this committee:\n${describeHolders(holders)}\n`);
+  if (isAgreed || ask === undefined) return;
+  const answer = await ask("Are these the intended validators? [y/N] ");
+  if (/^y(es)?$/i.test(answer.trim())) return;
+  throw new SwarmkeepError("the group keys were not certified: the committee that holds them was not confirmed", {
+    kind: "refused",
+    code: "not-confirmed",
+    advice:
+      "Compare accounts and operators with the member.json of each validator. If unknown validators took seats, found a new mesh.",
+    details: { accounts: holders.map(({ account }) => account) },
+  });
+}

@@ -1,0 +1,333 @@
+/**
+ * Moves a mesh to the contracts of this program's version (docs/protocol.md, section 3.9): deploys them, has the root
+ * CA sign their genesis and the swarm name them as the successor, copies the records, waits for the committee to
+ * register, and takes over the office. The state is read from the chain, so that the command can be repeated after any
+ * interruption.
+ */
+import { ZeroAddress, hexlify } from "ethers";
+
+import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../../base/ledger/contracts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { placesOf } from "../../../base/ledger/places.js";
+import { NEWEST_RELEASE, type Release, releaseOf } from "../../../base/ledger/release.js";
+import type { TransactionSender } from "../../../base/ledger/sender.js";
+import { PUBLIC_FILE } from "../../../base/runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../../../base/runtime/output.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { deviceOfOperator } from "../../../base/statements/device-operator.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
+import { decodeText } from "../../../base/statements/text.js";
+import { type Adoption, adoptAll, adoptLate, adoptionOf } from "./adoption.js";
+import { type MeshLedger, VALIDATOR_STATES, formerPlace, openMeshLedger, withSender } from "../ledger.js";
+import { type NextPlace, preparePlace } from "./next-place.js";
+import type { OperatorFolder } from "./operator-folder.js";
+import { type MeshParameters, formatParameters, parametersAt } from "./parameters.js";
+import { SUCCESSOR, type SuccessorProposal } from "../proposals/kinds/successor.js";
+import { openValidators } from "../swarm-signature.js";
+
+export interface MigrationOptions {
+  /** New parameters; by default those of the mesh. */
+  readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
+  /** File of the proposal for the validators' operators. */
+  readonly proposalPath: string;
+  /** Maximum time for each wait. */
+  readonly waitSeconds: number;
+  readonly confirmations?: number | undefined;
+  /** Called with each step, and with the missing requirement of a wait. */
+  readonly say: (text: string) => void;
+}
+
+export interface Migrated {
+  readonly from: { readonly release: Release; readonly addresses: MeshAddresses };
+  readonly to: { readonly release: Release; readonly addresses: MeshAddresses };
+  /** Changed parameters: old and new value. */
+  readonly changed: Readonly<Record<string, readonly [string, string]>>;
+  readonly devices: bigint;
+  readonly fleets: bigint;
+  readonly grants: bigint;
+  readonly epoch: bigint;
+  /** Candidates that have no stake at the new contracts yet. */
+  readonly unregistered: readonly string[];
+  /**
+   * Revocations and holds that this command copied after the move because they reached the former contracts late, in
+   * words of the list.
+   */
+  readonly late: number;
+}
+
+/** Validity of the proposal on the ledger. */
+const PROPOSAL_SECONDS = 7n * 86_400n;
+const POLL_MILLISECONDS = 2_000;
+/** Time to wait for all members in office once enough of them have registered: later ones cannot sign until they do. */
+const ALL_SECONDS = 60;
+/** Temporary refusals of `takeOver`, which end when others have acted. */
+const WAITING: ReadonlySet<unknown> = new Set(["PredecessorBusy", "TooFewStaked"]);
+
+/** @throws SwarmkeepError `nothing-to-migrate`, `migration-waits`, `committee-cannot-move`, `root-signature-needed`; LedgerError */
+export async function migrateMesh(operator: OperatorFolder, options: MigrationOptions): Promise<Migrated> {
+  const ledger = await openMeshLedger(await operator.meshFile());
+  try {
+    return await withSender(ledger.endpoint, operator.privateKey, (sender) =>
+      migrate(operator, ledger, sender, options),
+    );
+  } finally {
+    ledger.close();
+  }
+}
+
+async function migrate(
+  operator: OperatorFolder,
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  options: MigrationOptions,
+): Promise<Migrated> {
+  const { say, parameters } = options;
+  const release = await ledger.release();
+  const former = await parametersAt(ledger.contracts.anchor);
+  const hasMoved = ledger.places.all.length > 1;
+  // The command is repeated after a move, with the same options.
+  const isSame =
+    parameters === undefined || (hasMoved && formatParameters(parameters.values) === formatParameters(former));
+  // The last chance for late records of the previous move: the next one copies from the current contracts only.
+  if (hasMoved) await adoptLate(adoptionOf(formerPlace(ledger), ledger.addresses, sender, say));
+  if (release === NEWEST_RELEASE && isSame && ledger.places.next === undefined) {
+    throw new SwarmkeepError(`the mesh already has the contracts of release ${release}`, {
+      kind: "usage",
+      code: "nothing-to-migrate",
+      advice: "Use --parameters to move it to contracts with other parameters.",
+    });
+  }
+  const place = await preparePlace(operator, ledger, options);
+  const adoption = adoptionOf(ledger, place.addresses, sender, say);
+  await nameSuccessor(adoption, place, options);
+  await adoptAll(adoption);
+  await untilFinal(ledger, place.addresses.anchor, options);
+  await takeOver(adoption, options);
+  return summary(ledger, former, place, adoption.next, (await adoptLate(adoption)).words);
+}
+
+/** Has the swarm name the next anchor, once enough operators have approved it. */
+async function nameSuccessor(
+  { ledger, sender, next }: Adoption,
+  { addresses, parameters }: NextPlace,
+  options: MigrationOptions,
+): Promise<void> {
+  const { say, proposalPath } = options;
+  if ((await ledger.contracts.anchor.successor()).anchor === addresses.anchor) return;
+  await expectUsable(ledger, next);
+  await expectEnoughMembers(ledger);
+  const proposal = await keptProposal(ledger, addresses.anchor, parameters, proposalPath);
+  say(
+    `proposal     ${proposalPath}: the validators' operators approve it with \`swarmkeep validator approve --statement <file> --yes\``,
+  );
+  await until("enough validators' operators have approved the successor", options, async () => {
+    await expectEnoughMembers(ledger);
+    try {
+      const validators = await openValidators(ledger);
+      try {
+        await SUCCESSOR.submit(ledger, validators, sender, proposal);
+      } finally {
+        validators.close();
+      }
+      return undefined;
+    } catch (error) {
+      // Errors of validators are temporary; those of the ledger are not.
+      if (error instanceof LedgerError || !(error instanceof SwarmkeepError)) throw error;
+      return error.message;
+    }
+  });
+  say(`successor    the swarm named the trust anchor ${addresses.anchor}`);
+}
+
+/**
+ * Checks that the next contracts can take over the mesh: contracts of release 1 name a successor only once.
+ * @throws SwarmkeepError `wrong-successor`
+ */
+async function expectUsable({ contracts, addresses }: MeshLedger, next: MeshContracts): Promise<void> {
+  const isForUs = (await next.anchor.predecessor()) === addresses.anchor && (await next.anchor.start()) !== 0n;
+  // Shares are stored under the number of their ceremony.
+  const countsOn = (await next.ceremony.current()) > (await contracts.ceremony.current());
+  if (isForUs && countsOn) return;
+  throw new SwarmkeepError(
+    `the contracts of the trust anchor ${await next.anchor.getAddress()} cannot take over this mesh`,
+    {
+      kind: "refused",
+      code: "wrong-successor",
+      advice: "Remove move.json from the operator's folder and run the command again, which deploys others.",
+    },
+  );
+}
+
+/**
+ * Checks that enough members in office will count at the next contracts: a naming cannot be withdrawn, and stops
+ * registrations until the move.
+ * @throws SwarmkeepError `committee-cannot-move`
+ */
+export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contracts">): Promise<void> {
+  const committee = await contracts.groupKeys.committee();
+  const obstacles = await Promise.all(
+    committee.map(async (account, i) => {
+      if (account === ZeroAddress) return `seat ${i + 1} is empty`;
+      const { jailedUntil, operator } = await contracts.registry.validator(account);
+      if (jailedUntil !== 0n) return `${account} is jailed`;
+      const device = deviceOfOperator(operator);
+      const isBarred = device !== undefined && (await contracts.revocations.isRevoked(device));
+      return isBarred ? `the device of ${account} is revoked or held` : undefined;
+    }),
+  );
+  const found = obstacles.filter((obstacle) => obstacle !== undefined);
+  const { t } = quorumOf(committee.length);
+  if (committee.length - found.length >= t) return;
+  throw new SwarmkeepError(
+    `the move requires ${t} of the ${committee.length} members in office, but ${found.join(", ")}`,
+    {
+      kind: "refused",
+      code: "committee-cannot-move",
+      advice: "Run the command again after the next handover, or after `swarmkeep validator unjail` of these members.",
+      details: { needed: t, obstacles: found },
+    },
+  );
+}
+
+/**
+ * Returns the proposal of an earlier run, which operators may have approved, until it expires; afterwards a new one.
+ */
+async function keptProposal(
+  { mesh, addresses }: MeshLedger,
+  nextAnchor: string,
+  parameters: MeshParameters,
+  path: string,
+): Promise<SuccessorProposal> {
+  const now = BigInt(Math.floor(Date.now() / 1000));
+  const meshId = hexlify(mesh.meshId);
+  const existing = await readReplaced(path, 65_536);
+  if (existing !== undefined) {
+    const known = SUCCESSOR.parse(decodeText(existing));
+    const isSame = known.anchor === addresses.anchor && known.nextAnchor === nextAnchor && known.meshId === meshId;
+    if (isSame && known.expiry > now) return known;
+  }
+  const proposal: SuccessorProposal = {
+    meshId,
+    chainId: mesh.chainId,
+    anchor: addresses.anchor,
+    nextChainId: mesh.chainId,
+    nextAnchor,
+    nextMeshId: meshId,
+    expiry: now + PROPOSAL_SECONDS,
+    parameters,
+  };
+  await writeOutput(path, SUCCESSOR.format(proposal), PUBLIC_FILE);
+  return proposal;
+}
+
+/**
+ * Waits until the successor's name is final. From then on members end no epoch at the former contracts, so that the committee in office
+ * is the one that continues.
+ */
+async function untilFinal(
+  { contracts, endpoint }: MeshLedger,
+  nextAnchor: string,
+  options: MigrationOptions,
+): Promise<void> {
+  const { finalityBlocks } = await contracts.anchor.parameters();
+  await until("the successor's name is final", options, async () => {
+    const newest = await endpoint.provider.getBlockNumber();
+    const blockTag = finalityBlocks === 0n ? "finalized" : Math.max(0, newest - Number(finalityBlocks));
+    const { anchor } = await contracts.anchor.successor({ blockTag });
+    return anchor === nextAnchor ? undefined : "its block is not final yet";
+  });
+}
+
+/** Copies late records and takes over the office, once the contracts permit it. */
+async function takeOver(adoption: Adoption, options: MigrationOptions): Promise<void> {
+  const { ledger, sender, next } = adoption;
+  const to = await next.groupKeys.getAddress();
+  const data = INTERFACES.groupKeys.encodeFunctionData("takeOver");
+  const begun = performance.now();
+  const patience = 1_000 * Math.min(ALL_SECONDS, options.waitSeconds / 2);
+  await until("the committee can continue there", options, async () => {
+    if ((await next.groupKeys.epoch()) !== 0n) return undefined;
+    const missing = await unregistered(ledger, next);
+    const { t } = quorumOf((await ledger.contracts.groupKeys.committee()).length);
+    const who = missing.length === 0 ? "" : `not registered there yet: ${missing.join(", ")} (${t} are required)`;
+    // Also while it waits: members of a new committee can register only once they are copied.
+    await adoptAll(adoption);
+    if (missing.length > 0 && performance.now() - begun < patience) return who;
+    try {
+      await sender.send({ to, data, action: "take over the office" });
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof LedgerError) || !WAITING.has(error.details["error"])) throw error;
+      return who === "" ? error.message : `${error.message}; ${who}`;
+    }
+  });
+}
+
+/** Returns members in office without a stake at the next contracts. */
+async function unregistered(ledger: MeshLedger, next: MeshContracts): Promise<readonly string[]> {
+  const committee = (await ledger.contracts.groupKeys.committee()).filter((account) => account !== ZeroAddress);
+  const states = await Promise.all(committee.map(async (account) => (await next.registry.validator(account)).state));
+  return committee.filter((_, i) => VALIDATOR_STATES[Number(states[i])] !== "active");
+}
+
+/**
+ * Repeats `look` until it reports nothing missing, and prints each change of its result.
+ * @throws SwarmkeepError `migration-waits` when the time is over
+ */
+async function until(
+  what: string,
+  { waitSeconds, say }: Pick<MigrationOptions, "waitSeconds" | "say">,
+  look: () => Promise<string | undefined>,
+): Promise<void> {
+  const deadline = performance.now() + 1_000 * waitSeconds;
+  let told: string | undefined;
+  for (;;) {
+    const missing = await look();
+    if (missing === undefined) return;
+    if (missing !== told) say(`waiting      until ${what}: ${missing}`);
+    told = missing;
+    if (performance.now() > deadline) {
+      throw new SwarmkeepError(`the move waits until ${what}: ${missing}`, {
+        kind: "refused",
+        code: "migration-waits",
+        advice: "Run the command again at any time to continue.",
+      });
+    }
+    await new Promise((resolve) => setTimeout(resolve, POLL_MILLISECONDS));
+  }
+}
+
+async function summary(
+  ledger: MeshLedger,
+  former: MeshParameters,
+  { addresses, parameters }: NextPlace,
+  next: MeshContracts,
+  late: number,
+): Promise<Migrated> {
+  const moved = await placesOf(ledger.mesh.anchor, ledger.endpoint.provider);
+  if (moved.current.addresses.anchor !== addresses.anchor) {
+    throw new LedgerError("behind", "the node does not show the move after its transaction", {
+      anchor: addresses.anchor,
+    });
+  }
+  const names = Object.keys(parameters) as (keyof MeshParameters)[];
+  const changed = names.filter((name) => parameters[name] !== former[name]);
+  const { fleets, groupKeys } = next;
+  const [devices, count, grants, epoch] = await Promise.all([
+    fleets.nextIndex(),
+    fleets.fleetCount(),
+    fleets.grantCount(),
+    groupKeys.epoch(),
+  ]);
+  return {
+    from: { release: await ledger.release(), addresses: ledger.addresses },
+    to: { release: await releaseOf(addresses.anchor, ledger.endpoint.provider), addresses },
+    changed: Object.fromEntries(changed.map((name) => [name, [String(former[name]), String(parameters[name])]])),
+    devices,
+    fleets: count,
+    grants,
+    epoch,
+    unregistered: await unregistered(ledger, next),
+    late,
+  };
+}

@@ -1,0 +1,169 @@
+/**
+ * The root CA of a mesh, which signs only a few times. Its key is sealed in the operator's data folder, or elsewhere
+ * (an HSM, a machine without a network) and signs files that are transferred to it.
+ */
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { join } from "node:path";
+
+import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { DER, DerReader } from "../../../base/encoding/der.js";
+import { parseSinglePem, pem } from "../../../base/encoding/pem.js";
+import { normalizeP256Signature } from "../../../base/encoding/public-key-info.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { createRootCertificate, verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js";
+import { expectUsableRoot } from "../../../base/encoding/x509/x509-root-use.js";
+import { deviceKeyOf } from "../../../ca/client/device/identity.js";
+import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { decodeText } from "../../../base/statements/text.js";
+
+export interface RootAuthority {
+  /** X.509, DER. */
+  readonly certificate: Uint8Array;
+  /** P-256. */
+  readonly key: DeviceKey;
+  /**
+   * Signs `message` with ECDSA and SHA-256: r | s, 64 bytes, s in the lower half, as the ledger requires.
+   * @param name of the message, for files and errors: lower-case letters, digits, hyphens
+   * @throws SwarmkeepError `root-signature-needed` if the key is elsewhere and has not signed this message yet
+   */
+  sign(name: string, message: Uint8Array): Promise<Uint8Array>;
+}
+
+const CERTIFICATE_FILE = "root.pem";
+const KEY_FILE = "root-key.sealed";
+const KEY_PURPOSE = "root CA key";
+const REQUESTS = "to-sign";
+const YEAR = 365.25 * 86_400;
+const ROOT_YEARS = 20;
+
+/** Creates a root key and its certificate. The certificate is written last: if it exists, both are complete. */
+export async function createRoot(folder: string, sealer: Sealer, name: string, now: number): Promise<RootAuthority> {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const pkcs8 = privateKey.export({ format: "der", type: "pkcs8" });
+  try {
+    await sealer.write(join(folder, KEY_FILE), KEY_PURPOSE, pkcs8);
+  } finally {
+    pkcs8.fill(0);
+  }
+  const serial = randomBytes(16);
+  serial[0] = (serial[0] as number) & 0x7f;
+  const certificate = await createRootCertificate({
+    key: deviceKeyOf(createPublicKey(privateKey)),
+    commonName: name,
+    serial,
+    notBefore: now,
+    notAfter: now + Math.floor(ROOT_YEARS * YEAR),
+    sign: (tbs) => sign("sha256", tbs, { key: privateKey, dsaEncoding: "ieee-p1363" }),
+  });
+  await writeAtomically(join(folder, CERTIFICATE_FILE), pem("CERTIFICATE", certificate), PUBLIC_FILE);
+  return openRoot(folder, sealer);
+}
+
+/**
+ * Stores the certificate of a root whose key is elsewhere, if TLS software can accept a mesh under it.
+ * @param now seconds since 1970
+ * @throws SwarmkeepError `bad-root`
+ */
+export async function adoptRoot(folder: string, text: string, now = Math.floor(Date.now() / 1000)): Promise<void> {
+  const certificate = certificateOf(text);
+  checked(() => expectUsableRoot(verifyRootCertificate(certificate, nativeSignatures), now));
+  await writeAtomically(join(folder, CERTIFICATE_FILE), pem("CERTIFICATE", certificate), PUBLIC_FILE);
+}
+
+/** @throws SwarmkeepError `no-root`, `bad-root`, and those of files. */
+export async function openRoot(folder: string, sealer: Sealer): Promise<RootAuthority> {
+  const content = await readIfPresent(join(folder, CERTIFICATE_FILE), 16_384);
+  if (content === undefined) {
+    throw new SwarmkeepError(`${folder} contains no root CA`, {
+      kind: "usage",
+      code: "no-root",
+      advice: "Run `swarmkeep mesh init` in this data folder first.",
+      details: { folder },
+    });
+  }
+  const certificate = certificateOf(decodeText(content));
+  const key = rootKey(certificate);
+  const pkcs8 = await sealer.readIfPresent(join(folder, KEY_FILE), KEY_PURPOSE);
+  if (pkcs8 === undefined) return { certificate, key, sign: externalSigner(folder, key) };
+  const privateKey = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });
+  pkcs8.fill(0);
+  return {
+    certificate,
+    key,
+    sign: async (_, message) =>
+      normalizeP256Signature(sign("sha256", message, { key: privateKey, dsaEncoding: "ieee-p1363" })),
+  };
+}
+
+function certificateOf(text: string): Uint8Array {
+  return checked(() => parseSinglePem(text, "CERTIFICATE"));
+}
+
+function rootKey(certificate: Uint8Array): DeviceKey {
+  return checked(() => verifyRootCertificate(certificate, nativeSignatures).key);
+}
+
+/** Reports errors of `work` as problems of the root certificate. */
+function checked<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof Refusal) throw badRoot(error);
+    throw error;
+  }
+}
+
+function badRoot(cause: Refusal): SwarmkeepError {
+  return new SwarmkeepError(`the certificate cannot be the root of a mesh: ${cause.message}`, {
+    kind: "usage",
+    code: "bad-root",
+    advice:
+      "Use a self-signed P-256 certificate with CA:TRUE, keyCertSign, a path length of at least 1, and no limit that excludes the mesh.",
+    cause,
+  });
+}
+
+/** Writes the message to a file and looks for its signature beside it, in DER as written by OpenSSL. */
+function externalSigner(folder: string, key: DeviceKey): RootAuthority["sign"] {
+  return async (name, message) => {
+    const messagePath = join(folder, REQUESTS, `${name}.bin`);
+    const signaturePath = join(folder, REQUESTS, `${name}.sig`);
+    const der = await readIfPresent(signaturePath, 256);
+    const signature = der === undefined ? undefined : rawSignature(der);
+    if (signature !== undefined && nativeSignatures.verifyP256(key.bytes, message, signature)) {
+      return normalizeP256Signature(signature);
+    }
+    await writeAtomically(messagePath, message, PUBLIC_FILE);
+    const why =
+      der === undefined ? "the root CA's key is elsewhere" : `${signaturePath} is not a valid signature of it`;
+    throw new SwarmkeepError(`the root CA has to sign ${messagePath}: ${why}`, {
+      kind: "usage",
+      code: "root-signature-needed",
+      advice: `On the machine with the key, run: openssl dgst -sha256 -sign KEY -out ${name}.sig ${name}.bin; copy the signature to ${signaturePath} and run this command again.`,
+      details: { message: messagePath, signature: signaturePath },
+    });
+  };
+}
+
+/** Converts an ECDSA-Sig-Value (RFC 3279, section 2.2.3) to r | s; undefined if it is invalid. */
+function rawSignature(der: Uint8Array): Uint8Array | undefined {
+  try {
+    const outer = new DerReader(der, "signature");
+    const pair = outer.enter(DER.sequence, "ecdsa");
+    const signature = new Uint8Array([...pair.integer(32), ...pair.integer(32)]);
+    pair.end();
+    outer.end();
+    return signature;
+  } catch (error) {
+    if (error instanceof Refusal) return undefined;
+    throw error;
+  }
+}
+
+/** Creates the folder for signature requests. */
+export function requestFolder(folder: string): string {
+  return join(folder, REQUESTS);
+}

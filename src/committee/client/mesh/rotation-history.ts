@@ -1,0 +1,86 @@
+/** History of a mesh's rotations from the ledger: beacons, weights, and the inputs of the weights at the time. */
+import { getBytes } from "ethers";
+
+import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
+import { Projection } from "../../../base/ledger/projection.js";
+import type { BeaconChain, KeyPeriod } from "../../core/beacon-chain.js";
+import type { DrawCandidate, DrawInputs } from "../../core/draw-explanation.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { MeshLedger } from "../ledger.js";
+import { meshEvents } from "./mesh-events.js";
+
+/** Reads all events of the mesh. */
+export async function readRotationHistory(ledger: MeshLedger): Promise<Projection> {
+  const projection = new Projection();
+  for await (const event of meshEvents(ledger)) projection.apply(event);
+  return projection;
+}
+
+/** Returns the chain of beacons with the keys that signed them. */
+export function beaconChainOf(ledger: MeshLedger, projection: Projection): BeaconChain {
+  const keys: KeyPeriod[] = projection.offices().map(({ epoch, blsKey }) => ({
+    fromEpoch: epoch,
+    blsKey: g1FromEip2537(g1Bytes(blsKey)).toBytes(),
+  }));
+  return {
+    chainId: ledger.mesh.chainId,
+    meshId: ledger.mesh.meshId,
+    rotation: getBytes(ledger.addresses.rotation),
+    keys: keys.filter((key, i) => i === 0 || !sameKey(key, keys[i - 1] as KeyPeriod)),
+    links: [...projection.rotation.turns.values()].flatMap(({ epoch, blockNumber, prevrandao, beacon }) =>
+      beacon === undefined
+        ? []
+        : [
+            {
+              epoch,
+              blockNumber,
+              prevrandao: getBytes(prevrandao),
+              previous: getBytes(beacon.previous),
+              rotation: getBytes(ledger.places.at(beacon.postedIn).addresses.rotation),
+              signature: signatureBytes(beacon.signature),
+              value: getBytes(beacon.value),
+            },
+          ],
+    ),
+  };
+}
+
+function sameKey(a: KeyPeriod, b: KeyPeriod): boolean {
+  return Buffer.from(a.blsKey).equals(b.blsKey);
+}
+
+/** Returns all inputs of an epoch's draw. @throws SwarmkeepError `no-draw` */
+export function drawInputsOf(projection: Projection, epoch: bigint): DrawInputs {
+  const turn = projection.rotation.turns.get(epoch);
+  if (turn?.beacon === undefined) {
+    const known = [...projection.rotation.turns.values()].filter(({ beacon }) => beacon !== undefined);
+    const range = known.length === 0 ? "none" : `${known[0]?.epoch} to ${known.at(-1)?.epoch}`;
+    throw new SwarmkeepError(`the committee of epoch ${epoch} was not drawn`, {
+      kind: "usage",
+      code: "no-draw",
+      advice: `Draws were made for epochs ${range}; the first committee is that of the genesis, without a draw.`,
+      details: { epoch: String(epoch) },
+    });
+  }
+  const offices = projection.offices();
+  const office = offices.find((one) => one.epoch === epoch);
+  // A re-key, a recovery and a reversion also begin an epoch, without a draw.
+  const started = office && projection.ceremonies.get(office.ceremony)?.[0];
+  const isResharing = started?.name === "CeremonyStarted" && started.args.kind === 1n;
+  const isOfTurn = isResharing && offices.find(({ ceremony }) => ceremony === office?.ceremony) === office;
+  const candidates = projection.membersAt(turn.frozenIn).slice(0, turn.candidates);
+  return {
+    epoch,
+    beacon: getBytes(turn.beacon.value),
+    seats: turn.seats,
+    weights: turn.weights,
+    committee: isOfTurn ? office?.committee : undefined,
+    isDisplaced: office !== undefined && !isOfTurn,
+    candidates: candidates.map((member, rank): DrawCandidate => ({
+      account: member.account,
+      weighedBy: turn.weighedBy[rank],
+      barred: projection.barOf(member, turn.frozenIn),
+    })),
+  };
+}

@@ -1,0 +1,296 @@
+/**
+ * Proposals: statements that the swarm signs only if the validators' operators approve them (docs/protocol.md, section 8). A kind of
+ * proposal is one definition of its file, description, command and call. `kinds.ts` lists them.
+ */
+import { getAddress, getBytes, hexlify } from "ethers";
+
+import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { signatureStruct } from "../../../base/ledger/points.js";
+import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import { PATH, type StatementRequest, decodePartialAnswer, encodeStatementRequest } from "../../core/api.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { MeshFile } from "../../../base/runtime/mesh-file.js";
+import { parseDuration } from "../../../base/runtime/option-values.js";
+import {
+  type ContractStatement,
+  STATEMENTS,
+  type StatementValues,
+  type AcceptingContract,
+  domainSeparator,
+  statementDigest,
+  acceptingContract,
+} from "../../../base/statements/eip712.js";
+import { type MeshLedger, acceptingAddress, expectSettled } from "../ledger.js";
+import { type Validators, gatherSwarmSignature } from "../swarm-signature.js";
+import { ProposalFields, type ProposalPlace, badStatement } from "./proposal-fields.js";
+
+/** A proposal: the mesh, the address of the contract that accepts it, and the fields of its kind. */
+export type Proposal<Name extends ContractStatement, Fields> = ProposalPlace & {
+  readonly [Contract in AcceptingContract<Name>]: string;
+} & Fields;
+
+/** The call that submits a proposal: its arguments without the signature, which comes last. */
+export interface ProposalCall {
+  readonly method: string;
+  readonly values: readonly unknown[];
+  /** Description for errors and logs: "admit the candidate". */
+  readonly action: string;
+}
+
+/** `swarmkeep mesh <name>`, which creates a proposal, or with `--statement` collects the signature and submits it. */
+export interface ProposalCommand {
+  readonly name: string;
+  /** A former name. */
+  readonly alias?: string;
+  readonly description: string;
+  /** Flags, their description and default. `--out` and `--statement` are added to every kind. */
+  readonly options: readonly (readonly [flags: string, description: string, byDefault?: string])[];
+}
+
+/** Definition of one kind of proposal. */
+export interface ProposalDefinition<Name extends ContractStatement, Fields, Options> {
+  /** Its files are `<name>.json`, and begin with the kind `swarmkeep-<name>/<version>`. */
+  readonly name: string;
+  /** The signed statement for each version of the file, from 1 on. */
+  readonly statements: readonly [Name, ...Name[]];
+  /** Version of the file; by default 1. */
+  version?(fields: Fields): number;
+  readonly command: ProposalCommand;
+  /** Whether the current contracts accept this proposal also while the mesh moves to others. */
+  readonly whileMoving?: boolean;
+  /**
+   * Returns the fields from the command's options and the ledger. @param read returns the text of a file named by an
+   * option
+   */
+  propose(ledger: MeshLedger, options: Options, read: (path: string) => Promise<string>): Fields | Promise<Fields>;
+  /** Returns the fields of a file. @throws SwarmkeepError `bad-statement`, naming the field */
+  read(file: ProposalFields, version: number): Fields;
+  /** Returns replacements for fields in the file; by default numbers are written as numbers. */
+  write?(proposal: Proposal<Name, Fields>): Readonly<Record<string, unknown>>;
+  /** Returns values of the statement that are not fields of the same name. */
+  values?(proposal: Proposal<Name, Fields>): StatementValues;
+  /** Returns the effect of an approval, in lines. */
+  describe(proposal: Proposal<Name, Fields>): readonly string[];
+  call(proposal: Proposal<Name, Fields>): ProposalCall;
+  /** Throws if the ledger no longer accepts the proposal. */
+  expectCurrent?(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<void>;
+  /** Returns results in addition to the transaction. */
+  outcome?(
+    ledger: MeshLedger,
+    proposal: Proposal<Name, Fields>,
+    receipt: Receipt,
+  ): Promise<Readonly<Record<string, bigint>>>;
+  /** Returns the changes by the proposal, read from the mesh's chain, for an operator who has to approve it. */
+  changes?(proposal: Proposal<Name, Fields>, mesh: MeshFile): Promise<readonly string[]>;
+}
+
+/** Common content of proposals of all kinds. */
+export interface Proposed extends ProposalPlace {
+  /** Checksummed address of the contract that accepts it. */
+  readonly contract: string;
+  /** The statement in the form in which validators are asked to sign it. */
+  readonly request: StatementRequest;
+  /** Effect of an approval. */
+  readonly description: string;
+}
+
+/** Returns the EIP-712 digest that the swarm signs. */
+export function proposedDigest({ chainId, meshId, contract, request }: Proposed): Uint8Array {
+  const separator = domainSeparator({ chainId, meshId: getBytes(meshId), verifyingContract: getBytes(contract) });
+  return statementDigest(separator, request.name, request.values);
+}
+
+/** Interface of all kinds, without their types. */
+export interface AnyProposalKind {
+  readonly fileName: string;
+  readonly command: ProposalCommand;
+  isOf(file: ProposalFields): boolean;
+  propose(ledger: MeshLedger, options: object, read: (path: string) => Promise<string>): Promise<ProposalPlace>;
+  format(proposal: ProposalPlace): string;
+  parse(text: string): ProposalPlace;
+  proposed(proposal: ProposalPlace): Proposed;
+  submit(
+    ledger: MeshLedger,
+    validators: Validators,
+    sender: TransactionSender,
+    proposal: ProposalPlace,
+  ): Promise<Submitted>;
+  changes(proposal: ProposalPlace, mesh: MeshFile): Promise<readonly string[]>;
+}
+
+/** Result of a submitted proposal. */
+export interface Submitted {
+  readonly receipt: Receipt;
+  /** In addition to the transaction, such as the number of a grant. */
+  readonly outcome: Readonly<Record<string, bigint>>;
+}
+
+export class ProposalKind<
+  Name extends ContractStatement,
+  Fields extends object,
+  Options extends object,
+> implements AnyProposalKind {
+  readonly #definition: ProposalDefinition<Name, Fields, Options>;
+  readonly #contractName: AcceptingContract<Name>;
+
+  constructor(definition: ProposalDefinition<Name, Fields, Options>) {
+    this.#definition = definition;
+    this.#contractName = acceptingContract(definition.statements[0]);
+  }
+
+  /** Default file name of a proposal. */
+  get fileName(): string {
+    return `${this.#definition.name}.json`;
+  }
+
+  get command(): ProposalCommand {
+    return this.#definition.command;
+  }
+
+  /** Creates a proposal for a mesh. @param read returns the text of a file named by an option */
+  async propose(
+    ledger: MeshLedger,
+    options: Options,
+    read: (path: string) => Promise<string>,
+  ): Promise<Proposal<Name, Fields>> {
+    const { mesh } = ledger;
+    const place = { meshId: hexlify(mesh.meshId), chainId: mesh.chainId };
+    const accepting = { [this.#contractName]: getAddress(acceptingAddress(ledger, this.#contractName)) };
+    const fields = await this.#definition.propose(ledger, options, read);
+    return { ...place, ...accepting, ...fields } as Proposal<Name, Fields>;
+  }
+
+  format(proposal: Proposal<Name, Fields>): string {
+    const { chainId, ...fields } = proposal;
+    const shown = Object.entries({ ...fields, ...this.#definition.write?.(proposal) }).map(([name, value]) => [
+      name,
+      typeof value === "bigint" ? Number(value) : value,
+    ]);
+    const kind = this.#kinds()[this.#versionOf(proposal) - 1];
+    return `${JSON.stringify({ kind, ...Object.fromEntries(shown), chainId: chainId.toString() }, undefined, 2)}\n`;
+  }
+
+  /** Returns whether a file is of this kind. */
+  isOf(file: ProposalFields): boolean {
+    return this.#kinds().some((kind) => kind === file.kind);
+  }
+
+  /** @throws SwarmkeepError `bad-statement`, naming the field */
+  parse(text: string): Proposal<Name, Fields> {
+    const file = new ProposalFields(text);
+    if (!this.isOf(file)) throw badStatement("kind", file.kind);
+    const version = this.#kinds().findIndex((kind) => kind === file.kind) + 1;
+    const accepting = { [this.#contractName]: file.address(this.#contractName) };
+    return { ...file.place(), ...accepting, ...this.#definition.read(file, version) } as Proposal<Name, Fields>;
+  }
+
+  proposed(proposal: Proposal<Name, Fields>): Proposed {
+    const { statements, values, describe } = this.#definition;
+    const name = statements[this.#versionOf(proposal) - 1] as Name;
+    const given: Readonly<Record<string, unknown>> = { ...proposal, ...values?.(proposal) };
+    const labels = STATEMENTS[name].split(",").map((field) => field.split(" ")[1] as string);
+    const signed = labels.map((label) => [
+      label,
+      typeof given[label] === "string" ? getBytes(given[label]) : given[label],
+    ]);
+    return {
+      meshId: proposal.meshId,
+      chainId: proposal.chainId,
+      contract: (proposal as Readonly<Record<string, unknown>>)[this.#contractName] as string,
+      request: { name, values: Object.fromEntries(signed) as StatementRequest["values"] },
+      description: describe(proposal).join("\n"),
+    };
+  }
+
+  /** Returns the EIP-712 digest that the swarm signs. */
+  digest(proposal: Proposal<Name, Fields>): Uint8Array {
+    return proposedDigest(this.proposed(proposal));
+  }
+
+  /**
+   * Collects the swarm's signature over a proposal and submits both.
+   * @throws SwarmkeepError `wrong-mesh`, `too-few-parts`, `proposal-outdated`, `mesh-moving` and those of the ledger
+   */
+  async submit(
+    ledger: MeshLedger,
+    validators: Validators,
+    sender: TransactionSender,
+    proposal: Proposal<Name, Fields>,
+  ): Promise<Submitted> {
+    const { call, expectCurrent, outcome, whileMoving = false } = this.#definition;
+    await expectCurrent?.(ledger, proposal);
+    if (!whileMoving) expectSettled(ledger);
+    const { method, values, action } = call(proposal);
+    const signature = signatureStruct(await this.#signature(ledger, validators, this.proposed(proposal)));
+    const data = INTERFACES[this.#contractName].encodeFunctionData(method, [...values, signature]);
+    const receipt = await sender.send({ to: acceptingAddress(ledger, this.#contractName), data, action });
+    return { receipt, outcome: (await outcome?.(ledger, proposal, receipt)) ?? {} };
+  }
+
+  /** Returns the changes by a proposal, read from the mesh's chain, for an operator who has to approve it. */
+  async changes(proposal: Proposal<Name, Fields>, mesh: MeshFile): Promise<readonly string[]> {
+    return (await this.#definition.changes?.(proposal, mesh)) ?? [];
+  }
+
+  /** Collects the swarm's signature over a proposal for this mesh, 96 bytes. */
+  async #signature(ledger: MeshLedger, validators: Validators, proposed: Proposed): Promise<Uint8Array> {
+    const { meshId, chainId, contract, request } = proposed;
+    const { mesh } = ledger;
+    const contractName = this.#contractName;
+    if (
+      meshId !== hexlify(mesh.meshId) ||
+      chainId !== mesh.chainId ||
+      contract !== getAddress(acceptingAddress(ledger, contractName))
+    ) {
+      throw new SwarmkeepError(
+        `the proposal is for mesh ${meshId} on chain ${chainId} with ${contractName} at ${contract}, not for this mesh`,
+        {
+          kind: "usage",
+          code: "wrong-mesh",
+          advice: "Use the operator's folder of the proposal's mesh.",
+          details: { meshId, chainId, contract },
+        },
+      );
+    }
+    const body = encodeStatementRequest(request);
+    return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) =>
+      decodePartialAnswer((await client.request({ method: "POST", path: PATH.statement, body, signal })).body),
+    );
+  }
+
+  /** Values of the file's field `kind`, by version from 1 on. */
+  #kinds(): readonly string[] {
+    const { name, statements } = this.#definition;
+    return statements.map((_, i) => `swarmkeep-${name}/${i + 1}`);
+  }
+
+  #versionOf(proposal: Fields): number {
+    return this.#definition.version?.(proposal) ?? 1;
+  }
+}
+
+/** Option of most kinds: validity of the statement on the ledger. */
+export const EXPIRES_IN = ["--expires-in <time>", "period in which the ledger accepts it", "7d"] as const;
+
+/** Seconds since 1970. @throws SwarmkeepError `bad-duration` */
+export function expiryOf({ expiresIn }: { readonly expiresIn: string }): bigint {
+  return BigInt(Math.floor(Date.now() / 1000) + parseDuration(expiresIn, "--expires-in"));
+}
+
+/** @param options required options for creating a proposal */
+export function optionMissing(command: string, options: string): SwarmkeepError {
+  return new SwarmkeepError(`swarmkeep mesh ${command} requires ${options}, or --statement`, {
+    kind: "usage",
+    code: "option-missing",
+    advice: `See \`swarmkeep mesh ${command} --help\`.`,
+  });
+}
+
+/** Error for a proposal that was made for an earlier state of the ledger. */
+export function outdated(why: string): SwarmkeepError {
+  return new SwarmkeepError(`the ledger no longer accepts this proposal: ${why}`, {
+    kind: "refused",
+    code: "proposal-outdated",
+    advice: "Create a new proposal, and have the operators approve it.",
+  });
+}

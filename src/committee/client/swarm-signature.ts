@@ -1,0 +1,194 @@
+/**
+ * Collects a swarm signature from outside the committee: requests parts from the validators and combines them. The
+ * members and the keys for verification come from the trust bundle, signed by the root and the swarm; the first contact
+ * uses endpoints from the ledger.
+ */
+import { ZeroAddress } from "ethers";
+
+import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import type { CommitteeMember } from "../../ca/core/committee-list.js";
+import { CryptoError } from "../../base/crypto/errors.js";
+import { type SharedBlsKey, assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
+import { type Client, createClient } from "../../base/net/client.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { MemberServers } from "./member-servers.js";
+import { RemoteError } from "../../base/net/error-body.js";
+import { PATH, type PartialAnswer } from "../core/api.js";
+import { GatherError, gather } from "../core/gather.js";
+import { blstBls } from "../../base/runtime/blst.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { retry } from "../../base/runtime/retry.js";
+import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
+import type { MeshLedger } from "./ledger.js";
+
+const MAXIMUM_BUNDLE_BYTES = 100_000;
+
+/** Access to the committee in office for clients outside it. */
+export interface Validators {
+  readonly trust: MeshTrust;
+  readonly quorum: Quorum;
+  readonly members: readonly CommitteeMember[];
+  client(member: CommitteeMember): Client;
+  close(): void;
+}
+
+/** A member of the committee with its endpoint from the ledger. */
+export interface Contact {
+  readonly account: string;
+  readonly endpoint: string;
+  /** 32 bytes. */
+  readonly tlsPin: Uint8Array;
+}
+
+/** An empty seat of the committee has no account. */
+const isTaken = (account: string): boolean => account !== ZeroAddress;
+
+/** Returns the committee on the ledger; empty before the first. */
+export async function contactsOf({ contracts }: MeshLedger): Promise<Contact[]> {
+  const accounts = (await contracts.groupKeys.generation()) === 0n ? [] : await contracts.groupKeys.committee();
+  return Promise.all(
+    accounts.filter(isTaken).map(async (account) => {
+      const { tlsPin, endpoint } = await contracts.registry.validator(account);
+      return { account, endpoint, tlsPin: new Uint8Array(Buffer.from(tlsPin.slice(2), "hex")) };
+    }),
+  );
+}
+
+/**
+ * Fetches the trust bundle from the first validator that has a valid one with a committee. @throws SwarmkeepError
+ * `no-committee`
+ */
+export async function openValidators(ledger: MeshLedger): Promise<Validators> {
+  const problems = new Set<string>();
+  for (const contact of await contactsOf(ledger)) {
+    try {
+      const bundle = await fetchBundle(contact);
+      const { rootFingerprint, meshId } = ledger.mesh;
+      const pins = { rootFingerprint, meshId, now: Math.floor(Date.now() / 1000) };
+      const trust = verifyBundle(bundle, pins, { bls: blstBls, device: nativeSignatures });
+      if (trust.committee !== undefined) return validatorsOf(trust, trust.committee.members);
+      problems.add("the committee has not signed its list yet");
+    } catch (error) {
+      problems.add(error instanceof Error ? error.message : String(error));
+    }
+  }
+  const why = problems.size === 0 ? "the ledger has no committee in office" : [...problems].join("; ");
+  throw new SwarmkeepError(`no validator has a trust bundle with a committee: ${why}`, {
+    kind: "network",
+    code: "no-committee",
+    advice: "Start the validators, wait for their key ceremony, and run `swarmkeep mesh certify`.",
+  });
+}
+
+async function fetchBundle({ endpoint, tlsPin }: Contact): Promise<Uint8Array> {
+  const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: tlsPin } });
+  try {
+    const { body } = await client.request({
+      method: "GET",
+      path: PATH.bundle,
+      maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES,
+      timeoutMilliseconds: 5_000,
+    });
+    return body;
+  } finally {
+    client.close();
+  }
+}
+
+function validatorsOf(trust: MeshTrust, members: readonly CommitteeMember[]): Validators {
+  const clients = new Map<number, Client>();
+  const servers = new MemberServers({
+    trust: () => trust,
+    nowSeconds: () => Math.floor(Date.now() / 1000),
+    signatures: nativeSignatures,
+    bareAfterEnd: false,
+  });
+  return {
+    trust,
+    quorum: quorumOf(members.length),
+    members,
+    client(member) {
+      const known = clients.get(member.seat);
+      if (known !== undefined) return known;
+      const endpoint = parseEndpoint(member.endpoint);
+      const client = createClient({
+        endpoint,
+        trust: { kind: "pin", pin: member.tlsPin, judge: servers.judgeOf(member.account) },
+        timeoutMilliseconds: 20_000,
+      });
+      clients.set(member.seat, client);
+      return client;
+    },
+    close() {
+      for (const client of clients.values()) client.close();
+    },
+  };
+}
+
+/**
+ * Requests parts until there are enough. `ask` sends the request that makes a member sign exactly `digest`.
+ * @returns the verified swarm signature, 96 bytes
+ * @throws SwarmkeepError `too-few-parts`, with the error of each member
+ */
+export async function gatherSwarmSignature(
+  validators: Validators,
+  digest: Uint8Array,
+  ask: (client: Client, signal: AbortSignal) => Promise<PartialAnswer>,
+): Promise<Uint8Array> {
+  const { trust, quorum, members } = validators;
+  const key: SharedBlsKey = {
+    groupKey: trust.keys.bls,
+    t: quorum.t,
+    verificationKeys: new Map(members.map(({ seat, blsKey }) => [seat, blsKey])),
+  };
+  const askChecked = async (member: CommitteeMember, signal: AbortSignal): Promise<PartialAnswer> => {
+    const answer = await ask(validators.client(member), signal);
+    const partial = { seat: answer.seat, signature: answer.partial };
+    if (answer.seat === member.seat && verifyPartial(blstBls, key, digest, partial)) return answer;
+    throw new SwarmkeepError(`the signature part of seat ${member.seat} is invalid`, {
+      kind: "refused",
+      code: "bad-part",
+      advice: "Inform the operator of that validator, which its evidence identifies.",
+      details: { seat: member.seat },
+    });
+  };
+  try {
+    const reachable = members.filter(({ endpoint }) => endpoint !== "");
+    const { parts } = await gather({ members: reachable, needed: quorum.t, ask: askChecked });
+    const partials = parts.map(({ part }) => ({ seat: part.seat, signature: part.partial }));
+    return assembleSignature(blstBls, key, digest, partials).signature;
+  } catch (error) {
+    if (error instanceof GatherError) throw tooFewParts(error);
+    if (error instanceof CryptoError) throw tooFewParts(error);
+    throw error;
+  }
+}
+
+function tooFewParts(error: GatherError<unknown> | CryptoError): SwarmkeepError {
+  const remote =
+    error instanceof GatherError
+      ? error.failures.map(({ error: reason }) => reason).find((reason) => reason instanceof RemoteError)
+      : undefined;
+  return new SwarmkeepError(`the swarm did not sign: ${error.message}`, {
+    kind: remote?.kind ?? "network",
+    code: remote?.code ?? "too-few-parts",
+    advice: remote?.advice ?? "Check that enough validators are running and reachable, and try again.",
+    cause: error,
+  });
+}
+
+/** Ten minutes at the slowest rate limit of a validator, one request in 5 s. */
+const PATIENT_ATTEMPTS = 120;
+
+/**
+ * Repeats a request after the time that the validator asks for: long lists need more requests than its limit permits at
+ * once.
+ */
+export function askPatiently<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof RemoteError && error.status === 429 && error.retryAfter !== undefined
+      ? 1_000 * error.retryAfter
+      : undefined;
+  return retry(ask, { attempts: PATIENT_ATTEMPTS, delayAfter, signal });
+}

@@ -1,0 +1,107 @@
+/**
+ * Read access of a validator or holder to a mesh on the ledger: the endpoints of the mesh file, the current contracts,
+ * and finality.
+ */
+import { hexlify } from "ethers";
+
+import { expectAnchor } from "../../../base/ledger/anchor-check.js";
+import { type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
+import { Endpoint } from "../../../base/ledger/endpoint.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { MeshHistory } from "../../../base/ledger/mesh-history.js";
+import { expectFitNodes } from "../../../base/ledger/node-check.js";
+import { whenReachable } from "../../../base/ledger/patience.js";
+import { placesOf } from "../../../base/ledger/places.js";
+import { provenPlaces } from "../../../base/ledger/proven-places.js";
+import { LedgerSource } from "../../../base/ledger/source.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import type { MeshFile } from "../../../base/runtime/mesh-file.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { HistoryMark } from "./history-mark.js";
+
+/** @throws SwarmkeepError `too-few-endpoints` */
+export function openEndpoints(mesh: MeshFile): readonly [Endpoint, ...Endpoint[]] {
+  // Most nodes offer subscriptions at the same address; others are polled for new blocks.
+  const [first, ...others] = mesh.rpc.map(
+    (url) => new Endpoint({ url, webSocketUrl: url.replace(/^http/, "ws"), chainId: mesh.chainId }),
+  );
+  if (first !== undefined) return [first, ...others];
+  throw new SwarmkeepError("the mesh file contains no RPC endpoint", {
+    kind: "usage",
+    code: "too-few-endpoints",
+    advice: "Add the address of a node to `rpc`.",
+  });
+}
+
+/** The ledger of a mesh, and its history over all places. */
+export interface MeshSource {
+  readonly source: LedgerSource;
+  readonly history: MeshHistory;
+}
+
+/** @throws LedgerError `endpoints-disagree`, `too-few-endpoints`, `no-mesh`, `unfit-node`; SwarmkeepError `wrong-mesh` */
+export async function openMeshSource(mesh: MeshFile, endpoints: readonly Endpoint[]): Promise<MeshSource> {
+  await Promise.all(endpoints.map((endpoint) => expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock)));
+  const { first, finalityBlocks } = await agreedMesh(endpoints, mesh.anchor, mesh.meshId);
+  await expectFitNodes(endpoints, finalityBlocks);
+  const source = new LedgerSource({ endpoints, ownNode: mesh.ownNode, finalityBlocks });
+  const name = { meshId: hexlify(mesh.meshId), chainId: mesh.chainId };
+  const places = await provenPlaces([{ addresses: first, move: undefined }], name, source, await source.finalised());
+  return { source, history: new MeshHistory({ source, places, mesh }) };
+}
+
+/**
+ * Opens the mesh once an endpoint answers, and checks that its chain is the one that this data folder has followed.
+ * @throws the errors of `openMeshSource` and `HistoryMark.check`; the signal's reason
+ */
+export function openFollowedMesh(
+  mesh: MeshFile,
+  endpoints: readonly Endpoint[],
+  mark: HistoryMark,
+  { signal, log, onWait }: { readonly signal: AbortSignal; readonly log: Logger; readonly onWait?: () => void },
+): Promise<MeshSource> {
+  const open = async (): Promise<MeshSource> => {
+    const opened = await openMeshSource(mesh, endpoints);
+    await mark.check(opened.source);
+    return opened;
+  };
+  const waiting = (error: unknown): void => {
+    log.warn({ error }, "waiting for the ledger");
+    onWait?.();
+  };
+  return whenReachable(open, { signal, onWait: waiting });
+}
+
+/** Returns the first contracts of the mesh and its finality rule, on which all endpoints have to agree. */
+async function agreedMesh(
+  endpoints: readonly Endpoint[],
+  anchor: string,
+  meshId: Uint8Array,
+): Promise<{ readonly first: MeshAddresses; readonly finalityBlocks: number }> {
+  const answers = await Promise.all(
+    endpoints.map(async ({ provider }) => {
+      const places = await placesOf(anchor, provider);
+      const contract = contractsAt(places.current.addresses, provider).anchor;
+      const found = await contract.meshId();
+      if (found !== hexlify(meshId)) {
+        const expected = hexlify(meshId);
+        throw new SwarmkeepError(`the trust anchor at ${anchor} belongs to mesh ${found}, not to ${expected}`, {
+          kind: "usage",
+          code: "wrong-mesh",
+          advice: "Use the mesh file of this ledger.",
+          details: { anchor, found, expected },
+        });
+      }
+      const { finalityBlocks } = await contract.parameters();
+      return { first: places.first.addresses, finalityBlocks: Number(finalityBlocks) };
+    }),
+  );
+  const [answer, ...others] = answers;
+  if (answer === undefined || others.some((other) => JSON.stringify(other) !== JSON.stringify(answer))) {
+    throw new LedgerError(
+      "endpoints-disagree",
+      `the ledger endpoints return different contracts for the anchor ${anchor}`,
+    );
+  }
+  return answer;
+}

@@ -1,0 +1,292 @@
+/**
+ * Measures the candidates once an epoch (docs/protocol.md, section 15): in office, this member probes them and reports
+ * the results to the ledger in a round of commitments and reports. Members send the transactions that any account may
+ * send in turns, during and after the epoch. A report is on disk before its commitment is sent, and revealed also after
+ * a restart. Rotations do not wait for measurements: a failed round changes nothing.
+ */
+import { randomBytes, randomInt } from "node:crypto";
+
+import { getBytes } from "ethers";
+
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { INTERFACES } from "../../../base/ledger/contracts.js";
+import type { Round } from "../../../base/ledger/measurement-projection.js";
+import type { Office } from "../../../base/ledger/projection.js";
+import type { LedgerSource } from "../../../base/ledger/source.js";
+import {
+  type OwnPart,
+  type Report,
+  type RoundStep,
+  type Sample,
+  commitmentOf,
+  commitTime,
+  decodeReport,
+  dueStep,
+  encodeReport,
+  probesLeft,
+  ranksOf,
+  sampleOf,
+} from "../../core/measurement-round.js";
+import type { Participation } from "../../core/participation.js";
+import { qualitiesOf } from "../../core/quality.js";
+import { type Clock, seconds } from "../../../base/runtime/clock.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { packClasses } from "../../../base/statements/classes.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { IsAttested } from "../../../attestation/ledger/attested-validators.js";
+import { countCeremony } from "./duties.js";
+import type { MeshContext } from "../mesh-context.js";
+import type { InOfficeParts } from "../office/office.js";
+import type { MemberChannel } from "../network/peers.js";
+import { type ProbeMetrics, Probing } from "./probing.js";
+import type { RepeatedSender } from "../chain/repeated-sender.js";
+import { roundFacts } from "./round-facts.js";
+import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
+import { Turns, turnOf } from "../chain/turns.js";
+
+const PURPOSE = "measurement report";
+
+export interface MeasuringOptions {
+  readonly context: MeshContext;
+  readonly signingStatus: SigningStatus;
+  readonly source: LedgerSource;
+  readonly calls: RepeatedSender;
+  readonly sealer: Sealer;
+  /** File of this member's report. */
+  readonly path: string;
+  readonly channel: MemberChannel;
+  /** Parts that run while this member is in office. */
+  readonly office: () => Pick<InOfficeParts, "participation"> | undefined;
+  /** Candidates that are not attested get the lowest classes. */
+  readonly isAttested: IsAttested;
+  /** Seconds between the turns of members. */
+  readonly turnSeconds: number;
+  readonly metrics: ProbeMetrics;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** An epoch in which this member is in office. */
+interface Term {
+  readonly office: Office;
+  readonly seat: number;
+  readonly commitAt: number;
+  readonly probing: Probing;
+  readonly participation: Participation;
+  report: Report | undefined;
+}
+
+export class MeasuringRunner {
+  readonly #options: MeasuringOptions;
+  readonly #turns: Turns;
+  #office: Office | undefined;
+  #term: Term | undefined;
+  /** The last epoch whose round is complete. */
+  #over = 0n;
+
+  constructor(options: MeasuringOptions) {
+    this.#options = options;
+    this.#turns = new Turns(options.turnSeconds);
+  }
+
+  /** Executes the steps that a new finalised block makes due. Probes and transactions continue in the background. */
+  async advance(finalised: FinalisedBlock): Promise<void> {
+    const { projection } = this.#options.signingStatus;
+    const { office, genesis } = projection;
+    if (office === undefined || genesis === undefined) return;
+    if (genesis.parameters.epochSeconds === 0n || genesis.parameters.probesPerEpoch === 0n) return;
+    if (this.#office !== office) await this.#follow(office);
+    // The final block may be minutes old, but deadlines are absolute.
+    const now = Math.max(finalised.timestamp, seconds(this.#options.clock) - CLOCK_SKEW_SECONDS);
+    await this.#doOwn(office, now, finalised);
+    this.#doShared(office, now, finalised);
+  }
+
+  close(): void {
+    this.#term?.probing.close();
+    this.#term = undefined;
+  }
+
+  /** Begins this member's term when another committee takes office, if it is in it. */
+  async #follow(office: Office): Promise<void> {
+    const { signingStatus, source, office: parts } = this.#options;
+    const { committee, signer, projection } = signingStatus;
+    const { parameters } = projection.genesis ?? {};
+    if (committee?.epoch !== Number(office.epoch) || parameters === undefined) return;
+    this.close();
+    const participation = parts()?.participation;
+    if (signer !== undefined && participation !== undefined) {
+      const { timestamp: since } = await source.block(projection.takeoverOf(office)?.blockNumber ?? 0);
+      const { from, spread } = commitTime(since, Number(parameters.epochSeconds), Number(parameters.phaseSeconds));
+      const probing = this.#probing(office, participation, committee.accounts);
+      const report = await this.#storedReport(Number(office.epoch));
+      const commitAt = from + randomInt(spread + 1);
+      this.#term = { office, seat: signer.seat, commitAt, probing, participation, report };
+      countCeremony(participation, projection, office);
+      if (report === undefined) {
+        const now = this.#options.clock.now() / 1000;
+        probing.start(probesLeft(Number(parameters.probesPerEpoch), since, from, now), 1000 * from);
+      }
+    }
+    this.#office = office;
+  }
+
+  #probing(office: Office, participation: Participation, accounts: ReadonlyMap<number, string>): Probing {
+    const { context, signingStatus, calls, channel, metrics, clock, log } = this.#options;
+    const seats = new Map([...accounts].map(([seat, account]) => [account.toLowerCase(), seat]));
+    return new Probing({
+      context,
+      projection: signingStatus.projection,
+      epoch: Number(office.epoch),
+      account: calls.address,
+      sample: () => this.#sample(office),
+      channel,
+      metrics,
+      clock,
+      log,
+      onProbed: (account, isAnswered) => {
+        const seat = seats.get(account.toLowerCase());
+        if (seat !== undefined) participation.count("probe", seat, isAnswered);
+      },
+    });
+  }
+
+  /** Returns the sample of the epoch's round, or the one that it would have if it began now. */
+  #sample(office: Office): Sample {
+    const { projection } = this.#options.signingStatus;
+    const round = projection.measurement.rounds.get(office.epoch);
+    if (round !== undefined) return { first: round.first, sampled: round.sampled };
+    return sampleOf(projection.members().length, getBytes(office.verificationRoot), office.epoch);
+  }
+
+  /**
+   * Returns the stored report. One of another epoch is obsolete. If the file cannot be opened, the report is lost and
+   * this member counts as unavailable.
+   */
+  async #storedReport(epoch: number): Promise<Report | undefined> {
+    const { sealer, path, log } = this.#options;
+    try {
+      const stored = await sealer.readIfPresent(path, PURPOSE);
+      const report = stored === undefined ? undefined : decodeReport(stored);
+      return report?.epoch === epoch ? report : undefined;
+    } catch (error) {
+      if (!(error instanceof Refusal) && !(error instanceof SwarmkeepError && error.code === "sealed-file-damaged")) {
+        throw error;
+      }
+      log.warn({ error }, "the report of measurements is lost; the next one replaces it");
+      return undefined;
+    }
+  }
+
+  async #doOwn(office: Office, now: number, finalised: FinalisedBlock): Promise<void> {
+    const term = this.#term;
+    if (term?.office !== office || office.epoch <= this.#over) return;
+    const own = { seat: term.seat, commitAt: term.commitAt, sample: term.report?.sample };
+    const step = this.#due(office, now, own);
+    if (step === "commit") {
+      term.report ??= await this.#makeReport(term);
+      if (term.report !== undefined) this.#commit(term.report, finalised);
+    } else if (step === "reveal" && term.report !== undefined) this.#reveal(term.report, finalised);
+  }
+
+  /**
+   * Sends the due transactions, open to any account, of this epoch's round, or of the previous one if it is incomplete.
+   */
+  #doShared(office: Office, now: number, finalised: FinalisedBlock): void {
+    const { signingStatus, calls } = this.#options;
+    const { projection } = signingStatus;
+    const { rounds } = projection.measurement;
+    for (const epoch of [office.epoch - 1n, office.epoch]) {
+      const round = rounds.get(epoch);
+      if (round === undefined || epoch <= this.#over) continue;
+      // A round that was not settled ends when the next one begins.
+      if (round.result === undefined && epoch !== office.epoch && rounds.has(office.epoch)) continue;
+      const of = projection.offices().findLast((one) => one.epoch === epoch) ?? office;
+      const step = this.#due(of, now, undefined);
+      if (step === undefined && round.result !== undefined) this.#end(round);
+      if (step !== "settle" && step !== "credit" && step !== "allot") continue;
+      const turn = turnOf(projection, office, calls.address);
+      if (turn === undefined || !this.#turns.hasCome(`${epoch} ${step}`, turn, finalised.timestamp)) return;
+      const { contract, action } = SHARED[step];
+      this.#send(epoch, contract, step, action, [epoch, [...of.committee]], finalised);
+      return;
+    }
+    this.#turns.rest();
+  }
+
+  #end({ epoch, reports, result }: Round): void {
+    this.#over = epoch;
+    const facts = { epoch: epoch.toString(), reports: reports.size, isMeasured: result?.isMeasured };
+    this.#options.log.info(facts, "the round of measurements is over");
+  }
+
+  #due(office: Office, now: number, own: OwnPart | undefined): RoundStep | undefined {
+    const { projection } = this.#options.signingStatus;
+    const round = projection.measurement.rounds.get(office.epoch);
+    const view = round === undefined ? undefined : roundFacts(round, office, projection);
+    return dueStep({ round: view, seats: office.committee.length, now, own });
+  }
+
+  /**
+   * Returns undefined if no candidate of the sample was probed yet, because this member was late, the round began
+   * early, or new candidates changed the sample: then it probes once before it commits.
+   */
+  async #makeReport({ office, seat, probing, participation }: Term): Promise<Report | undefined> {
+    const { signingStatus, isAttested, sealer, path, log } = this.#options;
+    const sample = this.#sample(office);
+    if (!probing.hasProbed(sample)) {
+      probing.hurry(sample);
+      return undefined;
+    }
+    const qualities = qualitiesOf(probing.measures);
+    const members = signingStatus.projection.members();
+    const report: Report = {
+      epoch: Number(office.epoch),
+      sample,
+      // Reports on oneself do not count: this member's own class stays 0.
+      qualities: ranksOf(sample).map((rank) =>
+        isAttested(members[rank]?.account ?? "") ? (qualities.get(rank) ?? 0) : 0,
+      ),
+      participation: office.committee.map((one, i) =>
+        i + 1 === seat || !isAttested(one) ? 0 : participation.classOf(i + 1),
+      ),
+      salt: Uint8Array.from(randomBytes(32)),
+    };
+    await sealer.write(path, PURPOSE, encodeReport(report));
+    log.info({ epoch: report.epoch, candidates: qualities.size }, "measurements are ready to be reported");
+    return report;
+  }
+
+  #commit(report: Report, finalised: FinalisedBlock): void {
+    const commitment = commitmentOf(report, getBytes(this.#options.calls.address));
+    const action = "commit to a report of measurements";
+    this.#send(BigInt(report.epoch), "measurement", "commitReport", action, [report.epoch, commitment], finalised);
+  }
+
+  #reveal({ epoch, qualities, participation, salt }: Report, finalised: FinalisedBlock): void {
+    const action = "report measurements";
+    const values = [epoch, packClasses(qualities), packClasses(participation), salt];
+    this.#send(BigInt(epoch), "measurement", "revealReport", action, values, finalised);
+  }
+
+  #send(
+    epoch: bigint,
+    contract: "measurement" | "reputation" | "rewards",
+    name: string,
+    action: string,
+    values: readonly unknown[],
+    finalised: FinalisedBlock,
+  ): void {
+    const { calls, context } = this.#options;
+    const data = INTERFACES[contract].encodeFunctionData(name, values as unknown[]);
+    calls.send({ to: context.addresses[contract], data, action, name: `${epoch} ${name}` }, finalised);
+  }
+}
+
+const SHARED = {
+  settle: { contract: "measurement", action: "settle the round of measurements" },
+  credit: { contract: "reputation", action: "credit the members in office" },
+  allot: { contract: "rewards", action: "pay the members in office" },
+} as const;

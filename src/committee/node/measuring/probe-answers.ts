@@ -1,0 +1,132 @@
+/**
+ * Answers probes (docs/protocol.md, section 15.1) as a candidate, in office or not. Only members in office may probe,
+ * within the number in the mesh's parameters; other requests are refused before anything is computed.
+ */
+import { getBytes } from "ethers";
+
+import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
+import { decodeProbe, encodeEcho, encodeProbeAnswer, signSteps } from "../../core/probe.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { type Caller, expectValidator } from "../network/caller.js";
+import type { MeshContext } from "../mesh-context.js";
+import { probeWork } from "./probe-work.js";
+import type { SigningStatus } from "../signing-status.js";
+
+/** Factor for members that restart and start again. */
+const STARTS = 2;
+/** Echoes of one probe: to open the connection, and to measure a round trip. */
+const ECHOES = 2;
+
+export interface ProbedOptions {
+  readonly context: MeshContext;
+  readonly signingStatus: Pick<SigningStatus, "committee" | "projection">;
+  readonly identity: TlsIdentity;
+  readonly account: string;
+}
+
+interface Asked {
+  echoes: number;
+  works: number;
+  isAtWork: boolean;
+}
+
+export class Probed {
+  readonly #options: ProbedOptions;
+  readonly #account: Uint8Array;
+  /** By the requesting account, in `#epoch`. */
+  readonly #asked = new Map<string, Asked>();
+  #epoch = 0;
+
+  constructor(options: ProbedOptions) {
+    this.#options = options;
+    this.#account = getBytes(options.account);
+  }
+
+  /** @throws Refusal; SwarmkeepError `not-a-validator`, `not-a-member`, `wrong-epoch`, `too-many-probes` */
+  echo(body: Uint8Array, caller: Caller): Uint8Array {
+    const { epoch, challenge } = decodeProbe(body);
+    const asked = this.#expectAsker(epoch, caller);
+    asked.echoes = this.#expectBelow(asked.echoes, ECHOES);
+    return encodeEcho(challenge);
+  }
+
+  /**
+   * Computes the work of a probe.
+   * @param channel binding of the connection, 32 bytes
+   * @throws the errors of `echo`, and SwarmkeepError `probe-under-way`
+   */
+  async work(body: Uint8Array, caller: Caller, channel: Uint8Array): Promise<Uint8Array> {
+    const { epoch, challenge } = decodeProbe(body);
+    const asked = this.#expectAsker(epoch, caller);
+    if (asked.isAtWork) {
+      throw new SwarmkeepError("the work of this member's last probe is not complete", {
+        kind: "refused",
+        code: "probe-under-way",
+        advice: "Wait for its response.",
+      });
+    }
+    asked.works = this.#expectBelow(asked.works, 1);
+    asked.isAtWork = true;
+    try {
+      const { context, identity } = this.#options;
+      const subject = { account: this.#account, challenge, channel };
+      const work = await probeWork(subject);
+      const signatures = signSteps(context.separators.anchor, subject, work, (message) =>
+        signWithTlsKey(identity, message),
+      );
+      return encodeProbeAnswer({ work, signatures });
+    } finally {
+      asked.isAtWork = false;
+    }
+  }
+
+  #expectAsker(epoch: number, caller: Caller): Asked {
+    const { account } = expectValidator(caller);
+    const { committee } = this.#options.signingStatus;
+    const isMember = [...(committee?.accounts.values() ?? [])].some((one) => isSame(one, account));
+    if (committee === undefined || !isMember) {
+      throw new SwarmkeepError(`${account} requested a probe but is not in office`, {
+        kind: "refused",
+        code: "not-a-member",
+        advice: "Only members of the committee in office may probe.",
+        details: { account },
+      });
+    }
+    if (epoch !== committee.epoch) {
+      throw new SwarmkeepError(
+        `the probe is for epoch ${epoch}, but the committee in office is that of epoch ${committee.epoch}`,
+        {
+          kind: "refused",
+          code: "wrong-epoch",
+          advice: "Try again when both have read the same blocks.",
+          details: { epoch, expected: committee.epoch },
+        },
+      );
+    }
+    if (this.#epoch !== epoch) {
+      this.#epoch = epoch;
+      this.#asked.clear();
+    }
+    const key = account.toLowerCase();
+    const asked = this.#asked.get(key) ?? { echoes: 0, works: 0, isAtWork: false };
+    this.#asked.set(key, asked);
+    return asked;
+  }
+
+  /** @returns the count including this probe */
+  #expectBelow(count: number, each: number): number {
+    const limit =
+      STARTS * each * Number(this.#options.signingStatus.projection.genesis?.parameters.probesPerEpoch ?? 0n);
+    if (count < limit) return count + 1;
+    throw new SwarmkeepError(`this member has probed ${count} times in epoch ${this.#epoch}, which is the limit`, {
+      kind: "refused",
+      code: "too-many-probes",
+      advice: "Wait for the next epoch.",
+      details: { count, limit },
+    });
+  }
+}
+
+function isSame(one: string, other: string): boolean {
+  return one.toLowerCase() === other.toLowerCase();
+}

@@ -1,0 +1,54 @@
+/**
+ * Domains of all signatures in one mesh: its id, its chain, and a domain for each contract. Statements that devices and
+ * members verify keep the domains of the mesh's first contracts; a statement that only one contract accepts has that
+ * contract's domain (docs/protocol.md, section 3.9).
+ */
+import { ZeroAddress, getBytes } from "ethers";
+
+import {
+  type AcceptingName,
+  CONTRACT_NAMES,
+  type ContractName,
+  type MeshAddresses,
+} from "../../base/ledger/contracts.js";
+import { Places } from "../../base/ledger/places.js";
+import { domainSeparator } from "../../base/statements/eip712.js";
+
+export interface MeshContext {
+  /** 32 bytes. */
+  readonly meshId: Uint8Array;
+  readonly chainId: bigint;
+  readonly places: Places;
+  /** Current contracts of the mesh, to which calls are sent. */
+  readonly addresses: MeshAddresses;
+  /** EIP-712 domain separators of the mesh; that of the anchor is also the external_aad of COSE objects. */
+  readonly separators: Readonly<Record<ContractName, Uint8Array>>;
+  /** Returns the domain separator of a current contract, for statements that only it accepts. */
+  placeSeparator(contract: AcceptingName): Uint8Array;
+}
+
+/**
+ * @param addresses of the first place; `places` if the mesh has moved or may move
+ * @param attestations the log of attestation records; without one, no contract accepts its statements
+ */
+export function meshContext(
+  meshId: Uint8Array,
+  chainId: bigint,
+  addresses: MeshAddresses,
+  places = Places.of(addresses),
+  attestations: string = ZeroAddress,
+): MeshContext {
+  const separator = (address: string): Uint8Array =>
+    domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+  const names = CONTRACT_NAMES.map((name) => [name, separator(addresses[name])]);
+  return {
+    meshId,
+    chainId,
+    places,
+    get addresses() {
+      return places.current.addresses;
+    },
+    separators: Object.fromEntries(names) as Record<ContractName, Uint8Array>,
+    placeSeparator: (contract) => separator({ ...places.current.addresses, attestations }[contract]),
+  };
+}

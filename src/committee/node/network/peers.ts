@@ -1,0 +1,104 @@
+/**
+ * Connections to the other members of a committee, at their endpoint in the registry, verified by their registered TLS
+ * key and the swarm's certificate for it (`MemberServers`). This validator presents its own credentials, by which they
+ * identify it (`caller.ts`).
+ */
+import { getBytes } from "ethers";
+
+import type { Projection } from "../../../base/ledger/projection.js";
+import { type Client, type ClientCredentials, createClient } from "../../../base/net/client.js";
+import { parseEndpoint } from "../../../base/net/endpoint.js";
+import type { MemberServers } from "../../client/member-servers.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+
+export interface Peers {
+  /** Their seats. */
+  readonly seats: readonly number[];
+  /** Posts a CBOR body to a member. @throws SwarmkeepError of kind `network` or `refused` */
+  post(
+    seat: number,
+    path: string,
+    body: Uint8Array,
+    signal?: AbortSignal,
+    limits?: { readonly maximumAnswerBytes?: number; readonly timeoutMilliseconds?: number },
+  ): Promise<Uint8Array>;
+  /** Gets `path` from a member. @throws SwarmkeepError of kind `network` or `refused` */
+  get(
+    seat: number,
+    path: string,
+    options?: { readonly signal?: AbortSignal; readonly maximumAnswerBytes?: number },
+  ): Promise<Uint8Array>;
+  close(): void;
+}
+
+/** Credentials between members. */
+export interface MemberChannel {
+  /** Credentials that this validator presents. */
+  readonly credentials: () => ClientCredentials;
+  readonly servers: MemberServers;
+}
+
+const TIMEOUT_MILLISECONDS = 5_000;
+/** Below the 30 s of a server. A request every 10 s keeps two connections open. */
+const IDLE_MILLISECONDS = 25_000;
+
+/**
+ * @param accounts by seat, including this member's own
+ * @param own the seat that is not a peer
+ */
+export function registeredPeers(
+  projection: Projection,
+  accounts: ReadonlyMap<number, string>,
+  own: number | undefined,
+  { credentials, servers }: MemberChannel,
+): Peers {
+  const clients = new Map<number, { readonly name: string; readonly client: Client }>();
+
+  function clientOf(seat: number): Client {
+    const account = accounts.get(seat);
+    const contact = account === undefined ? undefined : projection.member(account)?.contact;
+    if (account === undefined || contact === undefined) {
+      throw new SwarmkeepError(`seat ${seat} has no registered validator`, {
+        kind: "network",
+        code: "peer-unknown",
+        advice: "Wait until its holder registers; up to f members may be unavailable.",
+      });
+    }
+    // The registry's entry changes when a member moves or replaces its key.
+    const name = `${contact.endpoint} ${contact.tlsPin}`;
+    const known = clients.get(seat);
+    if (known?.name === name) return known.client;
+    known?.client.close();
+    const client = createClient({
+      endpoint: parseEndpoint(contact.endpoint),
+      trust: { kind: "pin", pin: getBytes(contact.tlsPin), judge: servers.judgeOf(getBytes(account)) },
+      credentials,
+      timeoutMilliseconds: TIMEOUT_MILLISECONDS,
+      idleMilliseconds: IDLE_MILLISECONDS,
+      rotates: true,
+    });
+    clients.set(seat, { name, client });
+    return client;
+  }
+
+  return {
+    seats: [...accounts.keys()].filter((seat) => seat !== own),
+    async post(seat, path, body, signal, limits) {
+      const answer = await clientOf(seat).request({
+        method: "POST",
+        path,
+        body,
+        ...(signal === undefined ? {} : { signal }),
+        ...limits,
+      });
+      return answer.body;
+    },
+    async get(seat, path, options = {}) {
+      return (await clientOf(seat).request({ method: "GET", path, ...options })).body;
+    },
+    close() {
+      for (const { client } of clients.values()) client.close();
+      clients.clear();
+    },
+  };
+}

@@ -1,0 +1,62 @@
+/**
+ * Verifies messages of registrars: they must be signed by the account that registered the fleet, and contain only
+ * devices of that fleet.
+ */
+import { hexlify, recoverAddress } from "ethers";
+
+import type { Projection } from "../../../base/ledger/projection.js";
+import { Recent } from "../../../base/runtime/recent.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+
+/** A message about some devices of one fleet, signed as an EIP-712 digest. */
+export interface RegistrarMessage {
+  readonly fleetId: number;
+  readonly digest: Uint8Array;
+  /** 65 bytes: r, s, v. */
+  readonly signature: Uint8Array;
+  /** Entries for devices. */
+  readonly devices: readonly { readonly index: number }[];
+}
+
+/**
+ * @param what the message's content, for errors @throws SwarmkeepError `not-registrar`, `unknown-device`,
+ * `bad-signature`
+ */
+export function expectOfRegistrar(projection: Projection, message: RegistrarMessage, what: string): void {
+  const { fleetId, digest, signature, devices } = message;
+  const fleet = projection.fleets.get(BigInt(fleetId));
+  if (fleet === undefined || fleet.registrar.toLowerCase() !== recover(digest, signature)) {
+    throw refused(
+      "not-registrar",
+      `the ${what} of fleet ${fleetId} are not signed by its registrar`,
+      "Check the account.",
+    );
+  }
+  for (const { index } of devices) {
+    if (projection.batchOf(BigInt(index))?.fleetId !== BigInt(fleetId)) {
+      throw refused(
+        "unknown-device",
+        `device ${index} does not belong to fleet ${fleetId}`,
+        "Register the batch first.",
+      );
+    }
+  }
+}
+
+/** Recovering takes milliseconds, and an ACME client sends its credential with every request. */
+const signers = new Recent<string>(4_096);
+
+/** Returns the account that signed a digest of 32 bytes, in lower case. */
+export function recover(digest: Uint8Array, signature: Uint8Array): string {
+  try {
+    const signer = (): string => recoverAddress(digest, hexlify(signature)).toLowerCase();
+    return signers.of(Buffer.concat([digest, signature]), signer);
+  } catch (cause) {
+    throw new SwarmkeepError("the signature is not a valid signature of an account", {
+      kind: "refused",
+      code: "bad-signature",
+      advice: "Sign the EIP-712 digest with the registrar's account; s in the lower half, v 27 or 28.",
+      cause,
+    });
+  }
+}

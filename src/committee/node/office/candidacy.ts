@@ -1,0 +1,102 @@
+/**
+ * Admits gateways as candidates (docs/protocol.md, section 8.2): signs for a device that presents its certificate,
+ * without an operator's approval. The ledger enforces the grant's number of candidates; the same checks here save the
+ * gas of a refused transaction.
+ */
+import { getAddress, hexlify } from "ethers";
+
+import { verifyCandidacy } from "../../../ca/core/candidacy.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import type { PartialAnswer } from "../../core/api.js";
+import { deviceOfOperator, deviceOperator } from "../../../base/statements/device-operator.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { deviceRevoked, refused } from "../../../base/statements/errors.js";
+import { expectValidatorFleet } from "../../../attestation/ledger/attested-validators.js";
+import { formerKeys } from "./generations.js";
+import { type IssuingOptions, isRevoked } from "../../../ca/node/issuing/issuing.js";
+import { expectExpiry, expectSameChannel } from "../../../ca/node/revocation/revoking.js";
+import { notInOffice } from "../signing-status.js";
+
+export type CandidacyOptions = Pick<IssuingOptions, "context" | "signingStatus" | "prover" | "checks" | "nowSeconds">;
+
+/**
+ * Returns this member's part of the signature that admits the gateway's account. @throws SwarmkeepError of kind
+ * `refused`, Refusal; LedgerError if the device's state cannot be proven
+ */
+export async function coSignCandidacy(
+  options: CandidacyOptions,
+  body: Uint8Array,
+  binding: Uint8Array,
+): Promise<PartialAnswer> {
+  const { context, signingStatus, prover, checks, nowSeconds } = options;
+  const { signer, committee, projection, finalised } = signingStatus.inOffice();
+  const now = nowSeconds();
+  const former = formerKeys(projection, committee.generation, now);
+  const trust = {
+    externalAad: context.separators.anchor,
+    generation: committee.generation,
+    keys: committee.keys,
+    former,
+  };
+  const { account, expiry, channelBinding, device } = verifyCandidacy(body, trust, now, checks);
+  expectSameChannel(channelBinding, binding);
+  expectExpiry("admission", expiry, now);
+  expectValidatorFleet(projection, device.index);
+  expectAllowed(projection, device.index, getAddress(hexlify(account)), finalised.timestamp);
+  await prover.prove(device.index, finalised);
+  if (signingStatus.inOffice().signer !== signer) throw notInOffice();
+  // The proof may be a few blocks old.
+  if (isRevoked(projection, device.index, signingStatus.expectLedger().number)) throw deviceRevoked(device.index);
+  const { index } = device;
+  return signer.partial(statementDigest(context.separators.registry, "DeviceAdmission", { account, index, expiry }));
+}
+
+/** Checks that the ledger performs as well. */
+function expectAllowed(projection: Projection, index: number, account: string, time: number): void {
+  const grantId = grantOf(projection, index);
+  const grant = grantId === undefined ? undefined : projection.grants.get(grantId);
+  if (grant === undefined) {
+    throw refused(
+      "unknown-device",
+      `device ${index} is not in any batch on the ledger`,
+      "Check the provisioning file.",
+    );
+  }
+  if (time > grant.expiry) {
+    throw refused(
+      "grant-expired",
+      `grant ${grantId} of device ${index} has expired`,
+      "Ask its fleet's registrar to request a new grant.",
+    );
+  }
+  const members = projection.members();
+  const devices = members.map(({ operator }) => deviceOfOperator(operator)).filter((one) => one !== undefined);
+  const taken = devices.filter((one) => grantOf(projection, one) === grantId).length;
+  const own = members.find(({ operator, state }) => operator === deviceOperator(index) && state !== "exited");
+  if (own !== undefined) {
+    throw refused(
+      "already-a-candidate",
+      `device ${index} is already a candidate, with the account ${own.account}`,
+      "Run the validator that has this account.",
+    );
+  }
+  if (taken >= Number(grant.candidates)) {
+    throw refused(
+      "no-candidate-left",
+      `grant ${grantId} permits ${grant.candidates} candidates among its devices, and ${taken} have been admitted`,
+      "Ask the operators for a grant with more candidates: `swarmkeep mesh grant --candidates`.",
+    );
+  }
+  if (projection.member(account) !== undefined) {
+    throw refused(
+      "account-known",
+      `the account ${account} is or was a candidate`,
+      "Create another account: `swarmkeep validator init` in an empty folder.",
+    );
+  }
+}
+
+function grantOf(projection: Projection, index: number): bigint | undefined {
+  const batch = projection.batchOf(BigInt(index));
+  return batch && projection.fleets.get(batch.fleetId)?.grantId;
+}

@@ -1,0 +1,185 @@
+/**
+ * Key ceremonies on the ledger, each replayed into an engine with this member's stored state. The ceremony of the
+ * committee in office determines its members; this member takes part in the running one.
+ */
+import { randomBytes } from "node:crypto";
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+
+import { ZeroAddress, getBytes } from "ethers";
+
+import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { CeremonyFeed } from "./ceremony-feed.js";
+import { g1Bytes } from "../../../base/ledger/points.js";
+import type { Office } from "../../../base/ledger/projection.js";
+import type { LedgerSource } from "../../../base/ledger/source.js";
+import { CeremonyMember, type Incumbents } from "../../core/ceremony/engine.js";
+import { type CeremonyState, decodeState, encodeState, wipeState } from "../../core/ceremony/state.js";
+import { eraseFile, replaceErasing } from "../../../base/runtime/atomic-file.js";
+import { failpoint } from "../../../base/runtime/failpoint.js";
+import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { MeshContext } from "../mesh-context.js";
+import type { SigningStatus } from "../signing-status.js";
+
+export interface ArchiveOptions {
+  readonly context: MeshContext;
+  readonly signingStatus: SigningStatus;
+  readonly source: LedgerSource;
+  readonly sealer: Sealer;
+  /** Folder for the state of ceremonies. */
+  readonly folder: string;
+  /** Account of this member. */
+  readonly account: string;
+  /** Seconds between the turns of members that advance a ceremony. */
+  readonly turnSeconds: number;
+}
+
+export interface Replayed {
+  readonly id: bigint;
+  readonly member: CeremonyMember;
+  /** Number of events that the engine has processed. */
+  fed: number;
+  /** State on disk. */
+  stored: CeremonyState | undefined;
+}
+
+const SEALED = /^([0-9]{1,20})\.sealed$/;
+
+export class CeremonyArchive {
+  readonly #options: ArchiveOptions;
+  readonly #feed: CeremonyFeed;
+  readonly #open = new Map<bigint, Replayed>();
+
+  constructor(options: ArchiveOptions) {
+    this.#options = options;
+    this.#feed = new CeremonyFeed(options.source, options.context.places);
+  }
+
+  /**
+   * Returns a ceremony after processing all of its events in the projection. @throws CeremonyError, and those of files
+   */
+  async replayed(id: bigint): Promise<Replayed> {
+    const found = this.#open.get(id) ?? (await this.#begin(id));
+    this.#open.set(id, found);
+    const events = this.#options.signingStatus.projection.ceremonies.get(id) ?? [];
+    while (found.fed < events.length) {
+      const event = events[found.fed];
+      if (event === undefined) break;
+      found.member.apply(await this.#feed.translate(event));
+      found.fed += 1;
+    }
+    return found;
+  }
+
+  /** Stores the state of a step before any other effect of the step. */
+  async keep(replayed: Replayed, state: CeremonyState): Promise<void> {
+    const before = replayed.stored;
+    if (state === before) return;
+    failpoint("ceremony.before-persist");
+    const encoded = encodeState(state);
+    try {
+      // The previous state may contain secrets that have to be erased after the ceremony.
+      await replaceErasing(this.#path(replayed.id), this.#options.sealer.seal(purpose(replayed.id), encoded));
+    } finally {
+      encoded.fill(0);
+    }
+    failpoint("ceremony.after-persist");
+    replayed.stored = state;
+    if (before !== undefined) wipeState(before, state);
+  }
+
+  /** Erases this member's state of all ceremonies except these, from memory and disk. */
+  async eraseAllBut(kept: ReadonlySet<bigint>): Promise<readonly bigint[]> {
+    const { folder } = this.#options;
+    const old = (await readdir(folder))
+      .flatMap((name) => SEALED.exec(name)?.[1] ?? [])
+      .map(BigInt)
+      .filter((ceremony) => !kept.has(ceremony));
+    for (const ceremony of old) {
+      failpoint("ceremony.before-erase");
+      await eraseFile(this.#path(ceremony));
+      failpoint("ceremony.after-erase");
+    }
+    for (const [ceremony, { stored }] of this.#open) {
+      if (kept.has(ceremony)) continue;
+      if (stored !== undefined) wipeState(stored);
+      this.#open.delete(ceremony);
+    }
+    return old;
+  }
+
+  close(): void {
+    for (const { stored } of this.#open.values()) if (stored !== undefined) wipeState(stored);
+    this.#open.clear();
+  }
+
+  #path(id: bigint): string {
+    return join(this.#options.folder, `${id}.sealed`);
+  }
+
+  async #begin(id: bigint): Promise<Replayed> {
+    const { context, signingStatus, sealer, account, turnSeconds } = this.#options;
+    const bytes = await sealer.readIfPresent(this.#path(id), purpose(id));
+    const stored = bytes === undefined ? undefined : decodeState(bytes);
+    bytes?.fill(0);
+    const started = signingStatus.projection.ceremonies.get(id)?.[0];
+    const office = started === undefined ? undefined : signingStatus.projection.officeAt(started.blockNumber);
+    const incumbents = office === undefined ? undefined : await this.#incumbents(id, office);
+    const member = new CeremonyMember(
+      {
+        account,
+        ceremony: id,
+        meshId: context.meshId,
+        chainId: context.chainId,
+        contract: getBytes(context.addresses.ceremony),
+        office: { generation: office?.generation ?? 0n, epoch: office?.epoch ?? 0n },
+        ...(incumbents === undefined ? {} : { incumbents }),
+        random: (length) => randomBytes(length),
+        advanceDelay: turnSeconds,
+      },
+      stored,
+    );
+    return { id, member, fed: 0, stored };
+  }
+
+  /**
+   * Returns the committee that hands over in ceremony `id`. Its shares are needed only while the ceremony is running.
+   */
+  async #incumbents(id: bigint, office: Office): Promise<Incumbents> {
+    const accounts = office.committee.filter((account) => account !== ZeroAddress);
+    const keys = {
+      bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(),
+      ed25519: getBytes(office.edKey),
+      verificationKeys: [],
+    };
+    if (this.#isOver(id)) return { accounts, keys };
+    const running = await this.replayed(office.ceremony);
+    const outcome = running.member.outcome();
+    if (outcome === undefined) {
+      throw new SwarmkeepError(`ceremony ${office.ceremony} put a committee into office but has no outcome`, {
+        kind: "environment",
+        code: "ceremony-incomplete",
+        advice: "Use another ledger endpoint: events of the ceremony are missing.",
+      });
+    }
+    return {
+      accounts,
+      keys: outcome,
+      // Shares may be repaired later.
+      get shares() {
+        return running.stored?.held?.shares;
+      },
+    };
+  }
+
+  #isOver(id: bigint): boolean {
+    const { projection } = this.#options.signingStatus;
+    const events = projection.ceremonies.get(id) ?? [];
+    return events.some(({ name }) => name === "Activated") || [...projection.ceremonies.keys()].at(-1) !== id;
+  }
+}
+
+function purpose(id: bigint): string {
+  return `ceremony ${id}`;
+}

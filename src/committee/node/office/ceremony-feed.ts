@@ -1,0 +1,107 @@
+/**
+ * Converts events of the key ceremony for the state machine (src/committee/core/ceremony), and fetches and checks dealings.
+ */
+import { ZeroAddress, getBytes } from "ethers";
+
+import type { GroupName } from "../../../base/crypto/group.js";
+import { seatsOf, type CeremonyEvent as EngineEvent } from "../../core/ceremony/events.js";
+import { type DealingShape, readDealing } from "../../../base/ledger/dealing.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import type { Places } from "../../../base/ledger/places.js";
+import { g1Bytes } from "../../../base/ledger/points.js";
+import type { CeremonyEvent } from "../../../base/ledger/projection.js";
+import type { LedgerSource } from "../../../base/ledger/source.js";
+
+export class CeremonyFeed {
+  readonly #source: LedgerSource;
+  readonly #places: Pick<Places, "contractAt">;
+  readonly #shapes = new Map<bigint, DealingShape>();
+
+  constructor(source: LedgerSource, places: Pick<Places, "contractAt">) {
+    this.#source = source;
+    this.#places = places;
+  }
+
+  /**
+   * Converts the next event; `CeremonyStarted` of its ceremony must have been converted before.
+   * @throws LedgerError of `readDealing`
+   */
+  async translate(event: CeremonyEvent): Promise<EngineEvent> {
+    const { ceremony } = event.args;
+    if (event.name === "CeremonyStarted") {
+      const { kind, seats, threshold } = event.args;
+      const shape = {
+        kind: kind === 1n ? "resharing" : "generation",
+        seats: Number(seats),
+        threshold: Number(threshold),
+      } as const;
+      this.#shapes.set(ceremony, shape);
+      return { name: event.name, ceremony, ...shape };
+    }
+    const of = { ceremony, attempt: Number(event.args.attempt) };
+    switch (event.name) {
+      case "Invited": {
+        const accounts = event.args.accounts.map((account) => (account === ZeroAddress ? undefined : account));
+        return { name: event.name, ...of, accounts, deadline: Number(event.args.deadline) };
+      }
+      case "Accepted": {
+        const key = g1Bytes(event.args.key);
+        return { name: event.name, ...of, account: event.args.account, key };
+      }
+      case "Seated":
+        return { name: event.name, ...of, accounts: event.args.accounts, deadline: Number(event.args.deadline) };
+      case "Dealt": {
+        const { bytes } = await readDealing(this.#source, this.#places, event, this.#shapeOf(ceremony));
+        return {
+          name: event.name,
+          ...of,
+          dealer: Number(event.args.dealer),
+          dealing: bytes,
+          ephemeralHash: getBytes(event.args.ephemeralHash),
+          g1Hash: getBytes(event.args.g1Hash),
+          edHash: getBytes(event.args.edHash),
+          sealedRoot: getBytes(event.args.sealedRoot),
+        };
+      }
+      case "Dealings":
+        return { name: event.name, ...of, dealt: seatsOf(event.args.dealt), deadline: Number(event.args.deadline) };
+      case "ComplaintUpheld":
+      case "ComplaintRefuted": {
+        const { dealer, receiver, defect } = event.args;
+        const names = { dealer: Number(dealer), receiver: Number(receiver), defect: groupOf(defect) };
+        return { name: event.name, ...of, ...names };
+      }
+      case "CommitmentMalformed": {
+        const { dealer, defect, index } = event.args;
+        return { name: event.name, ...of, dealer: Number(dealer), defect: groupOf(defect), index: Number(index) };
+      }
+      case "Closed": {
+        const { counted, qualifiedHash, deadline } = event.args;
+        const hash = getBytes(qualifiedHash);
+        return { name: event.name, ...of, counted: seatsOf(counted), qualifiedHash: hash, deadline: Number(deadline) };
+      }
+      case "Acknowledged": {
+        const { receiver, outcomeHash } = event.args;
+        return { name: event.name, ...of, receiver: Number(receiver), outcomeHash: getBytes(outcomeHash) };
+      }
+      case "AttemptFailed":
+        return { name: event.name, ...of };
+      case "Activated": {
+        const { generation, epoch, outcomeHash } = event.args;
+        return { name: event.name, ...of, generation, epoch, outcomeHash: getBytes(outcomeHash) };
+      }
+    }
+  }
+
+  #shapeOf(ceremony: bigint): DealingShape {
+    const shape = this.#shapes.get(ceremony);
+    if (shape === undefined) {
+      throw new LedgerError("bad-log", `ceremony ${ceremony} has an event before its start`, { ceremony });
+    }
+    return shape;
+  }
+}
+
+function groupOf(defect: bigint): GroupName {
+  return defect === 0n ? "g1" : "ed25519";
+}

@@ -1,0 +1,53 @@
+/** The committee in office, from the outcome of its ceremony: seats, and the keys that verify their parts. */
+import type { SharedBlsKey } from "../../../base/crypto/threshold-bls.js";
+import type { SharedEdKey } from "../../../base/crypto/frost.js";
+import type { GroupKeys } from "../../../base/crypto/outcome.js";
+import type { Office } from "../../../base/ledger/projection.js";
+import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
+
+export interface Committee {
+  readonly generation: number;
+  readonly epoch: number;
+  readonly quorum: Quorum;
+  readonly keys: GroupKeys;
+  /** Accounts by seat, without empty seats. */
+  readonly accounts: ReadonlyMap<number, string>;
+  readonly blsKey: SharedBlsKey;
+  readonly edKey: SharedEdKey;
+}
+
+export function committeeOf(
+  office: { readonly generation: number; readonly epoch: number },
+  keys: GroupKeys,
+  accounts: readonly string[],
+): Committee {
+  const quorum = quorumOf(keys.verificationKeys.length);
+  const seats = keys.verificationKeys.map(({ seat }) => seat);
+  const pick = (key: "g1" | "ed25519"): Map<number, Uint8Array> =>
+    new Map(keys.verificationKeys.map((verification) => [verification.seat, verification[key]]));
+  return {
+    ...office,
+    quorum,
+    keys,
+    accounts: new Map(
+      seats.flatMap((seat) => (accounts[seat - 1] === undefined ? [] : [[seat, accounts[seat - 1]]])) as [
+        number,
+        string,
+      ][],
+    ),
+    blsKey: { groupKey: keys.bls, t: quorum.t, verificationKeys: pick("g1") },
+    edKey: { groupKey: keys.ed25519, t: quorum.t, n: quorum.n, verificationKeys: pick("ed25519") },
+  };
+}
+
+/** Returns the seat of an account; undefined if it has none. */
+export function seatOf(accounts: ReadonlyMap<number, string>, account: string): number | undefined {
+  return [...accounts].find(([, one]) => one.toLowerCase() === account.toLowerCase())?.[0];
+}
+
+/**
+ * Identifies a committee term in files and between members. A committee that returns to office keeps its previous name.
+ */
+export function officeName({ generation, epoch, ceremony }: Office): string {
+  return `${generation}/${epoch}/${ceremony}`;
+}

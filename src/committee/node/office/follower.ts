@@ -1,0 +1,118 @@
+/**
+ * Keeps the newest committee list and revocation head while this validator is not in office, verified with the group
+ * keys. Devices with an older list find the current committee through it, and it knows the current numbers when it is
+ * drawn.
+ */
+import { decodeBundle } from "../../../ca/core/bundle.js";
+import { decodeCommitteeList, verifyCommitteeList } from "../../../ca/core/committee-list.js";
+import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../../ca/core/drl.js";
+import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import { PATH } from "../../core/api.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { COSE_ALG } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { Committee } from "./committee.js";
+import type { HeadStore } from "../../../ca/node/revocation/head-store.js";
+import type { MeshContext } from "../mesh-context.js";
+import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
+import type { FinalisedBlock } from "../signing-status.js";
+
+export interface FollowingOptions {
+  readonly context: MeshContext;
+  readonly projection: Projection;
+  readonly committee: Committee;
+  readonly heads: HeadStore;
+  /** File of the signed committee list. */
+  readonly listPath: string;
+  readonly checks: SignatureChecks;
+  readonly channel: MemberChannel;
+  readonly log: Logger;
+}
+
+const MAXIMUM_BUNDLE_BYTES = 100_000;
+
+export class Following {
+  readonly #options: FollowingOptions;
+  readonly #peers: Peers;
+  readonly #stop = new AbortController();
+  /** Ledger time of the next request. */
+  #next = 0;
+  #looking = false;
+
+  constructor(options: FollowingOptions) {
+    this.#options = options;
+    this.#peers = registeredPeers(options.projection, options.committee.accounts, undefined, options.channel);
+  }
+
+  /** Requests once between two scheduled heads. Returns immediately. */
+  advance(finalised: FinalisedBlock): void {
+    if (this.#looking || finalised.timestamp < this.#next) return;
+    this.#next = finalised.timestamp + Number(this.#options.projection.genesis?.parameters.headSeconds ?? 0n);
+    this.#looking = true;
+    this.#look()
+      .catch((error: unknown) => this.#options.log.debug({ error }, "no new committee list"))
+      .finally(() => (this.#looking = false));
+  }
+
+  close(): void {
+    this.#stop.abort(new Error("the validator takes office or stops"));
+    this.#peers.close();
+  }
+
+  /** Asks members in turn, from a random one on to distribute requests, until one has both. */
+  async #look(): Promise<void> {
+    const { seats } = this.#peers;
+    const first = Math.floor(Math.random() * seats.length);
+    let last: unknown;
+    for (let i = 0; i < seats.length && !this.#stop.signal.aborted; i++) {
+      const seat = seats[(first + i) % seats.length] as number;
+      try {
+        await this.#takeList(seat);
+        await this.#takeHead(seat);
+        return;
+      } catch (error) {
+        last = error;
+      }
+    }
+    throw last;
+  }
+
+  async #takeList(seat: number): Promise<void> {
+    const { context, committee, listPath, checks } = this.#options;
+    const { signal } = this.#stop;
+    const answer = await this.#peers.get(seat, PATH.bundle, { signal, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES });
+    const { committeeList } = decodeBundle(answer);
+    const { generation, keys } = committee;
+    const trust = { externalAad: context.separators.anchor, meshId: context.meshId, generation, keys };
+    const list = committeeList === undefined ? undefined : verifyCommitteeList(committeeList, trust, checks.bls);
+    if (committeeList === undefined || list === undefined || list.epoch < committee.epoch) {
+      throw new SwarmkeepError(`seat ${seat} has no list of the committee of epoch ${committee.epoch} yet`, {
+        kind: "network",
+        code: "no-committee",
+        advice: "No action is needed: the request is repeated.",
+      });
+    }
+    const known = await readIfPresent(listPath, 32_768);
+    if (known !== undefined && decodeCommitteeList(known).tick >= list.tick) return;
+    if (!signal.aborted) await writeAtomically(listPath, committeeList);
+  }
+
+  async #takeHead(seat: number): Promise<void> {
+    const { context, committee, heads, checks } = this.#options;
+    const signed = decodeSignedDrlHead(await this.#peers.get(seat, PATH.drlHead, { signal: this.#stop.signal }));
+    const { head, bls, ed25519 } = signed;
+    const { anchor, revocations } = context.separators;
+    const trust: HeadTrust = { revocations, externalAad: anchor, keys: committee.keys };
+    if (!verifyByGroup(COSE_ALG.bls, committee.keys, drlHeadToSign(COSE_ALG.bls, head, trust), bls, checks)) {
+      throw new SwarmkeepError(`seat ${seat} returned a head that the swarm did not sign`, {
+        kind: "refused",
+        code: "bad-head-signature",
+        advice: "No action is needed: another member is asked.",
+      });
+    }
+    await heads.put({ head, bls, ed25519: null });
+    if (ed25519 !== null) await heads.putSignature(head.number, ed25519, trust, checks);
+  }
+}

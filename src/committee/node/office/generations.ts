@@ -1,0 +1,32 @@
+/**
+ * Generations of the group keys on the finalised ledger: the successions between them, and the keys that are still
+ * valid.
+ */
+import { getBytes } from "ethers";
+
+import { type FormerKeys, type Succession, isHandover } from "../../../ca/core/succession.js";
+import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+
+/** Returns the successions, oldest first. */
+export function successionsOf({ successions }: Projection): Succession[] {
+  return [...successions.values()].map(({ generation, ceremony, blsKey, edKey, since, signature }) => ({
+    generation: Number(generation),
+    ceremony: Number(ceremony),
+    bls: g1FromEip2537(g1Bytes(blsKey)).toBytes(),
+    ed25519: getBytes(edKey),
+    since: Number(since),
+    signature: signatureBytes(signature),
+  }));
+}
+
+/** Returns the keys of the generation before `generation`, while their signatures are valid. */
+export function formerKeys(projection: Projection, generation: number, now: number): FormerKeys | undefined {
+  const link = projection.successions.get(BigInt(generation));
+  const before = projection.generation(BigInt(generation) - 1n);
+  if (link === undefined || before === undefined) return undefined;
+  const keys = { bls: g1FromEip2537(g1Bytes(before.blsKey)).toBytes(), ed25519: getBytes(before.edKey) };
+  const former = { generation: generation - 1, keys, since: Number(link.since) };
+  return isHandover(former, now) ? former : undefined;
+}

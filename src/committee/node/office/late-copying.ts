@@ -1,0 +1,84 @@
+/**
+ * Copies records that reach the former contracts of a mesh after they were copied, during a move and for some time after
+ * it (docs/protocol.md, section 3.9). Members take turns, so that one pays.
+ */
+import type { Provider } from "ethers";
+
+import { type LateCall, LateRecords } from "../../../base/ledger/late-records.js";
+import type { MeshAddresses } from "../../../base/ledger/contracts.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import type { TransactionSender } from "../../../base/ledger/sender.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { Turns, turnOf } from "../chain/turns.js";
+import type { BlockPosition } from "../chain/repeated-sender.js";
+
+/** Ledger time between the turns of two members: enough for the first one's transactions. */
+export const COPY_TURN_SECONDS = 60;
+/**
+ * Gas after which this process copies no more records of a kind before the move, and as much after it: registrars can
+ * cause changes without end. By kind, since one cheap transaction registers any number of devices too late.
+ */
+const GAS_LIMIT = 50_000_000n;
+const RECORDS: Readonly<Record<LateCall["kind"], string>> = {
+  candidates: "copies of candidates",
+  revocations: "copies of revocations and holds",
+  uncopied: "revocations of devices that were registered too late",
+  maps: "copies of shard maps",
+};
+
+export interface LateCopyingOptions {
+  readonly projection: Projection;
+  readonly provider: Provider;
+  readonly sender: Pick<TransactionSender, "address" | "send">;
+  readonly log: Logger;
+  readonly former: MeshAddresses;
+  readonly next: MeshAddresses;
+  /** The first block in which records could be copied, or an earlier one. */
+  readonly from: number;
+  readonly gasLimit?: bigint;
+}
+
+export class LateCopying {
+  readonly #options: LateCopyingOptions;
+  readonly #records: LateRecords;
+  readonly #turns = new Turns(COPY_TURN_SECONDS);
+  readonly #spent = new Map<string, bigint>();
+  readonly #warned = new Set<string>();
+
+  constructor(options: LateCopyingOptions) {
+    this.#options = options;
+    this.#records = new LateRecords(options.provider, options.former, options.next, options.from);
+  }
+
+  /** Copies the missing records if it is this member's turn. @throws LedgerError */
+  async step(finalised: BlockPosition): Promise<void> {
+    const { projection, sender, log, gasLimit = GAS_LIMIT } = this.#options;
+    const turn = projection.office && turnOf(projection, projection.office, sender.address);
+    if (turn === undefined) return;
+    const { isMoved, calls, lost } = await this.#records.differences(finalised.number);
+    for (const text of lost) this.#warnOnce(`lost by the move: ${text}`);
+    const budgetOf = ({ kind }: LateCall): string => `${RECORDS[kind]} ${isMoved ? "after" : "before"} the move`;
+    const isAffordable = (call: LateCall): boolean => {
+      if ((this.#spent.get(budgetOf(call)) ?? 0n) < gasLimit) return true;
+      this.#warnOnce(
+        `the limit of ${gasLimit} gas for ${budgetOf(call)} is reached: \`swarmkeep mesh migrate\` copies the rest`,
+      );
+      return false;
+    };
+    if (!calls.some(isAffordable)) return this.#turns.rest();
+    if (!this.#turns.hasCome("copy", turn, finalised.timestamp)) return;
+    for (const call of calls) {
+      if (!isAffordable(call)) continue;
+      const { to, data, action } = call;
+      const { transactionHash, gasUsed } = await sender.send({ to, data, action });
+      this.#spent.set(budgetOf(call), (this.#spent.get(budgetOf(call)) ?? 0n) + gasUsed);
+      log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
+    }
+    this.#turns.rest();
+  }
+
+  #warnOnce(text: string): void {
+    if (!this.#warned.has(text)) this.#options.log.warn(text);
+    this.#warned.add(text);
+  }
+}

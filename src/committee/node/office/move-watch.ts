@@ -1,0 +1,142 @@
+/**
+ * A validator's part in a move to other contracts (docs/protocol.md, section 3.9). It registers there as soon as they
+ * have its admission, since the move requires a stake of enough members; keys and their proofs of possession stay the
+ * same. It copies late records, and repeats an exit that it announced at the former contracts.
+ */
+import type { Provider } from "ethers";
+
+import { INTERFACES, type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import type { Move } from "../../../base/ledger/places.js";
+import type { BlockPosition } from "../chain/repeated-sender.js";
+import { LateCopying } from "./late-copying.js";
+import { type MembershipOptions, register } from "./membership.js";
+
+/** State numbers of the registry. */
+const [ADMITTED, ACTIVE] = [1n, 2n];
+/** Ledger time until a failed step is repeated: the account may need funds first. */
+const RETRY_SECONDS = 30;
+/**
+ * Ledger time between two steps: a part of the time since the naming or the move, since late records become rare, and a
+ * step takes some 15 requests.
+ */
+const STEP = { part: 1 / 20, mostSeconds: 300 } as const;
+
+export interface MoveWatchOptions extends Omit<MembershipOptions, "registry"> {
+  readonly provider: Provider;
+}
+
+/** The newest move of the mesh. */
+interface Watched {
+  readonly former: MeshAddresses;
+  readonly next: MeshAddresses;
+  /** Undefined until it is final. */
+  readonly move: Move | undefined;
+}
+
+/** Progress of this validator in one move. */
+interface Progress {
+  readonly anchor: string;
+  isRegistered: boolean;
+  copying: LateCopying | undefined;
+  /** Ledger time after which nothing more is copied; known once the move is final. */
+  end: number | undefined;
+}
+
+export class MoveWatch {
+  readonly #options: MoveWatchOptions;
+  #isBusy = false;
+  #next = 0;
+  /** The contracts in office and the named ones, and the ledger time since which they are these. */
+  #stage = { name: "", since: 0 };
+  #progress: Progress | undefined;
+
+  constructor(options: MoveWatchOptions) {
+    this.#options = options;
+  }
+
+  /** Checks for a move, with each block. Returns immediately. */
+  advance(finalised: BlockPosition): void {
+    const { places } = this.#options.context;
+    const { timestamp } = finalised;
+    const name = `${places.current.addresses.anchor} ${places.next?.addresses?.anchor}`;
+    if (name !== this.#stage.name) [this.#stage, this.#next] = [{ name, since: timestamp }, 0];
+    if (this.#isBusy || timestamp < this.#next) return;
+    this.#isBusy = true;
+    this.#next = timestamp + Math.min(STEP.mostSeconds, (timestamp - this.#stage.since) * STEP.part);
+    this.step(finalised)
+      .catch((error: unknown) => {
+        this.#next = timestamp + RETRY_SECONDS;
+        this.#options.log.error({ error }, "a step of the move to other contracts failed; trying again");
+      })
+      .finally(() => (this.#isBusy = false));
+  }
+
+  /** Does everything that is due. @throws LedgerError */
+  async step(finalised: BlockPosition): Promise<void> {
+    const watched = this.#watched();
+    if (watched === undefined) return;
+    const { former, next, move } = watched;
+    if (this.#progress?.anchor !== next.anchor) {
+      this.#progress = { anchor: next.anchor, isRegistered: false, copying: undefined, end: undefined };
+    }
+    const progress = this.#progress;
+    if (move !== undefined) progress.end ??= await this.#endOf(watched);
+    if (finalised.timestamp > (progress.end ?? Infinity)) return;
+    const from = move?.deployedIn ?? this.#options.projection.successorNamedIn;
+    if (from !== undefined) progress.copying ??= new LateCopying({ ...this.#options, former, next, from });
+    // An account without funds for a second stake still copies.
+    const steps = await Promise.allSettled([
+      move === undefined ? this.#register(next, progress) : this.#repeatExit(next, move),
+      progress.copying?.step(finalised),
+    ]);
+    for (const step of steps) if (step.status === "rejected") throw step.reason;
+  }
+
+  #watched(): Watched | undefined {
+    const { places } = this.#options.context;
+    const { addresses, move } = places.current;
+    const named = places.next?.addresses;
+    if (named !== undefined) return { former: addresses, next: named, move: undefined };
+    const former = places.all.at(-2)?.addresses;
+    return former && { former, next: addresses, move };
+  }
+
+  /** The last records that can be copied are jail terms for offences before the move, which end by then. */
+  async #endOf({ former, next }: Watched): Promise<number> {
+    const { provider } = this.#options;
+    const { time } = await contractsAt(next, provider).groupKeys.move();
+    const { unbondingSeconds } = await contractsAt(former, provider).anchor.parameters();
+    // A node behind the finalised block would end the watch for good.
+    if (time === 0n) throw new LedgerError("behind", "the node does not show the move", { anchor: next.anchor });
+    return Number(time + 2n * unbondingSeconds);
+  }
+
+  async #register(next: MeshAddresses, progress: Progress): Promise<void> {
+    const { projection, sender, provider, log } = this.#options;
+    const own = sender.address;
+    const isLeaving = ["exiting", "exited"].includes(projection.member(own)?.state ?? "");
+    // A member that leaves is needed there as long as it has a seat.
+    if (progress.isRegistered || (isLeaving && projection.office?.committee.includes(own) !== true)) return;
+    const { registry, anchor } = contractsAt(next, provider);
+    const { state } = await registry.validator(own);
+    if (state < ADMITTED) return;
+    if (state === ADMITTED) {
+      await register(this.#options, next.registry, await anchor.minimumStake());
+      log.info({ registry: next.registry }, "registered at the contracts to which the mesh moves");
+    }
+    progress.isRegistered = true;
+  }
+
+  /** An exit after the move, `validator exit --former`, only frees the former stake, and is not in the projection. */
+  async #repeatExit(next: MeshAddresses, { blockNumber }: Move): Promise<void> {
+    const { projection, sender, provider, log } = this.#options;
+    const before = projection.memberAt(sender.address, blockNumber - 1)?.state;
+    const hasLeft = before === "exiting" || before === "exited";
+    if (!hasLeft || projection.member(sender.address)?.state !== "active") return;
+    if ((await contractsAt(next, provider).registry.validator(sender.address)).state !== ACTIVE) return;
+    const data = INTERFACES.registry.encodeFunctionData("exit");
+    await sender.send({ to: next.registry, data, action: "repeat the exit" });
+    log.info({ registry: next.registry }, "exit repeated at the contracts to which the mesh has moved");
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Changes the committee at the end of its epoch (docs/protocol.md, section 13): members update the weights, freeze
+ * them, sign the beacon, start the handover, and end the following probation, or put the previous committee back into
+ * office. Any account may send each of these transactions; members take turns, so that only one pays and no single
+ * member is required.
+ */
+import { getBytes } from "ethers";
+
+import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { signatureStruct } from "../../../base/ledger/points.js";
+import type { Office, Projection } from "../../../base/ledger/projection.js";
+import type { LedgerSource } from "../../../base/ledger/source.js";
+import { VOTE_KIND } from "../../core/member-messages.js";
+import { candidateWeight } from "../../../base/statements/weight.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { SORTITION } from "../../../base/statements/sortition.js";
+import type { MeshContext } from "../mesh-context.js";
+import { isPausedByMove } from "./move-pause.js";
+import type { RepeatedSender } from "../chain/repeated-sender.js";
+import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
+import { Turns, turnOf } from "../chain/turns.js";
+import type { Voting } from "../signing/voting.js";
+
+/** Weights updated in one transaction. */
+const REFRESHED_AT_ONCE = 64;
+
+export interface RotationOptions {
+  readonly context: MeshContext;
+  readonly signingStatus: SigningStatus;
+  readonly source: LedgerSource;
+  readonly calls: RepeatedSender;
+  /** Votes of the committee in office, if this member is in it. */
+  readonly voting: () => Voting | undefined;
+  /** Seconds between the turns of members. */
+  readonly turnSeconds: number;
+  readonly log: Logger;
+}
+
+interface Due {
+  readonly name: string;
+  readonly contract: "rotation" | "ceremony" | "groupKeys";
+  readonly action: string;
+  readonly values: readonly unknown[];
+}
+
+interface BeaconVote {
+  readonly epoch: bigint;
+  readonly voting: Voting;
+  readonly stop: AbortController;
+  signature: Uint8Array | undefined;
+}
+
+export class RotationRunner {
+  readonly #options: RotationOptions;
+  #beacon: BeaconVote | undefined;
+  /** Time at which the committee in office took office, once it was read. */
+  #since: { readonly office: Office; readonly time: number } | undefined;
+  readonly #turns: Turns;
+
+  constructor(options: RotationOptions) {
+    this.#options = options;
+    this.#turns = new Turns(options.turnSeconds);
+  }
+
+  /** Executes the steps that a new finalised block makes due. Transactions and votes continue in the background. */
+  async advance(finalised: FinalisedBlock): Promise<void> {
+    const { projection } = this.#options.signingStatus;
+    const { office, genesis } = projection;
+    if (office === undefined || genesis === undefined || genesis.parameters.epochSeconds === 0n) return;
+    if (this.#since?.office !== office) {
+      const { timestamp } = await this.#options.source.block(projection.takeoverOf(office)?.blockNumber ?? 0);
+      this.#since = { office, time: timestamp };
+    }
+    const { calls, context } = this.#options;
+    // No epoch ends while the mesh moves: the committee in office continues at the next contracts.
+    if (rotationPhase(projection) !== "probation" && (await isPausedByMove(this.#options, finalised))) {
+      this.#turns.rest();
+      return;
+    }
+    this.#voteOnBeacon(projection);
+    const due = this.#due(projection, this.#since.time, finalised);
+    const isProbation = rotationPhase(projection) === "probation";
+    const turn = due === undefined ? undefined : turnOf(projection, office, calls.address, isProbation);
+    if (due === undefined || turn === undefined) {
+      this.#turns.rest();
+      return;
+    }
+    const name = `${office.epoch} ${due.name}`;
+    if (!this.#turns.hasCome(name, turn, finalised.timestamp)) return;
+    const data = INTERFACES[due.contract].encodeFunctionData(due.name, due.values as unknown[]);
+    calls.send({ to: context.addresses[due.contract], data, action: due.action, name }, finalised);
+  }
+
+  close(): void {
+    this.#beacon?.stop.abort(new Error("the validator stops"));
+  }
+
+  #due(projection: Projection, since: number, { timestamp: now }: FinalisedBlock): Due | undefined {
+    const { rotation, genesis } = projection;
+    if (genesis === undefined) return undefined;
+    const { epochSeconds, phaseSeconds, probationSeconds, committeeSize } = genesis.parameters;
+    switch (rotationPhase(projection)) {
+      case "serving": {
+        const end = since + Number(epochSeconds);
+        const isTime = now > since + Number(epochSeconds) / 2 && (now >= end || !isMeasuring(projection));
+        const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
+        const canFreeze = weighted >= (rotation.seats ?? Number(committeeSize));
+        // A candidate that keeps changing its own weight cannot keep the committee in office.
+        const stale = isTime && (!canFreeze || now < end + Number(phaseSeconds)) ? staleRanks(projection) : [];
+        if (stale.length > 0) {
+          const values = [stale.slice(0, REFRESHED_AT_ONCE)];
+          return { name: "refresh", contract: "rotation", action: "update weights", values };
+        }
+        if (now < end || !canFreeze) return undefined;
+        return { name: "freeze", contract: "rotation", action: "end the epoch", values: [] };
+      }
+      case "frozen": {
+        const { epoch, signature } = this.#beacon ?? {};
+        if (epoch === undefined || epoch !== rotation.latest?.epoch || signature === undefined) return undefined;
+        const values = [epoch, signatureStruct(signature)];
+        return { name: "postBeacon", contract: "rotation", action: "post the beacon", values };
+      }
+      case "drawn":
+        return { name: "startResharing", contract: "ceremony", action: "start the handover", values: [] };
+      case "probation":
+        if (now <= since + Number(probationSeconds)) return undefined;
+        return {
+          name: "revertOffice",
+          contract: "groupKeys",
+          action: "put the previous committee back into office",
+          values: [],
+        };
+      default:
+        return undefined;
+    }
+  }
+
+  /** Votes on the beacon while the freeze is valid and this member is in office. */
+  #voteOnBeacon(projection: Projection): void {
+    const { context, voting, log } = this.#options;
+    const turn = rotationPhase(projection) === "frozen" ? projection.rotation.latest : undefined;
+    const book = voting();
+    if (this.#beacon !== undefined && (turn?.epoch !== this.#beacon.epoch || book !== this.#beacon.voting)) {
+      this.#beacon.stop.abort(new Error("the beacon is known, or another committee took office"));
+      this.#beacon = undefined;
+    }
+    if (turn === undefined || book === undefined || this.#beacon !== undefined) return;
+    const { epoch, blockNumber, prevrandao } = turn;
+    const previous = getBytes(projection.rotation.lastBeacon ?? context.meshId);
+    const statement = { epoch, previous, blockNumber, prevrandao: getBytes(prevrandao) };
+    const digest = statementDigest(context.placeSeparator("rotation"), "Beacon", statement);
+    const vote: BeaconVote = { epoch, voting: book, stop: new AbortController(), signature: undefined };
+    this.#beacon = vote;
+    book.decide(VOTE_KIND.beacon, Number(epoch), digest, vote.stop.signal).then(
+      (signature) => {
+        vote.signature = signature;
+      },
+      (error: unknown) => {
+        if (!vote.stop.signal.aborted) log.warn({ epoch: epoch.toString(), error }, "the beacon was not signed");
+      },
+    );
+  }
+}
+
+/** State of the rotation (docs/protocol.md, section 13.1). */
+export type RotationPhase = "none" | "serving" | "frozen" | "drawn" | "resharing" | "probation";
+
+export function rotationPhase(projection: Projection): RotationPhase {
+  const { office, rotation } = projection;
+  if (office === undefined) return "none";
+  const probationHead = projection.takeoverOf(office)?.probationHead;
+  if (probationHead !== undefined && (projection.latestHead?.number ?? 0n) < probationHead) return "probation";
+  const turn = rotation.latest;
+  if (turn === undefined || turn.epoch <= office.epoch) return "serving";
+  if (turn.beacon === undefined) return "frozen";
+  return ceremonyUnderWay(projection) === undefined ? "drawn" : "resharing";
+}
+
+/** `Kind.KeyReplacement` of IKeyCeremony.sol: a re-key or a recovery. */
+const KEY_REPLACEMENT = 2n;
+
+/**
+ * Returns the running ceremony, which has neither put a committee into office nor was abandoned: a key replacement has
+ * one attempt.
+ */
+export function ceremonyUnderWay({ ceremonies }: Projection): bigint | undefined {
+  const [latest, events = []] = [...ceremonies].at(-1) ?? [];
+  const isReplacement = (): boolean => events[0]?.name === "CeremonyStarted" && events[0].args.kind === KEY_REPLACEMENT;
+  const isOver = events.some(({ name }) => name === "Activated" || (name === "AttemptFailed" && isReplacement()));
+  return isOver ? undefined : latest;
+}
+
+/** Returns whether the epoch's round of measurements is running, whose result will change weights. */
+export function isMeasuring({ office, measurement }: Projection): boolean {
+  const round = measurement.rounds.get(office?.epoch ?? 0n);
+  if (round === undefined || round.result?.isMeasured === false) return false;
+  return round.result === undefined || measurement.lastCredited < round.epoch;
+}
+
+/** Returns candidates whose weight `refresh` would change. Candidates beyond the draw's capacity have none. */
+export function staleRanks(projection: Projection): number[] {
+  return projection
+    .members()
+    .slice(0, SORTITION.capacity)
+    .flatMap((member, rank) => {
+      const { weight } = candidateWeight(projection.weightInputsOf(rank, member));
+      return projection.rotation.weightOf(rank) === weight ? [] : [rank];
+    });
+}

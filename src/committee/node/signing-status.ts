@@ -1,0 +1,79 @@
+/**
+ * Signing status of this validator: the state of the finalised ledger, whether it is in office, and whether it may
+ * sign. The follower of the ledger updates this object, and all other parts read it.
+ */
+import type { Office, Projection } from "../../base/ledger/projection.js";
+import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import type { Committee } from "./office/committee.js";
+import type { Signer } from "./signing/signer.js";
+
+/** The last finalised block, with the state root for proofs. */
+export type FinalisedBlock = VerifiedHeader;
+
+export interface InOffice {
+  readonly committee: Committee;
+  readonly signer: Signer;
+  readonly projection: Projection;
+  readonly finalised: FinalisedBlock;
+}
+
+export class SigningStatus {
+  readonly projection: Projection;
+  /** The last block whose events are in the projection. */
+  finalised: FinalisedBlock | undefined;
+  committee: Committee | undefined;
+  /** Term of the committee on the ledger; the projection may be a step ahead. */
+  office: Office | undefined;
+  signer: Signer | undefined;
+  /** Why this validator may not sign at present; undefined if it may. */
+  silence: string | undefined = "the ledger has not been read yet";
+  /** Why another instance may be the active signer (`instance-lease.ts`); undefined if this one is. */
+  doubts: () => string | undefined = () => "it has not checked yet whether another process runs for this validator";
+  /** Whether another process is known to have signed for this validator while the committee was in office. */
+  isDisputed = false;
+  /** Which process to stop if two run from copies of one data folder (`instance-lease.ts`). */
+  copyWarning: string | undefined;
+
+  constructor(projection: Projection) {
+    this.projection = projection;
+  }
+
+  /** @throws SwarmkeepError `not-in-office`, `ledger-away` or `place-in-doubt` */
+  inOffice(): InOffice {
+    const { committee, signer, projection } = this;
+    const finalised = this.expectLedger();
+    if (committee === undefined || signer === undefined) throw notInOffice();
+    this.expectPlace();
+    return { committee, signer, projection, finalised };
+  }
+
+  /** @throws SwarmkeepError `ledger-away` while the view of the ledger is not good enough to sign */
+  expectLedger(): FinalisedBlock {
+    const { silence, finalised } = this;
+    if (silence === undefined && finalised !== undefined) return finalised;
+    throw silent("ledger-away", silence ?? "the ledger has not been read yet");
+  }
+
+  /** @throws SwarmkeepError `place-in-doubt` while another process may be the active signer of this validator */
+  expectPlace(): void {
+    const doubt = this.doubts();
+    if (doubt !== undefined) throw silent("place-in-doubt", doubt);
+  }
+}
+
+function silent(code: string, why: string): SwarmkeepError {
+  return new SwarmkeepError(`this validator does not sign at the moment: ${why}`, {
+    kind: "network",
+    code,
+    advice: "Use another validator, or try again in a moment.",
+  });
+}
+
+export function notInOffice(): SwarmkeepError {
+  return new SwarmkeepError("this validator has no share of the group keys now", {
+    kind: "network",
+    code: "not-in-office",
+    advice: "Use the members of the committee list; if this validator is in it, get a newer trust bundle.",
+  });
+}

@@ -1,0 +1,182 @@
+/**
+ * Objects that a committee signs with the Ed25519 group key at each head: the head itself, the certificate revocation
+ * lists, and the mesh certificate if there is none yet. The member whose turn it is collects the signature and sends it
+ * to the others; if it does not, the next one does.
+ */
+import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../../ca/core/drl.js";
+import type { SignatureChecks } from "../../../base/encoding/signatures.js";
+import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { signedBySwarm } from "../../../ca/core/x509/x509-authority.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { PATH } from "../../core/api.js";
+import { FROST_KIND, type FrostResult, encodeFrostResult } from "../../core/member-messages.js";
+import { COSE_ALG } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { knownAuthority, neededAuthority } from "../../../ca/node/issuing/authority.js";
+import { type FrostSigning, type FrostTopics, signByCommittee, topicOf } from "./frost-signing.js";
+import type { HeadStore } from "../../../ca/node/revocation/head-store.js";
+import type { ListKind, RevocationFiles } from "../../../ca/node/revocation/revocation-files.js";
+import type { SigningStatus } from "../signing-status.js";
+import type { FileName, X509Files } from "../../../ca/node/revocation/x509-files.js";
+
+type ResultKind = FrostResult["kind"];
+
+const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
+  [FROST_KIND.crl]: "crl",
+  [FROST_KIND.deltaCrl]: "deltaCrl",
+  [FROST_KIND.authority]: "authority",
+};
+
+export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
+  readonly signingStatus: SigningStatus;
+  readonly heads: HeadStore;
+  readonly files: X509Files;
+  readonly lists: RevocationFiles;
+  readonly trust: HeadTrust;
+  readonly checks: SignatureChecks;
+  /** Executes `work` when this member's turn comes, unless it is done by then. */
+  readonly inTurn: (
+    number: number,
+    signal: AbortSignal,
+    done: () => boolean,
+    work: () => Promise<void>,
+  ) => Promise<void>;
+}
+
+export class FrostObjects {
+  readonly #options: FrostObjectsOptions;
+  /** Messages that this member signs on others' request. */
+  readonly topics: FrostTopics;
+
+  constructor(options: FrostObjectsOptions) {
+    this.#options = options;
+    const list = (kind: ListKind) => ({
+      [kind]: async ({ number }: { readonly number: number }) => {
+        const message = await this.#list(kind, number);
+        if (message !== undefined) return { message };
+        throw unknown(`there is no delta CRL ${number}`);
+      },
+    });
+    this.topics = {
+      [FROST_KIND.head]: ({ number }) => ({
+        message: drlHeadToSign(COSE_ALG.eddsa, this.#head(number), options.trust),
+      }),
+      ...list(FROST_KIND.crl),
+      ...list(FROST_KIND.deltaCrl),
+      [FROST_KIND.authority]: ({ number }) => ({ message: this.#authority(number) }),
+    };
+  }
+
+  /** Signs the objects of a head that has its BLS signature. */
+  async sign(head: DrlHead, signal: AbortSignal): Promise<void> {
+    const { heads, log, committee } = this.#options;
+    const { number } = head;
+    const isNewer = (): boolean => heads.newest?.head.number !== number;
+    await this.#inTurn(FROST_KIND.head, number, number, signal, () => isNewer() || heads.newest?.ed25519 !== null);
+    const { projection } = this.#options.signingStatus;
+    if (knownAuthority(projection, committee.generation) === undefined) return;
+    await Promise.all([
+      this.#signList(FROST_KIND.crl, head, signal, isNewer),
+      this.#signList(FROST_KIND.deltaCrl, head, signal, isNewer),
+      this.#signAuthority(number, signal),
+    ]).catch((error: unknown) => {
+      if (!signal.aborted) log.warn({ head: number, error }, "a revocation list was not signed");
+    });
+  }
+
+  /**
+   * Stores a signature collected by another member. @throws SwarmkeepError `bad-head-signature`, `statement-unknown`
+   */
+  async take({ kind, number, signature }: FrostResult): Promise<void> {
+    const { heads, files, trust, checks } = this.#options;
+    const name = FILE[kind];
+    if (name === undefined) return heads.putSignature(number, signature, trust, checks);
+    const own = { kind, number, seat: 0, tlsKey: new Uint8Array(), request: undefined };
+    const { message } = await topicOf(this.topics, kind)(own);
+    if (!checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) {
+      throw new SwarmkeepError(`the Ed25519 signature of ${name} ${number} is invalid`, {
+        kind: "refused",
+        code: "bad-head-signature",
+        advice: "Create it again with other members.",
+      });
+    }
+    if (name === "authority" && this.#hasAuthority()) return;
+    await files.put(name, signedBySwarm(message, signature));
+  }
+
+  async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
+    const { files } = this.#options;
+    // Built before the first request, and skipped if there is none.
+    if ((await this.#list(kind, head.number)) === undefined) return;
+    const name = FILE[kind] as FileName;
+    await this.#inTurn(
+      kind,
+      head.number,
+      head.number,
+      signal,
+      () => isNewer() || files.get(name)?.number === head.number,
+    );
+  }
+
+  /** Signs once for a generation: a new committee uses the certificate that others have. */
+  async #signAuthority(turn: number, signal: AbortSignal): Promise<void> {
+    const { peers, committee, log } = this.#options;
+    const { generation } = committee;
+    const kind = FROST_KIND.authority;
+    for (const seat of peers.seats) {
+      if (this.#hasAuthority()) return;
+      try {
+        const content = await peers.get(seat, PATH.authority, { signal });
+        await this.take({ kind, number: generation, signature: decodeX509Certificate(content, "authority").signature });
+      } catch (error) {
+        signal.throwIfAborted();
+        log.debug({ seat, error }, "has no mesh certificate");
+      }
+    }
+    await this.#inTurn(kind, generation, turn, signal, () => this.#hasAuthority());
+  }
+
+  #inTurn(kind: ResultKind, number: number, turn: number, signal: AbortSignal, done: () => boolean): Promise<void> {
+    return this.#options.inTurn(turn, signal, done, async () => {
+      const { peers } = this.#options;
+      const order = { kind, number, request: undefined };
+      const { signature } = await signByCommittee({ ...this.#options, topics: this.topics }, order, signal);
+      await this.take({ kind, number, signature });
+      const body = encodeFrostResult({ kind, number, signature });
+      await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, PATH.frostResult, body, signal)));
+    });
+  }
+
+  #head(number: number): DrlHead {
+    const newest = this.#options.heads.newest;
+    if (newest?.head.number === number) return newest.head;
+    throw unknown(`head ${number} is not the newest one at this member`);
+  }
+
+  async #list(kind: ListKind, number: number): Promise<Uint8Array | undefined> {
+    const { lists, signingStatus } = this.#options;
+    const { finalised } = signingStatus.inOffice();
+    return lists.toSign(kind, this.#head(number), finalised);
+  }
+
+  #authority(generation: number): Uint8Array {
+    const { committee, signingStatus } = this.#options;
+    if (generation !== committee.generation)
+      throw unknown(`generation ${generation} is not the one in office at this member`);
+    return neededAuthority(signingStatus.projection, generation).toSign;
+  }
+
+  #hasAuthority(): boolean {
+    const { files, committee, signingStatus } = this.#options;
+    const tbs = files.get("authority")?.tbs;
+    return tbs !== undefined && equalBytes(tbs, neededAuthority(signingStatus.projection, committee.generation).toSign);
+  }
+}
+
+function unknown(message: string): SwarmkeepError {
+  return new SwarmkeepError(message, {
+    kind: "refused",
+    code: "statement-unknown",
+    advice: "Try again in a moment, or request the newest head.",
+  });
+}

@@ -1,0 +1,103 @@
+/**
+ * Ed25519 signatures of the swarm that members create on each other's request: for revocation heads and lists, the mesh
+ * certificate, and members' certificates.
+ *
+ * A **topic** is one kind of message: from the fields of a request it builds the bytes to sign with the ledger's state,
+ * or refuses, and returns the record that has to be on disk before this member signs. The requesting member uses its
+ * own topic as well, so that a signature requires t members that have each built and checked the message.
+ *
+ * An X.509 certificate is `signedBySwarm(message, signature)` of src/ca/core/x509/x509-authority.ts; `claimCertificate`
+ * creates the record that must be on disk before any part of the signature is sent.
+ */
+import { type CommitmentAnswer, PATH } from "../../core/api.js";
+import { type FrostCommitRequest, type FrostKind, encodeFrostCommitRequest } from "../../core/member-messages.js";
+import type { DeviceSerial } from "../../../ca/core/issuance-rules.js";
+import type { Clock } from "../../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { type Combining, combineShares, postForCommitment } from "./frost-session.js";
+import { FORM, type IssuedBook } from "../../../ca/node/issuing/issued-book.js";
+
+/** A request for a topic, with its sender. */
+export interface FrostOrder extends FrostCommitRequest {
+  /** SubjectPublicKeyInfo of the requesting member's registered TLS key, DER, 91 bytes. */
+  readonly tlsKey: Uint8Array;
+}
+
+export interface FrostTopicAnswer {
+  /** The bytes to sign. */
+  readonly message: Uint8Array;
+  /**
+   * Owner of the session in addition to the requesting member, so that many sessions for one owner do not replace those
+   * of others.
+   */
+  readonly asker?: string;
+  /** Stores the record that must be on disk before this member sends a part. */
+  readonly claim?: () => Promise<void>;
+}
+
+/**
+ * @throws SwarmkeepError `statement-unknown` for a message that this member does not know yet; others for requests that
+ * it refuses
+ */
+export type FrostTopic = (order: FrostOrder) => Promise<FrostTopicAnswer> | FrostTopicAnswer;
+export type FrostTopics = Readonly<Partial<Record<FrostKind, FrostTopic>>>;
+
+/** @throws SwarmkeepError `statement-unknown` for an unknown topic */
+export function topicOf(topics: FrostTopics, kind: FrostKind): FrostTopic {
+  const topic = topics[kind];
+  if (topic !== undefined) return topic;
+  throw new SwarmkeepError(`this member does not support signatures of kind ${kind}`, {
+    kind: "refused",
+    code: "statement-unknown",
+    advice: "Use a member with the same version of the program.",
+  });
+}
+
+/** Claims the serial of an X.509 certificate, permanently. */
+export function claimCertificate(issued: IssuedBook, serial: DeviceSerial, tbs: Uint8Array): () => Promise<void> {
+  return () => issued.claim(serial, tbs, FORM.x509);
+}
+
+export interface FrostSigning extends Combining {
+  readonly topics: FrostTopics;
+  readonly clock: Clock;
+}
+
+export interface SignedByCommittee {
+  /** As built by this member. */
+  readonly message: Uint8Array;
+  /** 64 bytes. */
+  readonly signature: Uint8Array;
+}
+
+/** Milliseconds until a member that does not know the message yet is asked again. */
+const BEHIND_MILLISECONDS = 200;
+
+/**
+ * Collects a signature: repeats requests to members that are slightly behind, and excludes those that fail.
+ * @throws GatherError once fewer than t members are left; the signal's reason; errors of this member's own topic
+ */
+export async function signByCommittee(
+  signing: FrostSigning,
+  given: Pick<FrostOrder, "kind" | "number" | "request">,
+  signal: AbortSignal,
+): Promise<SignedByCommittee> {
+  const { signer, peers, topics, clock } = signing;
+  const { kind, number } = given;
+  const { message, claim } = await topicOf(topics, kind)({ ...given, seat: signer.seat, tlsKey: signer.tlsKey });
+  await claim?.();
+  const body = encodeFrostCommitRequest({ ...given, seat: signer.seat });
+  const ask = async (seat: number, abort: AbortSignal): Promise<CommitmentAnswer> => {
+    for (;;) {
+      try {
+        // Requests that are no longer needed are still awaited, since aborting one would close the connection.
+        return await postForCommitment(peers, seat, PATH.frostCommit, body, signal);
+      } catch (error) {
+        if (!(error instanceof SwarmkeepError) || error.code !== "statement-unknown") throw error;
+        await clock.sleep(BEHIND_MILLISECONDS, abort);
+      }
+    }
+  };
+  const signature = await combineShares(signing, { message, what: `kind ${kind}, number ${number}`, ask }, signal);
+  return { message, signature };
+}

@@ -1,0 +1,459 @@
+/**
+ * Ensures that only one process signs for this validator, from its newest data folder (docs/protocol.md, section 9.1).
+ * Before it signs for a committee, it asks the other members for a newer lease of this validator, and claims the next
+ * number; while it signs, it claims another one every few seconds. A second process from a copy of the folder, or one
+ * from an old folder, has numbers that are not newer, and detects this.
+ */
+import { createHash, randomBytes, randomInt } from "node:crypto";
+
+import { getBytes, hexlify } from "ethers";
+
+import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import type { Member, Office } from "../../../base/ledger/projection.js";
+import { createClient } from "../../../base/net/client.js";
+import { parseEndpoint } from "../../../base/net/endpoint.js";
+import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
+import { PATH } from "../../core/api.js";
+import { verifyEvidence } from "../../core/evidence.js";
+import {
+  NONCE_LENGTH,
+  type ShownLease,
+  type SignedLease,
+  decodeLease,
+  decodeLeaseAnswer,
+  encodeLease,
+  encodeLeaseAnswer,
+} from "../../core/instance-lease.js";
+import type { Clock } from "../../../base/runtime/clock.js";
+import { failpoint } from "../../../base/runtime/failpoint.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
+import { type Caller, expectValidator } from "../network/caller.js";
+import { type Committee, officeName, seatOf } from "../office/committee.js";
+import { HaltWatch } from "./halt-watch.js";
+import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
+import { pollMembers } from "../network/polling.js";
+import type { LeaseBook } from "./lease-book.js";
+import { QUERYING, stateAfter } from "./lease-state.js";
+import type { SigningStatus } from "../signing-status.js";
+
+/** Milliseconds between two numbers; the age from which a folder is detected as old. */
+const INTERVAL = 10_000;
+/** Milliseconds for which it may sign after enough members have accepted a number. */
+const LEASE = 60_000;
+/** Maximum number of its own leases that a process recognises. */
+const REMEMBERED = 1_024;
+/** Milliseconds that remaining members have to answer once enough have. */
+const GRACE = 1_000;
+/**
+ * Milliseconds for which a silenced process checks whether the other one still claims numbers, up to twice as long: two
+ * processes that were both silenced must not start again at the same time.
+ */
+const WATCH = 30_000;
+/** Milliseconds for which members remember a query. */
+const ASKED = 30_000;
+/** Milliseconds without a query after which a copy counts as stopped. */
+const GONE = 60_000;
+/** Timeout of the request to this validator's own endpoint in milliseconds. */
+const TIMEOUT = 3_000;
+
+export interface InstanceLeaseOptions {
+  readonly signingStatus: SigningStatus;
+  readonly book: LeaseBook;
+  readonly identity: TlsIdentity;
+  /** Account of this validator. */
+  readonly account: string;
+  /** EIP-712 separator of the TrustAnchor. */
+  readonly separator: Uint8Array;
+  readonly channel: MemberChannel;
+  readonly signatures: DeviceSignatures;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** A lease of this process. */
+interface OwnLease {
+  readonly number: number;
+  readonly isClaim: boolean;
+  readonly nonce: Uint8Array;
+  readonly encoded: Uint8Array;
+}
+
+/** State while this validator is in a committee in office. */
+interface Seated {
+  readonly office: string;
+  readonly peers: Peers;
+  /** Number of other members whose answers are sufficient: with this one they could sign. */
+  readonly needed: number;
+  /** Reports if fewer members respond. */
+  readonly halt: HaltWatch;
+  readonly stop: AbortController;
+}
+
+const DISPUTED =
+  "another process has signed for this validator, and this process is the one to stop: its data folder is old, or a copy of one in use. If no other process is running, replace this folder by the newest one, or wait: it signs again when another committee takes office or a certificate period is over";
+const COPIED =
+  "another process is running from a copy of this validator's data folder, and is the one to stop: this process signs, and has the newest folder";
+
+export class InstanceLease {
+  readonly #options: InstanceLeaseOptions;
+  readonly #account: Uint8Array;
+  #current: OwnLease;
+  /** Leases sent by this process, by number and nonce; the oldest first. */
+  readonly #own = new Set<string>();
+  /** Whether no other process answers at this validator's endpoint. */
+  #isAlone = false;
+  #state = QUERYING;
+  #seated: Seated | undefined;
+  /** The last query of each other validator, and its time. */
+  readonly #asking = new Map<string, { readonly shown: ShownLease; readonly at: number }>();
+  /** Nonces of queries by a silent copy of this process, and the times of the first and the last one. */
+  #copy: { readonly nonces: Set<string>; readonly first: number; last: number } | undefined;
+
+  constructor(options: InstanceLeaseOptions) {
+    this.#options = options;
+    this.#account = getBytes(options.account);
+    this.#current = this.#signed(options.book.number, false);
+    options.signingStatus.doubts = () => this.#reasonNotToSign();
+  }
+
+  /** The current lease of this process, for any client. */
+  get current(): Uint8Array {
+    return this.#current.encoded;
+  }
+
+  /**
+   * Checks before anything is signed that no other process with this validator's key answers at its registered
+   * endpoint.
+   * @param registered this validator's entry, if it has one
+   * @throws SwarmkeepError `another-instance`
+   */
+  async expectAlone(registered: Member | undefined): Promise<void> {
+    if (registered?.contact !== undefined) {
+      const { endpoint } = registered.contact;
+      const other = await this.#answerAt(endpoint, getBytes(registered.contact.tlsPin)).catch((error: unknown) => {
+        this.#options.log.debug({ error, endpoint }, "the registered endpoint does not respond");
+        return undefined;
+      });
+      if (other !== undefined && !this.#isOwn(other)) throw anotherInstance(endpoint);
+    }
+    this.#isAlone = true;
+  }
+
+  /** Returns whether another process is known to have signed for this validator while a committee was in office. */
+  wasDisputed(office: Office): boolean {
+    return this.#options.book.isDisputed(officeName(office));
+  }
+
+  /** Called when a committee takes office. Returns immediately. @param holdsSeat whether this validator is in it */
+  begin(office: Office, committee: Committee, holdsSeat: boolean): void {
+    this.close();
+    const { signingStatus, book, channel, account, clock, log } = this.#options;
+    this.#state = stateAfter(this.#state, "termBegan", {});
+    signingStatus.isDisputed = false;
+    if (!holdsSeat) return;
+    const own = seatOf(committee.accounts, account);
+    const peers = registeredPeers(signingStatus.projection, committee.accounts, own, channel);
+    const { t } = quorumOf(committee.keys.verificationKeys.length);
+    const needed = t - 1;
+    const members = new Map(peers.seats.map((seat) => [seat, committee.accounts.get(seat) as string]));
+    const endpointOf = (member: string): string | undefined =>
+      signingStatus.projection.member(member)?.contact?.endpoint;
+    const halt = new HaltWatch({ members, needed, endpointOf, clock, log });
+    const seated = { office: officeName(office), peers, needed, halt, stop: new AbortController() };
+    this.#seated = seated;
+    // A restart does not end the dispute.
+    if (book.isDisputed(seated.office)) this.#contest(book.number);
+    this.#run(seated).catch((error: unknown) => {
+      if (!seated.stop.signal.aborted) log.error({ error }, "this process has stopped claiming leases");
+    });
+  }
+
+  /**
+   * Processes the lease of another validator. @returns the response
+   * @throws Refusal; SwarmkeepError `not-a-validator`, `bad-presence`, `statement-unknown`
+   */
+  async receive(body: Uint8Array, caller: Caller): Promise<Uint8Array> {
+    const { book, signingStatus, signatures, separator } = this.#options;
+    const { account, tlsKey } = expectValidator(caller);
+    const lease = decodeLease(body, separator);
+    const isOwn = equalBytes(lease.account, getBytes(account));
+    if (!isOwn || !verifyEvidence(tlsKey, lease.message, lease.signature, signatures)) {
+      throw new SwarmkeepError(`the instance lease does not belong to its sender ${account}`, {
+        kind: "refused",
+        code: "bad-presence",
+        advice: "Send your own instance lease, signed with the TLS key of this connection.",
+        details: { account },
+      });
+    }
+    if (signingStatus.committee === undefined || seatOf(signingStatus.committee.accounts, account) === undefined) {
+      throw new SwarmkeepError(`${account} is not in office according to the blocks that this validator has read`, {
+        kind: "refused",
+        code: "statement-unknown",
+        advice: "Send it again when this member has read further blocks.",
+        details: { account },
+      });
+    }
+    const known = book.known(account);
+    const isSame = known !== undefined && known.number === lease.number && equalBytes(known.nonce, lease.nonce);
+    // A query has the last number that its process, or a previous one, claimed.
+    const isNewer =
+      known === undefined || lease.number > known.number || (!lease.isClaim && lease.number === known.number);
+    if (!lease.isClaim) this.#remember(account, { encoded: body, tlsKey });
+    if (!isNewer && !isSame) return encodeLeaseAnswer(known);
+    if (!lease.isClaim) return encodeLeaseAnswer(null);
+    if (!isSame) await book.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
+    // Informs the signing process of a silent one: a query alone disputes nothing.
+    return encodeLeaseAnswer(this.#lastAsking(account) ?? null);
+  }
+
+  #remember(account: string, shown: ShownLease): void {
+    const at = this.#options.clock.now();
+    for (const [name, asked] of this.#asking) if (at - asked.at > ASKED) this.#asking.delete(name);
+    this.#asking.set(account.toLowerCase(), { shown, at });
+  }
+
+  #lastAsking(account: string): ShownLease | undefined {
+    const asked = this.#asking.get(account.toLowerCase());
+    return asked !== undefined && this.#options.clock.now() - asked.at <= ASKED ? asked.shown : undefined;
+  }
+
+  close(): void {
+    this.#seated?.stop.abort(new Error("another committee took office, or the validator stops"));
+    this.#seated?.peers.close();
+    this.#seated = undefined;
+  }
+
+  /** Returns why another instance may be the active signer; undefined if this one is. */
+  #reasonNotToSign(): string | undefined {
+    if (!this.#isAlone) return "it has not checked yet whether another process runs for this validator";
+    const state = this.#state;
+    if (state.name === "disputed") return DISPUTED;
+    const isLeased = state.name === "leased" && this.#options.clock.now() <= state.until;
+    if (this.#seated === undefined || isLeased) return undefined;
+    const { warning } = this.#seated.halt;
+    const reason =
+      state.name === "querying"
+        ? "it is asking the other members whether another process has signed for this validator"
+        : "too few other members have accepted its instance lease for a minute";
+    return warning === undefined ? reason : `${reason}; ${warning}`;
+  }
+
+  /** Queries, claims a number, and then repeatedly another one until another committee takes office. */
+  async #run(seated: Seated): Promise<void> {
+    const { clock, log } = this.#options;
+    const { signal } = seated.stop;
+    while (!signal.aborted) {
+      try {
+        await (this.#state.name === "disputed" ? this.#waitOut(seated) : this.#hold(seated));
+      } catch (error) {
+        signal.throwIfAborted();
+        log.warn({ error }, "no instance lease was claimed; trying again");
+        await clock.sleep(INTERVAL, signal);
+      }
+    }
+  }
+
+  async #hold(seated: Seated): Promise<void> {
+    const { clock, log } = this.#options;
+    const isFirst = this.#state.name === "querying";
+    if (isFirst && this.#options.book.isSilenced && !(await this.#hasRivalStopped(seated))) return;
+    // Later no query is needed: a process that signed in the meantime has claimed a number.
+    if (isFirst && !(await this.#gather(seated, this.#query()))) return;
+    // The members that accept the number have seen this process, and no other one since.
+    const begun = clock.now();
+    if (!(await this.#gather(seated, await this.#claim()))) return;
+    await this.#options.book.endSilence();
+    this.#state = stateAfter(this.#state, "accepted", { until: begun + LEASE });
+    if (isFirst && this.#state.name === "leased") {
+      this.#options.signingStatus.copyWarning = undefined;
+      log.info({ number: this.#current.number }, "no other process signs for this validator");
+    }
+    this.#lookForCopy();
+    // All members claim at the same times, so that each stores the leases of the others together.
+    await clock.sleep(INTERVAL - (clock.now() % INTERVAL), seated.stop.signal);
+  }
+
+  /**
+   * Returns whether the process that silenced this one has stopped. Without this check, two processes that run side by
+   * side would alternately silence each other, each at the beginning of another committee term.
+   */
+  async #hasRivalStopped(seated: Seated): Promise<boolean> {
+    const { clock } = this.#options;
+    for (const end = clock.now() + randomInt(WATCH, 2 * WATCH); clock.now() < end;) {
+      if (!(await this.#gather(seated, this.#query()))) return false;
+      await clock.sleep(INTERVAL, seated.stop.signal);
+    }
+    return true;
+  }
+
+  /** Processes a member's report that another process sent a query for this validator. */
+  #noteCopy({ nonce }: SignedLease): void {
+    const now = this.#options.clock.now();
+    const name = hexlify(nonce);
+    this.#copy ??= { nonces: new Set(), first: now, last: now };
+    if (this.#copy.nonces.has(name)) return;
+    this.#copy.nonces.add(name);
+    this.#copy.last = now;
+  }
+
+  /**
+   * Reports which process to stop, once a copy continues to send queries: a process that stopped may have sent one just
+   * before.
+   */
+  #lookForCopy(): void {
+    const { clock, log, signingStatus } = this.#options;
+    const copy = this.#copy;
+    if (copy === undefined) return;
+    if (clock.now() - copy.last > GONE) {
+      this.#copy = undefined;
+      if (signingStatus.copyWarning !== undefined) log.info("the copy of this validator has stopped sending queries");
+      signingStatus.copyWarning = undefined;
+    } else if (copy.last - copy.first >= INTERVAL / 2 && signingStatus.copyWarning === undefined) {
+      signingStatus.copyWarning = COPIED;
+      log.error(COPIED);
+    }
+  }
+
+  /** Sends a lease to enough members. @returns whether none of them knows of another process */
+  async #gather(seated: Seated, lease: OwnLease): Promise<boolean> {
+    const { clock } = this.#options;
+    this.#current = lease;
+    const { peers, needed, halt, stop } = seated;
+    const ask = (seat: number, signal: AbortSignal): Promise<void> => this.#send(seated, lease, seat, signal);
+    await halt.over(
+      () => pollMembers({ seats: peers.seats, ask, needed, graceMilliseconds: GRACE, clock, signal: stop.signal }),
+      stop.signal,
+    );
+    return this.#state.name !== "disputed";
+  }
+
+  /** Sends a lease to one member, and processes its response. */
+  async #send(seated: Seated, lease: OwnLease, seat: number, signal: AbortSignal): Promise<void> {
+    const { log } = this.#options;
+    const answer = decodeLeaseAnswer(await seated.peers.post(seat, PATH.instanceLease, lease.encoded, signal));
+    seated.halt.answered(seat);
+    if (answer === null || this.#seated !== seated) return;
+    const other = this.#verifiedOwn(answer);
+    // A restart queries with the number that a previous process of this folder claimed: honest members never return
+    // that one.
+    if (lease.isClaim && !other.isClaim && !this.#isOwn(other)) return this.#noteCopy(other);
+    const isPast = lease.isClaim ? other.number < lease.number : other.number <= lease.number;
+    if (isPast || !other.isClaim || this.#isOwn(other)) return;
+    if (this.#state.name !== "disputed") {
+      log.fatal(
+        { toldBy: seat, own: lease.number, other: other.number },
+        `this validator does not sign at the moment: ${DISPUTED}`,
+      );
+    }
+    if (this.#contest(other.number)) await this.#options.book.dispute(seated.office, other.number);
+  }
+
+  /** Stops signing because another process has claimed `number`. @returns whether that was not known yet */
+  #contest(number: number): boolean {
+    const { signingStatus, clock } = this.#options;
+    const before = this.#state;
+    this.#state = stateAfter(before, "contested", { number, since: clock.now() });
+    if (this.#state === before) return false;
+    signingStatus.isDisputed = true;
+    signingStatus.copyWarning = DISPUTED;
+    this.#copy = undefined;
+    return true;
+  }
+
+  /**
+   * During a dispute: repeats queries until the other process's number has not risen for as long as anything is valid
+   * that it may have signed.
+   */
+  async #waitOut(seated: Seated): Promise<void> {
+    const { clock, signingStatus, book, log } = this.#options;
+    await clock.sleep(INTERVAL, seated.stop.signal);
+    await this.#gather(seated, this.#query());
+    const period = Number(signingStatus.projection.genesis?.parameters.certificatePeriodSeconds ?? 0n);
+    const dispute = this.#state;
+    if (dispute.name !== "disputed") return;
+    // It may have signed as long as its lease lasted, for the period that a block's time and the skew permit, as this
+    // one may.
+    const over = (dispute.since + LEASE) / 1000 + period + 2 * CLOCK_SKEW_SECONDS;
+    if ((signingStatus.finalised?.timestamp ?? 0) <= over) return;
+    await book.settle(seated.office);
+    this.#state = stateAfter(this.#state, "settled", {});
+    signingStatus.isDisputed = false;
+    signingStatus.copyWarning = undefined;
+    log.warn(
+      { other: dispute.number },
+      "the other process has not signed for a certificate period: this one continues",
+    );
+  }
+
+  /** Returns a query with the last number, so that repeated queries do not make a folder newer. */
+  #query(): OwnLease {
+    return this.#signed(this.#options.book.number, false);
+  }
+
+  async #claim(): Promise<OwnLease> {
+    failpoint("presence.before-write");
+    const lease = this.#signed(await this.#options.book.next(), true);
+    failpoint("presence.after-write");
+    return lease;
+  }
+
+  #signed(number: number, isClaim: boolean): OwnLease {
+    const { identity, separator } = this.#options;
+    const nonce = Uint8Array.from(randomBytes(NONCE_LENGTH));
+    this.#own.add(keyOf({ number, nonce }));
+    const [oldest] = this.#own;
+    if (this.#own.size > REMEMBERED && oldest !== undefined) this.#own.delete(oldest);
+    const fields = { account: this.#account, number, nonce, isClaim };
+    const encoded = encodeLease(fields, separator, (message) => signWithTlsKey(identity, message));
+    return { number, isClaim, nonce, encoded };
+  }
+
+  #isOwn(lease: Pick<SignedLease, "number" | "nonce">): boolean {
+    return this.#own.has(keyOf(lease));
+  }
+
+  /** @throws SwarmkeepError `bad-presence` if no key of this validator signed it */
+  #verifiedOwn({ encoded, tlsKey }: ShownLease): SignedLease {
+    const { separator, signingStatus, account, identity, signatures } = this.#options;
+    const lease = decodeLease(encoded, separator);
+    const pin = createHash("sha256").update(tlsKey).digest();
+    const isKey = equalBytes(pin, identity.pin) || signingStatus.projection.tlsPins(account).includes(hexlify(pin));
+    const isSigned = verifyEvidence(tlsKey, lease.message, lease.signature, signatures);
+    if (isKey && isSigned && equalBytes(lease.account, this.#account)) return lease;
+    throw new SwarmkeepError("the received instance lease does not belong to this validator", {
+      kind: "refused",
+      code: "bad-presence",
+      advice: "Use another member: an honest one does not return it.",
+    });
+  }
+
+  /** Requests the lease of the process with the registered key at an endpoint. */
+  async #answerAt(endpoint: string, pin: Uint8Array): Promise<SignedLease> {
+    const client = createClient({
+      endpoint: parseEndpoint(endpoint),
+      trust: { kind: "pin", pin },
+      timeoutMilliseconds: TIMEOUT,
+    });
+    try {
+      const { body } = await client.request({ method: "GET", path: PATH.instanceLease });
+      return decodeLease(body, this.#options.separator);
+    } finally {
+      client.close();
+    }
+  }
+}
+
+const keyOf = ({ number, nonce }: Pick<SignedLease, "number" | "nonce">): string => `${number} ${hexlify(nonce)}`;
+
+function anotherInstance(endpoint: string): SwarmkeepError {
+  return new SwarmkeepError(`another process of this validator is running at ${endpoint}: the data folder was copied`, {
+    kind: "environment",
+    code: "another-instance",
+    advice: "Stop that process first if this one should run: only one may sign for a validator.",
+    details: { endpoint },
+  });
+}

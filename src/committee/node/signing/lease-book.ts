@@ -1,0 +1,179 @@
+/**
+ * Persistent state of instance leases (docs/protocol.md, section 9.1): this validator's own number, committee terms
+ * with a dispute, and the newest lease of each other member.
+ */
+import { hexlify } from "ethers";
+
+import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { NONCE_LENGTH, type ShownLease } from "../../core/instance-lease.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+
+/** Members whose leases are stored, of several committees; those without a new lease for longest are dropped first. */
+const KEPT = 256;
+/** Number of committee terms that are stored as disputed. */
+const DISPUTED = 8;
+/** Number of fields in a file of release 1. */
+const OLDER_LENGTH = 3;
+const LIMITS: CborLimits = { maximumLength: 262_144, maximumDepth: 4 };
+
+export interface KnownLease extends ShownLease {
+  readonly number: number;
+  readonly nonce: Uint8Array;
+}
+
+interface StoredLease extends KnownLease {
+  /** 20 bytes. */
+  readonly account: Uint8Array;
+}
+
+interface Stored {
+  /** Whether this process was silenced by another one, and has not signed since. Missing in older files. */
+  readonly isSilenced: boolean;
+  readonly number: number;
+  readonly disputed: readonly string[];
+  readonly known: readonly StoredLease[];
+}
+
+const readStored = tuple<Stored>({
+  isSilenced: boolean,
+  number: uint(),
+  disputed: list(
+    text("the name of a committee term", (name) => name.length <= 100),
+    0,
+    DISPUTED,
+  ),
+  known: list(
+    tuple<StoredLease>({
+      account: bytes(20),
+      number: uint(),
+      nonce: bytes(NONCE_LENGTH),
+      encoded: bytes(1, 512),
+      tlsKey: bytes(91),
+    }),
+    0,
+    KEPT,
+  ),
+});
+
+export class LeaseBook {
+  readonly #path: string;
+  #number = 0;
+  #disputed: readonly string[] = [];
+  #isSilenced = false;
+  /** By account, in lower case; the last updated ones are last. */
+  readonly #known = new Map<string, StoredLease>();
+  #written: Promise<void> = Promise.resolve();
+  /** A write that has not begun. */
+  #next: Promise<void> | undefined;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** @throws SwarmkeepError `presence-file-damaged` */
+  static async open(path: string): Promise<LeaseBook> {
+    const book = new LeaseBook(path);
+    const content = await readIfPresent(path, LIMITS.maximumLength);
+    if (content === undefined) return book;
+    try {
+      const value = decodeCbor(content, "presences", LIMITS);
+      const fields = Array.isArray(value) && value.length === OLDER_LENGTH ? [false, ...value] : value;
+      const { isSilenced, number, disputed, known } = readStored(fields, "presences");
+      book.#isSilenced = isSilenced;
+      book.#number = number;
+      book.#disputed = disputed;
+      for (const one of known) book.#known.set(hexlify(one.account), one);
+    } catch (cause) {
+      throw new SwarmkeepError(`${path} contains no valid number of this validator's instance lease`, {
+        kind: "environment",
+        code: "presence-file-damaged",
+        advice: "Remove it: the other members know whether this folder is the newest one.",
+        details: { path },
+        cause,
+      });
+    }
+    return book;
+  }
+
+  /** The last number that was or may have been sent. */
+  get number(): number {
+    return this.#number;
+  }
+
+  /** Returns whether another process is known to have signed for this validator in a committee term. */
+  isDisputed(office: string): boolean {
+    return this.#disputed.includes(office);
+  }
+
+  /** Whether this process was silenced by another one, in any committee term, and has not signed since. */
+  get isSilenced(): boolean {
+    return this.#isSilenced;
+  }
+
+  /** The newest lease of another member. */
+  known(account: string): KnownLease | undefined {
+    return this.#known.get(account.toLowerCase());
+  }
+
+  /** Stores another member's lease, durably. */
+  async keep(account: string, { number, nonce, encoded, tlsKey }: KnownLease): Promise<void> {
+    const name = account.toLowerCase();
+    this.#known.delete(name);
+    this.#known.set(name, { account: Buffer.from(name.slice(2), "hex"), number, nonce, encoded, tlsKey });
+    const [oldest] = this.#known.keys();
+    if (this.#known.size > KEPT && oldest !== undefined) this.#known.delete(oldest);
+    await this.#write();
+  }
+
+  /** Returns the next number, stored first so that it is never used again. */
+  async next(): Promise<number> {
+    const number = ++this.#number;
+    await this.#write();
+    return number;
+  }
+
+  /** Records that another process has claimed `number` for this validator in a committee term. */
+  async dispute(office: string, number: number): Promise<void> {
+    this.#disputed = [...this.#disputed.filter((one) => one !== office), office].slice(-DISPUTED);
+    this.#number = Math.max(this.#number, number);
+    this.#isSilenced = true;
+    await this.#write();
+  }
+
+  /** Called when this process signs. */
+  async endSilence(): Promise<void> {
+    if (!this.#isSilenced) return;
+    this.#isSilenced = false;
+    await this.#write();
+  }
+
+  /** Ends a dispute: everything that the other process signed has expired. */
+  async settle(office: string): Promise<void> {
+    this.#disputed = this.#disputed.filter((one) => one !== office);
+    await this.#write();
+  }
+
+  /**
+   * Writes sequentially, each time the complete current state. Changes share the next write: all members send their
+   * leases at the same time.
+   */
+  #write(): Promise<void> {
+    if (this.#next !== undefined) return this.#next;
+    const next = this.#written.then(() => {
+      this.#next = undefined;
+      const known = [...this.#known.values()].map((one) => [
+        one.account,
+        one.number,
+        one.nonce,
+        one.encoded,
+        one.tlsKey,
+      ]);
+      return writeAtomically(this.#path, encodeCbor([this.#isSilenced, this.#number, [...this.#disputed], known]));
+    });
+    this.#next = next;
+    this.#written = next.catch(() => undefined);
+    return next;
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * This member's part of swarm signatures. The caller builds every signed message from the ledger; each part is sent
+ * with evidence by the registered TLS key, which identifies the sender of an invalid one (docs/protocol.md, section
+ * 2.1).
+ */
+import { randomBytes } from "node:crypto";
+
+import type { Bls } from "../../../base/crypto/bls.js";
+import type { Randomness } from "../../../base/crypto/bytes.js";
+import { FrostNonces, type NonceCommitment, type SharedEdKey } from "../../../base/crypto/frost.js";
+import { type Contribution, type RepairPlan, contributeToRepair } from "../../../base/crypto/repair.js";
+import type { SharePair } from "../../../base/crypto/sealing.js";
+import { type TlsIdentity, signWithTlsKey, signWithTlsKeyInPool } from "../../../base/net/tls-identity.js";
+import type { CommitmentAnswer, FrostSignRequest, PartialAnswer, ShareAnswer } from "../../core/api.js";
+import { coseStatementDigest, evidenceDigest, frostDigest } from "../../core/evidence.js";
+import { type SessionBookOptions, SessionBook } from "../../core/sessions.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+
+/**
+ * Returns the identifier of a signed message in evidence: an EIP-712 digest itself, or SHA-256 of a Sig_structure or
+ * TBS structure.
+ */
+export function statementId(message: Uint8Array): Uint8Array {
+  return message.length === 32 ? message : coseStatementDigest(message);
+}
+
+/** First byte of an array of four in CBOR, and of a SEQUENCE in DER. */
+const FIRST_BYTE = { sigStructure: 0x84, tbs: 0x30 } as const;
+
+export interface SignerOptions {
+  readonly seat: number;
+  /** Both shares of the committee in office. */
+  readonly shares: SharePair;
+  readonly edKey: SharedEdKey;
+  /** EIP-712 separator of the ValidatorRegistry. */
+  readonly registrySeparator: Uint8Array;
+  /** Holds the registered TLS key. */
+  readonly identity: TlsIdentity;
+  readonly bls: Bls;
+  readonly nowMilliseconds: () => number;
+  /** Throws while this validator may not sign; called before every signature. */
+  readonly expectSpeaking: () => void;
+}
+
+/**
+ * Commitments before the message is known: for devices for which this member has signed, until they renew, and for
+ * anonymous clients that request a trust bundle. Neither can replace those of the other, or sessions whose message is
+ * known.
+ */
+const AHEAD = {
+  device: { capacity: 32_768, capacityOfEach: 4, lifetimeMilliseconds: 36 * 3_600_000 },
+  stranger: { capacity: 4_096, capacityOfEach: 64, lifetimeMilliseconds: 30_000 },
+} as const;
+
+/**
+ * Tolerated change of the wall clock in milliseconds, compared with the monotonic one, before commitments in advance
+ * are dropped.
+ */
+const CLOCK_STEP = 10_000;
+/**
+ * Changes when the clock is set, and when a machine resumes from a snapshot of its memory, after which its nonces may
+ * have been used.
+ */
+const clockOffset = (): number => Date.now() - performance.now();
+
+export class Signer {
+  readonly seat: number;
+  readonly #options: SignerOptions;
+  readonly #sessions: SessionBook<FrostNonces>;
+  #ahead: Readonly<Record<keyof typeof AHEAD, SessionBook<FrostNonces>>>;
+  #offset = clockOffset();
+
+  constructor(options: SignerOptions) {
+    this.seat = options.seat;
+    this.#options = options;
+    this.#sessions = new SessionBook(this.#bookOptions());
+    this.#ahead = this.#booksAhead();
+  }
+
+  #bookOptions(): SessionBookOptions<FrostNonces> {
+    const { nowMilliseconds } = this.#options;
+    return { randomId: () => randomBytes(16), nowMilliseconds, wipe: (nonces) => nonces.discard() };
+  }
+
+  #booksAhead(): Readonly<Record<keyof typeof AHEAD, SessionBook<FrostNonces>>> {
+    return {
+      device: new SessionBook({ ...this.#bookOptions(), ...AHEAD.device }),
+      stranger: new SessionBook({ ...this.#bookOptions(), ...AHEAD.stranger }),
+    };
+  }
+
+  /** Returns a partial BLS signature over `message`. */
+  partial(message: Uint8Array): PartialAnswer {
+    this.#options.expectSpeaking();
+    const partial = this.#options.bls.sign(this.#options.shares.g1, message);
+    return { seat: this.seat, partial, evidence: this.#evidence(statementId(message), partial) };
+  }
+
+  /** Like `partial`, but signs the evidence in the thread pool, while this thread creates the next BLS signature. */
+  async partialInPool(message: Uint8Array): Promise<PartialAnswer> {
+    const { bls, shares, identity, expectSpeaking } = this.#options;
+    expectSpeaking();
+    const partial = bls.sign(shares.g1, message);
+    const evidence = await signWithTlsKeyInPool(identity, this.#evidenceDigest(statementId(message), partial));
+    return { seat: this.seat, partial, evidence };
+  }
+
+  /** SubjectPublicKeyInfo of the registered TLS key, DER. */
+  get tlsKey(): Uint8Array {
+    return this.#options.identity.spki;
+  }
+
+  /**
+   * Round one of FROST over `message`: opens a session that signs only this message, once. `asker` identifies its
+   * owner.
+   */
+  commit(message: Uint8Array, asker: string): { readonly session: Uint8Array; readonly commitment: NonceCommitment } {
+    this.#options.expectSpeaking();
+    expectSignable(message);
+    const nonces = this.#draw();
+    return { session: this.#sessions.open({ message, nonces }, asker), commitment: nonces.commitment };
+  }
+
+  /** Round one without a message, for a device for which this member has signed or an anonymous client. */
+  commitAhead(kind: keyof typeof AHEAD, asker: string): CommitmentAnswer {
+    this.#options.expectSpeaking();
+    const nonces = this.#draw();
+    const session = this.#ahead[kind].open({ message: new Uint8Array(), nonces }, asker);
+    return { ...nonces.commitment, session };
+  }
+
+  /**
+   * Round two over a message that this member built after round one. Returns null if the session is unknown, used or
+   * expired. @throws CryptoError for commitments that do not fit
+   */
+  shareAhead(message: Uint8Array, { session, commitments }: FrostSignRequest): ShareAnswer | null {
+    this.#options.expectSpeaking();
+    expectSignable(message);
+    const offset = clockOffset();
+    if (Math.abs(offset - this.#offset) > CLOCK_STEP) this.#ahead = this.#booksAhead();
+    this.#offset = offset;
+    const found = this.#ahead.device.take(session) ?? this.#ahead.stranger.take(session);
+    return found === undefined ? null : this.#share(message, found.nonces, commitments);
+  }
+
+  /** Round two. @throws SwarmkeepError `session-unknown`; CryptoError for commitments that do not fit. */
+  share(session: Uint8Array, commitments: readonly NonceCommitment[]): ShareAnswer {
+    this.#options.expectSpeaking();
+    const found = this.#sessions.take(session);
+    if (found === undefined) {
+      throw new SwarmkeepError("this signing session is unknown, used or too old", {
+        kind: "refused",
+        code: "session-unknown",
+        advice: "Start again with the first round: a session signs once, and is lost on a restart.",
+      });
+    }
+    return this.#share(found.message, found.nonces, commitments);
+  }
+
+  #draw(): FrostNonces {
+    return FrostNonces.draw(this.seat, this.#options.shares.ed25519, (length) => randomBytes(length));
+  }
+
+  #share(message: Uint8Array, nonces: FrostNonces, commitments: readonly NonceCommitment[]): ShareAnswer {
+    const { edKey, shares } = this.#options;
+    const share = nonces.sign(edKey, shares.ed25519, { message, commitments });
+    return { seat: this.seat, share, evidence: this.#evidence(frostDigest(statementId(message), commitments), share) };
+  }
+
+  /**
+   * Returns this member's contribution to the repair of another share (`repair.ts`). @param random 64 bytes for each
+   * part and key
+   */
+  contributeToRepair(plan: RepairPlan, random: Randomness): Contribution {
+    this.#options.expectSpeaking();
+    return contributeToRepair(plan, this.seat, this.#options.shares, random);
+  }
+
+  /** Erases the shares when this member has left office. */
+  wipe(): void {
+    this.#options.shares.g1.fill(0);
+    this.#options.shares.ed25519.fill(0);
+  }
+
+  #evidence(named: Uint8Array, partial: Uint8Array): Uint8Array {
+    return signWithTlsKey(this.#options.identity, this.#evidenceDigest(named, partial));
+  }
+
+  #evidenceDigest(named: Uint8Array, partial: Uint8Array): Uint8Array {
+    return evidenceDigest(this.#options.registrySeparator, named, partial);
+  }
+}
+
+/**
+ * Accepts only the two kinds of messages for the Ed25519 group key, which cannot be confused (docs/protocol.md, section
+ * 2.2).
+ */
+function expectSignable(message: Uint8Array): void {
+  if (message[0] === FIRST_BYTE.sigStructure || message[0] === FIRST_BYTE.tbs) return;
+  throw new RangeError("the Ed25519 group key signs only Sig_structures and TBS structures");
+}

@@ -1,0 +1,61 @@
+/**
+ * Persistent state of a validator in addition to its keys: all records of its commitments, and copies of signed
+ * objects.
+ */
+import type { Projection } from "../../base/ledger/projection.js";
+import type { DataFolder } from "../../base/runtime/data-folder.js";
+import { openJournal } from "../../base/runtime/journal.js";
+import type { Sealer } from "../../base/runtime/sealed-file.js";
+import { IssuedBook } from "../../ca/node/issuing/issued-book.js";
+import { PskStore } from "../../ca/node/issuing/psk-store.js";
+import type { MeshContext } from "./mesh-context.js";
+import { HeadStore } from "../../ca/node/revocation/head-store.js";
+import { X509Files } from "../../ca/node/revocation/x509-files.js";
+import { LeaseBook } from "./signing/lease-book.js";
+import { VoteRecord } from "./signing/voting.js";
+
+export interface StoresOptions {
+  readonly folder: DataFolder;
+  readonly sealer: Sealer;
+  readonly context: MeshContext;
+  readonly projection: Projection;
+  /** Registers a step for the validator's shutdown, also if a later store cannot be opened. */
+  readonly atEnd: (step: () => Promise<void> | void) => void;
+}
+
+export interface Stores {
+  /** Certificates that it helped to issue. */
+  readonly issued: IssuedBook;
+  /** Its votes. */
+  readonly record: VoteRecord;
+  /** Pre-shared keys of devices. */
+  readonly psk: PskStore;
+  /** The newest head of the revocation list. */
+  readonly heads: HeadStore;
+  /** Numbers of its own instance lease, and the newest ones of others. */
+  readonly lease: LeaseBook;
+  /** Files for TLS software: authorities and revocation lists. */
+  readonly files: X509Files;
+  /** File of the signed committee list. */
+  readonly listPath: string;
+}
+
+/** @throws SwarmkeepError naming the damaged file */
+export async function openStores(options: StoresOptions): Promise<Stores> {
+  const { folder, sealer, context, projection, atEnd } = options;
+  const issuedJournal = await openJournal(await folder.folder("issued"));
+  atEnd(() => issuedJournal.close());
+  const votesJournal = await openJournal(await folder.folder("votes"));
+  atEnd(() => votesJournal.close());
+  const psk = await PskStore.open(await folder.folder("psk"), sealer, context);
+  atEnd(() => psk.wipe());
+  return {
+    issued: await IssuedBook.open(issuedJournal),
+    record: await VoteRecord.open(votesJournal),
+    psk,
+    heads: await HeadStore.open(folder.file("head.cbor"), projection),
+    lease: await LeaseBook.open(folder.file("presence.cbor")),
+    files: await X509Files.open(folder),
+    listPath: folder.file("committee-list.cbor"),
+  };
+}

@@ -1,0 +1,82 @@
+/** File keys of age that are encrypted to an X25519 custody key. */
+import { createDecipheriv, hkdfSync } from "node:crypto";
+
+import { x25519 } from "@noble/curves/ed25519.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { type WrappedFileKey, x25519PublicKey } from "../core/age-format.js";
+import type { KeyRecord } from "../core/record.js";
+import { sshPublicKey } from "../core/ssh-format.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { CustodianClient } from "../client/custodian-client.js";
+
+/** Limit of stanzas to try: they do not name their recipient, and each costs an operation by the custodians. */
+const MAXIMUM_TRIED = 64;
+const INFO = "age-encryption.org/v1/X25519";
+const SSH_INFO = "age-encryption.org/v1/ssh-ed25519";
+const TAG_BYTES = 16;
+
+/**
+ * The key of a file, 16 bytes; undefined if none of the stanzas is for this custody key.
+ * @throws SwarmkeepError `age-recipients`, and those of `decryptWithShares`
+ */
+export async function decryptFileKey(
+  custodians: CustodianClient,
+  record: KeyRecord,
+  wrapped: readonly WrappedFileKey[],
+  signal?: AbortSignal,
+): Promise<Uint8Array | undefined> {
+  // Such a stanza names its recipient. Only an imported key has a public key of SSH.
+  const sshKey = sshPublicKey(record.keys.ed25519);
+  const ownTag = sha256(sshKey).subarray(0, 4);
+  const tried = wrapped.filter(({ sshTag }) => sshTag === undefined || equalBytes(sshTag, ownTag));
+  if (tried.length > MAXIMUM_TRIED) {
+    throw new SwarmkeepError(`the file is encrypted to ${tried.length} X25519 keys, more than ${MAXIMUM_TRIED}`, {
+      kind: "refused",
+      code: "age-recipients",
+      advice: "Ask the sender to encrypt it to fewer recipients.",
+      details: { recipients: tried.length },
+    });
+  }
+  const recipient = x25519PublicKey(record);
+  for (const { ephemeralKey, sealed, sshTag } of tried) {
+    const open = (agreed: Uint8Array): Uint8Array | undefined => {
+      const [secret, info] = sshTag === undefined ? [agreed, INFO] : [tweaked(agreed, sshKey), SSH_INFO];
+      if (secret === undefined) return undefined;
+      const key = hkdfSync("sha256", secret, Buffer.concat([ephemeralKey, recipient]), info, 32);
+      return opened(new Uint8Array(key), sealed);
+    };
+    const fileKey = await custodians.decrypt(record, ephemeralKey, open, signal);
+    if (fileKey !== undefined) return fileKey;
+  }
+  return undefined;
+}
+
+/**
+ * The secret times a scalar that is derived from the SSH key, as age's package `agessh` has it. Undefined for a point of small order, which a
+ * wrong part of a custodian can yield.
+ */
+function tweaked(secret: Uint8Array, sshKey: Uint8Array): Uint8Array | undefined {
+  const tweak = new Uint8Array(hkdfSync("sha256", new Uint8Array(), sshKey, SSH_INFO, 32));
+  try {
+    return x25519.getSharedSecret(tweak, secret);
+  } catch {
+    return undefined;
+  }
+}
+
+/** ChaCha20-Poly1305 with a nonce of zeros: every key is used once. */
+function opened(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined {
+  const decipher = createDecipheriv("chacha20-poly1305", key, new Uint8Array(12), { authTagLength: TAG_BYTES });
+  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
+  const content = decipher.update(sealed.subarray(0, -TAG_BYTES));
+  try {
+    decipher.final();
+    return Uint8Array.from(content);
+  } catch {
+    return undefined;
+  } finally {
+    key.fill(0);
+  }
+}

@@ -1,0 +1,45 @@
+/** The folder of a custody client, for one command. */
+import { openAccess } from "../client/access.js";
+import type { KeyAccess } from "../client/custody-keys.js";
+import { KEYS_ROLE } from "../client/key-folder.js";
+import { connectAs, readRecoveryFiles } from "../client/recovery-files.js";
+import { WholeKey } from "../client/whole-key/whole-key.js";
+import type { CommandContext } from "../../cli/shared/command.js";
+
+/** For commands that only read the folder: they work beside an agent, and beside one another. */
+export async function using(context: CommandContext, work: (access: KeyAccess) => Promise<void>): Promise<void> {
+  const path = context.dataFolder(KEYS_ROLE);
+  const access = await openAccess(path, await context.passphrase(path));
+  try {
+    await work(access);
+  } finally {
+    await access.close();
+  }
+}
+
+/** For commands that write to it: one at a time. */
+export async function changing(context: CommandContext, work: (access: KeyAccess) => Promise<void>): Promise<void> {
+  await using(context, (access) => access.folder.alone(() => work(access)));
+}
+
+export const RECOVERY = ["--recovery <file>", "act as the approver in this recovery file"] as const;
+
+export interface RecoveryOptions {
+  readonly recovery?: string;
+}
+
+/** For commands of approvers: as the client, or as a recovery file. */
+export async function deciding(
+  context: CommandContext,
+  name: string,
+  { recovery }: RecoveryOptions,
+  work: (key: WholeKey, access: KeyAccess) => Promise<void>,
+): Promise<void> {
+  await using(context, async (access) => {
+    if (recovery === undefined) return work(new WholeKey(access, name), access);
+    const files = await readRecoveryFiles(recovery);
+    const custodians = await connectAs(access.folder, name, recovery);
+    const asFile = { ...access, custodians };
+    await work(new WholeKey(asFile, name, files), asFile).finally(() => custodians.close());
+  });
+}

@@ -1,0 +1,121 @@
+/** `keys agent`: an SSH agent, and optionally the transit API of HashiCorp Vault, for the keys of a folder. */
+import { resolve } from "node:path";
+
+import type { Command } from "commander";
+
+import { type KeyAccess, keepUp, usableRecord } from "../client/custody-keys.js";
+import { anchorLogs } from "../client/anchoring.js";
+import { presentKeys } from "../client/deleted-keys.js";
+import { newKeyOf } from "../client/new-key.js";
+import { pendingRequests } from "../client/pending-requests.js";
+import { startSshAgent } from "../ssh/ssh-agent.js";
+import { type KeySharing, TransitKeys } from "../vault/keys.js";
+import { startTransitServer } from "../vault/server.js";
+import { type Logger, createLogger } from "../../base/runtime/log.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { stopOnSignal } from "../../base/runtime/signals.js";
+import { when } from "../../base/statements/time.js";
+import { action } from "../../cli/shared/command.js";
+import { using } from "./access.js";
+import { parseThreshold } from "./options.js";
+
+/** Deletions and changes take effect after an hour at the earliest. */
+const LOOK_MILLISECONDS = 1_800_000;
+const TOKENS = "vault-tokens";
+
+interface AgentOptions {
+  readonly socket?: string;
+  readonly vault?: string;
+  readonly custodian?: readonly string[];
+  readonly threshold?: string;
+}
+
+export function registerAgent(group: Command): void {
+  group
+    .command("agent")
+    .description("serve the keys of this folder to SSH, git and programs for HashiCorp Vault until stopped")
+    .option("--socket <path>", "path of the SSH agent's socket (default: agent.sock in the data folder)")
+    .option("--vault <port>", "also serve Vault's transit API, on this port of 127.0.0.1")
+    .option("--custodian <pin@host:port...>", "custodians of keys that are created through the transit API")
+    .option("--threshold <n>", "shares that an operation with these keys needs (default: more than half)")
+    .action(
+      action<AgentOptions>(async (context, options) => {
+        const port = options.vault === undefined ? undefined : parseCount(options.vault, "--vault", 65_535);
+        await using(context, async (access) => {
+          const { folder } = access;
+          const log = createLogger({ name: "keys-agent" });
+          const agent = await sshAgent(access, resolve(options.socket ?? `${folder.path}/agent.sock`), log);
+          const stops = [agent.stop.bind(agent)];
+          try {
+            const lines = [`export SSH_AUTH_SOCK=${agent.path}`];
+            let vault: { readonly address: string; readonly tokens: string } | undefined;
+            if (port !== undefined) {
+              const tokens = `${folder.path}/${TOKENS}`;
+              const keys = new TransitKeys(access, sharingOf(options, folder.identity.pin));
+              const server = await startTransitServer({ port, keys, tokens, log });
+              stops.push(server.close.bind(server));
+              vault = { address: `http://127.0.0.1:${server.port}`, tokens };
+              lines.push(`export VAULT_ADDR=${vault.address}`, `export VAULT_TOKEN=$(head -n 1 '${tokens}')`);
+            }
+            context.print({ ready: true, socket: agent.path, ...(vault && { vault }) }, lines.join("\n"));
+            await watchUntilStopped(access, log);
+          } finally {
+            for (const stop of stops) await stop();
+          }
+        });
+      }),
+    );
+}
+
+function sharingOf({ custodian, threshold }: AgentOptions, client: Uint8Array): KeySharing | undefined {
+  if (custodian === undefined) return undefined;
+  return newKeyOf({ custodians: custodian, threshold: parseThreshold(threshold) }, client);
+}
+
+function sshAgent(access: KeyAccess, path: string, log: Logger): ReturnType<typeof startSshAgent> {
+  const { folder, custodians } = access;
+  return startSshAgent({
+    path,
+    keys: async () => {
+      const keys = await presentKeys(access, "noted");
+      return keys.flatMap(({ name, record }) =>
+        record?.plan.kind === "ed25519" ? [{ name, publicKey: record.keys.ed25519 }] : [],
+      );
+    },
+    sign: async ({ name }, message, signal) => custodians.sign(await usableRecord(folder, name), message, signal),
+    log,
+  });
+}
+
+/** Logs requests of other users that take effect unless a user cancels them, and completes rotations of this client's keys. */
+async function watchUntilStopped(access: KeyAccess, log: Logger): Promise<void> {
+  const warn = async (): Promise<void> => {
+    for (const { from, ...request } of await pendingRequests(access)) {
+      log.warn({ ...request, from: when(from) }, "a request concerning this key takes effect unless a user cancels it");
+    }
+  };
+  let audited: number | undefined;
+  const audit = async (): Promise<void> => {
+    const epoch = await access.directory?.epoch();
+    if (epoch === audited) return;
+    const { anchored, findings } = await anchorLogs(access, await access.folder.names());
+    if (anchored.length > 0) log.info({ keys: anchored }, "the logs of custodians were anchored on the ledger");
+    for (const { key, problem, custodian, detail } of findings) {
+      // The others have innocent causes as well.
+      if (!["unsigned", "gap", "truncated", "fork"].includes(problem)) continue;
+      log.warn({ key, problem, custodian: custodian?.endpoint, detail }, "a custodian has changed its log of this key");
+    }
+    audited = epoch;
+  };
+  const look = (): void => {
+    void warn().catch((error: unknown) => log.error({ error }, "pending requests could not be read"));
+    void presentKeys(access, "all").catch((error: unknown) => log.warn({ error }, "deleted keys could not be removed"));
+    // Fails while a command changes the folder: the next look is soon enough.
+    void keepUp(access).catch((error: unknown) => log.warn({ error }, "older shares of keys could not be erased yet"));
+    void audit().catch((error: unknown) => log.warn({ error }, "the logs of custodians could not be anchored yet"));
+  };
+  look();
+  const timer = setInterval(look, LOOK_MILLISECONDS);
+  await new Promise<void>((stop) => stopOnSignal(stop));
+  clearInterval(timer);
+}

@@ -1,0 +1,181 @@
+/** Public keys of custody in the forms that stock software reads, and their policies. */
+import type { KeyObject } from "node:crypto";
+
+import { hexlify } from "ethers";
+
+import { ristrettoKey } from "../core/threshold-oprf.js";
+import { ageIdentity, ageRecipient, x25519PublicKey } from "../core/age-format.js";
+import { type KeyPlan, shareCount } from "../core/plan.js";
+import { describeHours } from "../core/hours.js";
+import { type KeyPolicy, OPERATION } from "../core/policy.js";
+import type { KeyRecord } from "../core/record.js";
+import { SSH_ED25519, sshPublicKey } from "../core/ssh-format.js";
+import { describeUser } from "../core/users.js";
+import type { PendingChange } from "../client/changes.js";
+import type { KeyFolder } from "../client/key-folder.js";
+import { custodianText } from "../client/new-key.js";
+import { recoveryPaths } from "../client/recovery-files.js";
+import type { WholeKey } from "../client/whole-key/whole-key.js";
+import { ed25519Key } from "../../base/runtime/device-signatures.js";
+import { when } from "../../base/statements/time.js";
+import { type CommandContext, type Printable, describe } from "../../cli/shared/command.js";
+
+/** Values of `--allow`. */
+export const OPERATIONS = {
+  any: OPERATION.any,
+  "ssh-login": OPERATION.sshLogin,
+  "ssh-signature": OPERATION.sshSignature,
+} as const;
+
+export function describeKey(name: string, record: KeyRecord): { readonly [key: string]: Printable } {
+  const { plan, keys } = record;
+  const common = {
+    kind: plan.kind,
+    version: plan.version,
+    threshold: plan.threshold,
+    shares: shareCount(plan),
+    // Copies of such a key may exist outside custody.
+    imported: plan.imported === undefined ? undefined : true,
+  };
+  if (plan.kind === "x25519") {
+    return {
+      ...common,
+      publicKey: hexlify(x25519PublicKey(record)),
+      recipient: ageRecipient(record),
+      identity: ageIdentity(record),
+    };
+  }
+  if (plan.kind === "bls") return { ...common, publicKey: hexlify(keys.bls) };
+  if (plan.kind === "prf") return { ...common, publicKey: hexlify(ristrettoKey(keys.ed25519)) };
+  return {
+    ...common,
+    publicKey: hexlify(keys.ed25519),
+    ssh: sshLine(name, keys.ed25519),
+    pem: (ed25519Key(keys.ed25519) as KeyObject).export({ format: "pem", type: "spki" }) as string,
+  };
+}
+
+/** One line for `keys list`: that of an SSH public key, a recipient of age, or the public key of a `prf` key. */
+export function publicLine(name: string, record: KeyRecord): string {
+  const { plan, keys } = record;
+  if (plan.kind === "x25519") return `${ageRecipient(record)} ${name}`;
+  if (plan.kind === "bls") return `bls ${hexlify(keys.bls)} ${name}`;
+  return plan.kind === "prf" ? `prf ${hexlify(ristrettoKey(keys.ed25519))} ${name}` : sshLine(name, keys.ed25519);
+}
+
+function sshLine(name: string, publicKey: Uint8Array): string {
+  return `${SSH_ED25519} ${Buffer.from(sshPublicKey(publicKey)).toString("base64")} ${name}`;
+}
+
+export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Printable } {
+  const names = Object.entries(OPERATIONS).filter(([, operation]) => policy.operations.includes(operation));
+  return {
+    users: policy.users.map(describeUser),
+    approvers: policy.approvers?.map(describeUser),
+    allow: names.map(([name]) => name),
+    daily: policy.dailyLimit === 0 ? undefined : policy.dailyLimit,
+    expires: policy.expires === 0 ? undefined : when(policy.expires),
+    deletionDelay: policy.deletionDelay,
+    hours: policy.hours?.length ? policy.hours.map(describeHours) : undefined,
+    approvals: policy.approvals || undefined,
+    deletionApprovals: policy.deletionApprovals || undefined,
+    changeApprovals: policy.changeApprovals || undefined,
+  };
+}
+
+export function describeMandate({ mandate }: KeyPlan): { readonly [key: string]: Printable } | undefined {
+  return (
+    mandate && {
+      standby: mandate.standby.map(custodianText),
+      silence: mandate.silence,
+      refresh: mandate.refresh === 0 ? undefined : mandate.refresh,
+    }
+  );
+}
+
+/** The recovery files of a key that are still where they were written, and what to do with them. */
+export async function recoveryNote(
+  folder: KeyFolder,
+  name: string,
+  record: KeyRecord,
+  folders: readonly string[] = [],
+) {
+  const files = await recoveryPaths(folder, name, record, folders);
+  if (files.length === 0) return {};
+  const next =
+    "move each recovery file off this machine, to a different person or place: these files approve changes and deletions, and replace this client if it is lost";
+  return { recovery: files, next };
+}
+
+/** The subkeys that a command has covered, and what it has left to do: as fields, and as lines after the command's own. */
+export function coverage({ covered, warnings }: WholeKey) {
+  const fields = { ...(covered.length > 0 && { subkeys: covered }), ...(warnings.length > 0 && { warnings }) };
+  const lines = [...(covered.length > 0 ? [`with ${covered.join(", ")}`] : []), ...warnings];
+  return { fields, text: lines.map((line) => `\n${line}`).join("") };
+}
+
+export function changeState({ missing, due }: Pick<PendingChange, "missing" | "due">): string {
+  if (missing === 0) return `can be carried out from ${when(due)} on`;
+  return `awaits ${missing} more ${missing === 1 ? "approval" : "approvals"}, and then the delay`;
+}
+
+/** The state of a change and its differences, in one line. */
+export function changeText(record: KeyRecord, change: Pick<PendingChange, "plan" | "missing" | "due">): string {
+  return `${differences(record.plan, change.plan).join(", ")}: ${changeState(change)}`;
+}
+
+/** Lines with each setting that a change removes (-) and adds (+). */
+export function differences(before: KeyPlan, next: KeyPlan): string[] {
+  const [was, is] = [before, next].map(settingsOf) as [string[], string[]];
+  return [
+    ...was.filter((line) => !is.includes(line)).map((line) => `- ${line}`),
+    ...is.filter((line) => !was.includes(line)).map((line) => `+ ${line}`),
+  ];
+}
+
+function settingsOf(plan: KeyPlan): string[] {
+  const settings = forPeople({
+    customer: hexlify(plan.customer),
+    threshold: plan.threshold,
+    custodian: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
+    ...describePolicy(plan.policy),
+    ...describeMandate(plan),
+    mandate: plan.mandate && (plan.mandate.isListed ? "listed on the ledger" : "not listed"),
+  });
+  return Object.entries(settings as object).flatMap(([name, value]) =>
+    [value ?? []].flat().map((one) => `${name} ${String(one)}`),
+  );
+}
+
+/** @param brief fields that replace those of `more` in the text for people */
+export function printKey(
+  context: CommandContext,
+  name: string,
+  record: KeyRecord,
+  more: { readonly [key: string]: Printable } = {},
+  brief: { readonly [key: string]: Printable } = {},
+): void {
+  const fields = { name, ...describeKey(name, record), ...more };
+  // With an empty line between custodians.
+  context.print(
+    fields,
+    describe(forPeople({ ...fields, ...brief }))
+      .replaceAll(/ +$/gm, "")
+      .replaceAll(/(?<!custodians)\n(?= {2}pin )/g, "\n\n"),
+  );
+}
+
+/** Omits empty lists, gives durations their unit, and begins a PEM block on a line of its own. */
+function forPeople(value: Printable, name = ""): Printable {
+  if (name === "pem") return `\n${String(value).trimEnd()}`;
+  if (typeof value === "number" && ["deletionDelay", "silence", "refresh"].includes(name)) return durationText(value);
+  if (Array.isArray(value)) return value.length === 0 ? undefined : value.map((item: Printable) => forPeople(item));
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, forPeople(field, key)]));
+}
+
+/** As options take it. */
+function durationText(seconds: number): string {
+  if (seconds % 86_400 === 0) return `${seconds / 86_400}d`;
+  return seconds % 3_600 === 0 ? `${seconds / 3_600}h` : `${seconds}s`;
+}

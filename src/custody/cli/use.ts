@@ -1,0 +1,95 @@
+/** `keys sign | verify | encrypt | decrypt`: the use of keys in custody. */
+import type { Command } from "commander";
+import { hexlify } from "ethers";
+
+import { expectKind } from "../core/plan.js";
+import { MAXIMUM_MESSAGE_BYTES } from "../core/requests.js";
+import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../age/age-files.js";
+import { usableRecord } from "../client/custody-keys.js";
+import { expectKept } from "../client/deleted-keys.js";
+import { isSignature, signMessage } from "../client/signatures.js";
+import { expectNotInferred } from "../client/whole-key/inferred.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { action, parseHex, readInput } from "../../cli/shared/command.js";
+import { using } from "./access.js";
+
+export function registerUse(group: Command): void {
+  group
+    .command("sign")
+    .description("sign a file with Ed25519 (RFC 8032) or BLS; prints the signature in hexadecimal")
+    .argument("<name>")
+    .argument("<file>", `at most ${MAXIMUM_MESSAGE_BYTES} bytes; - for standard input`)
+    .option("--out <file>", "also write the signature's bytes: 64, or 96 with BLS")
+    .action(
+      action<{ readonly out?: string }>(async (context, options, name = "", file = "") => {
+        const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
+        await using(context, async ({ folder, custodians }) => {
+          const signature = await signMessage(custodians, await usableRecord(folder, name), message);
+          if (options.out !== undefined) await writeOutput(options.out, signature, PUBLIC_FILE);
+          context.print({ signature: hexlify(signature) }, hexlify(signature));
+        });
+      }),
+    );
+
+  group
+    .command("verify")
+    .description("verify a signature of `keys sign`, offline")
+    .argument("<name>")
+    .argument("<file>", "the signed file; - for standard input")
+    .argument("<signature>", "in hexadecimal")
+    .action(
+      action(async (context, _options, name = "", file = "", text = "") => {
+        const signature = parseHex(text, "the signature");
+        const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
+        await using(context, async ({ folder }) => {
+          if (!isSignature(await usableRecord(folder, name), message, signature)) {
+            throw new SwarmkeepError(`the signature does not match this file and the key ${name}`, {
+              kind: "refused",
+              code: "wrong-signature",
+              advice: "Compare file and signature with what the signer sent.",
+            });
+          }
+          context.print({ valid: true }, "valid");
+        });
+      }),
+    );
+
+  group
+    .command("encrypt")
+    .description("encrypt a file for an X25519 key, in the format of age, unless the key is being deleted")
+    .argument("<name>")
+    .argument("<file>", "- for standard input")
+    .requiredOption("--out <file>", "the encrypted file")
+    .action(
+      action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
+        const content = await readInput(file, MAXIMUM_FILE_BYTES);
+        await using(context, async (access) => {
+          const record = await usableRecord(access.folder, name);
+          expectKind(record.plan, "x25519");
+          await expectKept(access, name, record);
+          await expectNotInferred(access.folder, name, record);
+          await writeOutput(options.out, await encryptFile(record, content), PUBLIC_FILE);
+          context.print({ name, file: options.out });
+        });
+      }),
+    );
+
+  group
+    .command("decrypt")
+    .description("decrypt a file that age or `keys encrypt` has encrypted for an X25519 key")
+    .argument("<name>")
+    .argument("<file>", "- for standard input")
+    .requiredOption("--out <file>", "the decrypted file, which only its owner can read")
+    .action(
+      action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
+        const content = await readInput(file, MAXIMUM_FILE_BYTES);
+        await using(context, async ({ folder, custodians }) => {
+          const decrypted = await decryptFile(custodians, await usableRecord(folder, name), content);
+          await writeOutput(options.out, decrypted);
+          context.print({ name, file: options.out });
+        });
+      }),
+    );
+}

@@ -1,0 +1,110 @@
+/** Operations that users of a key ask others to approve (docs/protocol.md, section 21.10). */
+import { createHash } from "node:crypto";
+
+import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
+import { decodeFileKeyStanza } from "../core/age-format.js";
+import { peerPoint } from "../core/decryption.js";
+import { type ApprovalSubject, type OperationRequest, isSameSubject } from "../core/operation-approval.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
+import { sshString } from "../core/ssh-format.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { KeyAccess } from "./custody-keys.js";
+
+/** Namespaces of signatures by `ssh-keygen -Y sign` and git. */
+const NAMESPACES = ["file", "git", "email"];
+/** The header of a file of age, which has up to thousands of recipients. */
+const HEADER_BYTES = 1 << 20;
+
+/** What users ask for at any of the key's custodians. @throws SwarmkeepError `custody-silent` */
+export async function requestedOperations(access: KeyAccess, record: KeyRecord): Promise<readonly OperationRequest[]> {
+  return inform(access, record, null);
+}
+
+/**
+ * Approves one operation at all custodians.
+ * @throws SwarmkeepError `approval-own`, `custody-silent` if fewer custodians than the operation needs have accepted it
+ */
+export async function approveOperation(access: KeyAccess, record: KeyRecord, subject: ApprovalSubject): Promise<void> {
+  const { action, user, digest } = subject;
+  await inform(access, record, { record: subject.record, action, user, digest });
+}
+
+/** Returns the merged answers: a custodian knows only the requests that came to it. */
+async function inform(
+  { custodians }: KeyAccess,
+  record: KeyRecord,
+  subject: ApprovalSubject | null,
+): Promise<readonly OperationRequest[]> {
+  const { plan } = record;
+  const digest = recordDigest(record);
+  const answers = await Promise.allSettled(
+    plan.custodians.map((one) => custodians.approve(one, plan.keyId, digest, subject)),
+  );
+  const shares = plan.custodians.reduce(
+    (sum, one, i) => sum + (answers[i]?.status === "fulfilled" ? one.shares : 0),
+    0,
+  );
+  if (shares < plan.threshold) {
+    const reason = answers.find((one) => one.status === "rejected")?.reason as Error;
+    if (reason instanceof SwarmkeepError && reason.kind === "refused") throw reason;
+    const missing = plan.custodians.filter((_, i) => answers[i]?.status === "rejected").map(({ endpoint }) => endpoint);
+    const answered = `custodians with ${shares} of the ${plan.threshold} shares that the key needs responded`;
+    throw new SwarmkeepError(`${answered}; missing: ${missing.join(", ")} (${reason.message})`, {
+      kind: "network",
+      code: "custody-silent",
+      advice: "Run the command again when more of them can be reached.",
+      details: { custodians: missing },
+      cause: reason,
+    });
+  }
+  const merged: OperationRequest[] = [];
+  for (const one of answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))) {
+    const known = merged.findIndex((other) => isSameSubject(other, one));
+    const before = merged[known];
+    if (before === undefined) merged.push(one);
+    else if (one.approvals.length > before.approvals.length) merged[known] = one;
+  }
+  return merged;
+}
+
+/** Digests under which custodians know the signature or the decryption of a file. */
+export function digestsOf({ plan }: KeyRecord, content: Uint8Array): readonly Uint8Array[] {
+  if (plan.kind === "x25519") return senderKeys(content).map((key) => sha256(peerPoint(key)));
+  if (plan.kind !== "ed25519") return [sha256(content)];
+  const hash = createHash("sha512").update(content).digest();
+  const signed = NAMESPACES.map((name) =>
+    concatBytes(new TextEncoder().encode("SSHSIG"), ...[name, "", "sha512", hash].map(sshString)),
+  );
+  return [content, ...signed].map(sha256);
+}
+
+/** Keys in the header of a file of age, also of its text form. */
+function senderKeys(file: Uint8Array): Uint8Array[] {
+  const text = Buffer.from(file.subarray(0, HEADER_BYTES)).toString("latin1");
+  const [, armored] = /^-----BEGIN AGE ENCRYPTED FILE-----\r?\n([A-Za-z0-9+/=\r\n]*)/.exec(text) ?? [];
+  const header = armored === undefined ? text : Buffer.from(armored, "base64").toString("latin1");
+  return [...header.matchAll(/^-> (X25519 \S+|ssh-ed25519 \S+ \S+)\n(\S+)$/gm)].flatMap(([, words = "", body = ""]) => {
+    const stanza = decodeFileKeyStanza({ words: words.split(" "), body: Uint8Array.from(Buffer.from(body, "base64")) });
+    return stanza === undefined ? [] : [stanza.ephemeralKey];
+  });
+}
+
+/** The requests with one of the digests, without the approver's own unless it is the only one. @throws SwarmkeepError `approval-unknown` */
+export function requestsFor(
+  requests: readonly OperationRequest[],
+  digests: readonly Uint8Array[],
+  approver: Uint8Array,
+): readonly OperationRequest[] {
+  const found = requests.filter(({ digest }) => digests.some((one) => equalBytes(one, digest)));
+  const others = found.filter(({ user }) => !equalBytes(user, approver));
+  if (found.length > 0) return others.length > 0 ? others : found;
+  throw new SwarmkeepError("no user asks for an operation with this content", {
+    kind: "usage",
+    code: "approval-unknown",
+    advice: "Run `swarmkeep keys approve` without a file to see what users ask for.",
+  });
+}
+
+function sha256(content: Uint8Array): Uint8Array {
+  return Uint8Array.from(createHash("sha256").update(content).digest());
+}

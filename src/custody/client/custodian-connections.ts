@@ -1,0 +1,117 @@
+/** Connections to custodians over TLS. Each custodian has to have the key of its pin, and the client authenticates by its own key. */
+import { type Client, type ClientOptions, createClient } from "../../base/net/client.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { RemoteError } from "../../base/net/error-body.js";
+import type { Target } from "../core/mandate.js";
+import { encodeEnvelope } from "../core/order.js";
+import { PATH } from "../../committee/core/api.js";
+import { systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { ClientUser } from "./client-settings.js";
+
+const TOO_MANY_REQUESTS = 429;
+
+export interface CustodianRequest {
+  readonly body: Uint8Array;
+  readonly signal?: AbortSignal;
+  readonly timeoutMilliseconds?: number;
+  readonly maximumAnswerBytes?: number;
+}
+
+export type Connections = Pick<CustodianConnections, "post" | "postPatiently">;
+
+export class CustodianConnections {
+  readonly #connect: (options: ClientOptions) => Client;
+  readonly #clients = new Map<string, Client>();
+  readonly #end = new AbortController();
+  readonly #user: ClientUser;
+
+  /** @param connect replaces the connection to a custodian, for tests */
+  constructor(user: ClientUser, connect: (options: ClientOptions) => Client = createClient) {
+    this.#connect = connect;
+    this.#user = user;
+  }
+
+  /** Ends all requests, also those in progress. */
+  abort(): void {
+    this.#end.abort(new Error("the client of custodians ends"));
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+
+  /**
+   * Repeats a request at the time that the custodian names. Many operations at once exceed the rate that it permits, and wait.
+   * @param isWorthwhile selects the errors after which the request is repeated
+   */
+  async postPatiently(
+    target: Target,
+    path: string,
+    request: CustodianRequest,
+    isWorthwhile = ({ status }: RemoteError): boolean => status === TOO_MANY_REQUESTS,
+  ): Promise<Uint8Array> {
+    for (;;) {
+      try {
+        return await this.post(target, path, request);
+      } catch (error) {
+        if (!(error instanceof RemoteError) || error.retryAfter === undefined || !isWorthwhile(error)) throw error;
+        await systemClock.sleep(1_000 * error.retryAfter, request.signal).catch(() => {
+          throw error;
+        });
+      }
+    }
+  }
+
+  async post({ pin, endpoint }: Target, path: string, request: CustodianRequest): Promise<Uint8Array> {
+    const name = `${endpoint} ${Buffer.from(pin).toString("hex")}`;
+    let client = this.#clients.get(name);
+    if (client === undefined) {
+      client = this.#connect({
+        endpoint: parseEndpoint(endpoint),
+        trust: { kind: "pin", pin },
+        credentials: () => this.#user.credentials(),
+      });
+      this.#clients.set(name, client);
+    }
+    try {
+      // Without a listener on the common signal for each request.
+      const signal = AbortSignal.any([...(request.signal === undefined ? [] : [request.signal]), this.#end.signal]);
+      return (await client.request({ method: "POST", ...request, ...this.#inNameOfUser(path, request.body), signal }))
+        .body;
+    } catch (error) {
+      throw refusalOf(endpoint, error);
+    }
+  }
+
+  /** Adds the grant of an account. An order has it already. */
+  #inNameOfUser(path: string, body: Uint8Array): { readonly path: string; readonly body: Uint8Array } {
+    const { grant } = this.#user;
+    if (grant === undefined || path === PATH.custodyCoordinate) return { path, body };
+    return { path: PATH.custodyGranted, body: encodeEnvelope({ authority: grant, path, body }) };
+  }
+}
+
+/** Replaces errors of connections whose advice concerns validators. */
+function refusalOf(endpoint: string, error: unknown): unknown {
+  if (!(error instanceof SwarmkeepError)) return error;
+  if (error.code === "wrong-key") {
+    return new SwarmkeepError(`${endpoint} has a TLS key that does not match the pin`, {
+      kind: "refused",
+      code: "wrong-key",
+      advice: "Compare the custodian's pin and endpoint with what its operator reads in the output of `holder run`.",
+      details: error.details,
+      cause: error,
+    });
+  }
+  if (error.code !== "not-found") return error;
+  return new SwarmkeepError(`${endpoint} is not a custodian`, {
+    kind: "refused",
+    code: "not-custodian",
+    advice:
+      "Have its operator stop it, run `swarmkeep holder init --customer` with this client's pin, and start it again.",
+    details: { endpoint },
+    cause: error,
+  });
+}

@@ -1,0 +1,259 @@
+/** Has new versions of a customer's keys listed in the directory on the ledger (docs/protocol.md, section 21.6). */
+import { getBytes, hexlify } from "ethers";
+
+import { INTERFACES } from "../../base/ledger/contracts.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors, encodeAnchorUpdate } from "../core/audit-anchor.js";
+import {
+  type DirectoryChange,
+  type DirectoryUpdate,
+  type RecordChange,
+  changeOf,
+  directoryDigest,
+  encodeDirectoryUpdate,
+  followsListed,
+  keepsListedTerms,
+  recordChange,
+  shortRecord,
+} from "../core/directory.js";
+import { KeyTree } from "../core/key-tree.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
+import { type CompleteRecord, isWithinMandate } from "../core/succession.js";
+import { LedgerError } from "../../base/ledger/errors.js";
+import { signatureStruct } from "../../base/ledger/points.js";
+import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../base/net/tls-identity.js";
+import { PATH, decodePartialAnswer } from "../../committee/core/api.js";
+import { type Clock, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { domainSeparator } from "../../base/statements/eip712.js";
+import { firstEndpoint, withLedger, withSender } from "../../committee/client/ledger.js";
+import { askPatiently, gatherSwarmSignature, openValidators } from "../../committee/client/swarm-signature.js";
+import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
+import type { DirectoryMesh } from "./key-folder.js";
+import { withDigest } from "./listed-records.js";
+
+export interface DirectoryOptions {
+  readonly mesh: DirectoryMesh;
+  /** The customer's. */
+  readonly identity: TlsIdentity;
+  /** Of the account that pays for updates: `0x` and 64 digits. */
+  readonly privateKey: string;
+  /** For what was read from the ledger. */
+  readonly folder: string;
+  /** How long a command waits until an update is final, in milliseconds. Default: enough for chains that finalise blocks at once. */
+  readonly patience?: number;
+  /** Has the swarm sign an encoded update. */
+  readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
+}
+
+/** What a client has of the versions before the one that it lists. */
+export interface EarlierVersions {
+  /** The version that the directory is expected to have. */
+  readonly previous?: KeyRecord | undefined;
+  /** Versions after that one, the oldest first. */
+  readonly steps?: readonly CompleteRecord[] | undefined;
+  /** Asks custodians for complete versions that follow one with this number. */
+  readonly after?: (version: number) => Promise<readonly CompleteRecord[]>;
+}
+
+/** Refusals of a gap by members that run an earlier version, or whose group key was replaced after the listed update. */
+const GAP_REFUSED = new Set(["malformed", "custody-change", "directory-record"]);
+/** Another program may update the directory of the same customer meanwhile. */
+const ATTEMPTS = 3;
+const PATIENCE = 15_000;
+const LOOK = 1_000;
+
+export class DirectoryClient {
+  readonly reader: DirectoryReader;
+  readonly #options: DirectoryOptions;
+  readonly #signBySwarm: NonNullable<DirectoryOptions["signBySwarm"]>;
+  #waitsUntil: number | undefined;
+
+  constructor(options: DirectoryOptions) {
+    const { mesh } = options;
+    this.#options = options;
+    this.reader = new DirectoryReader(mesh, options.folder);
+    this.#signBySwarm = options.signBySwarm ?? ((...request) => signBySwarm(mesh, ...request));
+  }
+
+  /**
+   * Lists a record that all its custodians have stored; does nothing if it is listed. Versions between the listed one and this one are
+   * listed first if too few custodians of the listed one are left.
+   * @returns false if it cannot follow what the directory has
+   * @throws SwarmkeepError with the refusals of members; LedgerError
+   */
+  async list(complete: CompleteRecord, earlier: EarlierVersions = {}): Promise<boolean> {
+    // Before it is sent: the next version is compared with it, whether this process survives or not.
+    await this.reader.records.keep(complete.record);
+    for (;;) {
+      const listed = await this.#change((state) => this.#listNext(state, complete, earlier));
+      if (listed === undefined) return false;
+      if (listed === complete) return true;
+    }
+  }
+
+  /** Lists the latest version up to `last` that can follow the listed one, and returns it. */
+  async #listNext(
+    state: DirectoryState,
+    last: CompleteRecord,
+    { previous, steps = [], after }: EarlierVersions,
+  ): Promise<CompleteRecord | undefined> {
+    const { plan } = last.record;
+    const entry = state.entries.get(hexlify(plan.keyId));
+    if (entry === undefined) return this.#postRecord(state, last, undefined);
+    if (equalBytes(entry.digest, recordDigest(last.record))) return last;
+    const kept = [...(await this.reader.records.of(plan.keyId)), ...steps.map(({ record }) => record)];
+    const record = withDigest(previous === undefined ? kept : [previous, ...kept], entry.digest);
+    const listed = record === undefined ? await this.reader.shortRecordOf(plan.customer, entry) : shortRecord(record);
+    if (listed === undefined || listed.version >= plan.version) return undefined;
+    const follows = (one: CompleteRecord): boolean => followsListed(one.record, listed);
+    // The customer's signature must not be available for other terms than those that it has set.
+    const isStep = ({ record: one }: CompleteRecord): boolean =>
+      one.plan.version < plan.version &&
+      (record === undefined ? keepsListedTerms(one, listed) : isWithinMandate(one.plan, record.plan));
+    const next = [...steps, last].findLast(follows) ?? (await after?.(listed.version))?.filter(isStep).find(follows);
+    const shown = next && (record ?? (await this.reader.signedListing(plan.customer, entry)));
+    if (next === undefined || shown === undefined) return undefined;
+    await this.reader.records.keep(next.record);
+    try {
+      return await this.#postRecord(state, next, shown);
+    } catch (error) {
+      const isGap = record === undefined || !equalBytes(next.record.plan.previous ?? new Uint8Array(), entry.digest);
+      if (isGap && error instanceof SwarmkeepError && GAP_REFUSED.has(error.code)) return undefined;
+      throw error;
+    }
+  }
+
+  async #postRecord(
+    state: DirectoryState,
+    complete: CompleteRecord,
+    previous: RecordChange["previous"],
+  ): Promise<CompleteRecord> {
+    const changes = [recordChange(KeyTree.of(state.entries.values()), complete.record, complete.receipts, previous)];
+    const version = state.version + 1;
+    await this.#post(changeOf(this.#options.identity.pin, version, changes), PATH.custodyDirectory, (signed) =>
+      encodeDirectoryUpdate({ ...signed, version, changes }),
+    );
+    return complete;
+  }
+
+  /** Puts positions of the logs of up to `MAXIMUM_CHANGES` keys on the ledger. @throws SwarmkeepError, LedgerError as `list` */
+  async anchor(logs: readonly Omit<AuditAnchor, "proof">[], epoch: number): Promise<void> {
+    await this.#change(async (state) => {
+      const version = state.version + 1;
+      let tree = KeyTree.of(state.entries.values());
+      const anchors = logs.map((log): AuditAnchor => {
+        const keyId = anchorId(log.record.plan.keyId);
+        const anchor = { ...log, proof: tree.prove(keyId) };
+        tree = tree.with({ keyId, digest: anchorDigest(log, epoch) });
+        return anchor;
+      });
+      const change = changeOfAnchors(this.#options.identity.pin, { version, epoch, anchors });
+      await this.#post(change, PATH.custodyAnchor, (signed) =>
+        encodeAnchorUpdate({ ...signed, version, epoch, anchors }),
+      );
+    });
+  }
+
+  /** The swarm's epoch. */
+  async epoch(): Promise<number> {
+    return Number(await withLedger(this.#options.mesh, ({ contracts }) => contracts.groupKeys.epoch()));
+  }
+
+  /** Repeats a change with the newest state if another program was faster. */
+  async #change<T>(work: (state: DirectoryState) => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      const state = await this.reader.newest(this.#options.identity.pin);
+      try {
+        return await work(state);
+      } catch (error) {
+        const isOvertaken = error instanceof LedgerError && error.details["error"] === "WrongUpdate";
+        if (!isOvertaken || attempt === ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  /**
+   * Whether a record is listed in a final block, possibly after some seconds: older shares can be erased then. A program waits once, since
+   * it keeps others from writing to the folder meanwhile.
+   */
+  async isFinal(record: KeyRecord): Promise<boolean> {
+    const { mesh, patience = PATIENCE } = this.#options;
+    const { finalityBlocks } = await withLedger(mesh, ({ contracts }) => contracts.anchor.parameters());
+    this.#waitsUntil ??= performance.now() + patience;
+    for (;;) {
+      if (await this.reader.isFinal(record, Number(finalityBlocks))) return true;
+      if (performance.now() >= this.#waitsUntil) return false;
+      await systemClock.sleep(LOOK);
+    }
+  }
+
+  close(): void {
+    this.reader.close();
+  }
+
+  /** @param encode the request for members, with the customer's signature */
+  async #post(
+    change: DirectoryChange,
+    path: string,
+    encode: (signed: Pick<DirectoryUpdate, "directory" | "customerKey" | "signature">) => Uint8Array,
+  ): Promise<void> {
+    const { mesh, identity, privateKey } = this.#options;
+    const { meshId, chainId, keyDirectory } = mesh;
+    const directory = getBytes(keyDirectory);
+    const digest = directoryDigest(domainSeparator({ chainId, meshId, verifyingContract: directory }), change);
+    const signature = signWithTlsKey(identity, digest);
+    const update = encode({ directory, customerKey: compressedKey(identity), signature });
+    const call = { to: keyDirectory, data: updateCall(change, await this.#signBySwarm(update, digest, path)) };
+    const endpoint = await firstEndpoint(mesh.rpc, chainId);
+    try {
+      await withSender(endpoint, privateKey, (sender) => sender.send({ ...call, action: "update the key directory" }));
+    } finally {
+      endpoint.close();
+    }
+  }
+}
+
+function updateCall(change: DirectoryChange, signature: Uint8Array): string {
+  const { customer, version, previousRoot, root, records } = change;
+  const values = [customer, version, previousRoot, root, records, signatureStruct(signature)];
+  return INTERFACES.directory.encodeFunctionData("changeRecords", values);
+}
+
+async function signBySwarm(
+  mesh: DirectoryMesh,
+  body: Uint8Array,
+  digest: Uint8Array,
+  path: string,
+): Promise<Uint8Array> {
+  return withLedger(mesh, (ledger) =>
+    throughHandover(async () => {
+      const validators = await openValidators(ledger);
+      try {
+        return await gatherSwarmSignature(validators, digest, async (client, signal) => {
+          const request = { method: "POST", path, body, signal } as const;
+          return decodePartialAnswer((await askPatiently(() => client.request(request), signal)).body);
+        });
+      } finally {
+        validators.close();
+      }
+    }),
+  );
+}
+
+/** Errors of members while another committee takes office. */
+const HANDOVER = new Set(["not-in-office", "too-few-parts", "no-committee"]);
+
+/** Repeats work for which the committee in office has to be found again: it may end in the middle. */
+export async function throughHandover<T>(work: () => Promise<T>, clock: Clock = systemClock): Promise<T> {
+  const until = clock.now() + PATIENCE;
+  for (;;) {
+    try {
+      return await work();
+    } catch (error) {
+      const isHandover = error instanceof SwarmkeepError && HANDOVER.has(error.code);
+      if (!isHandover || clock.now() >= until) throw error;
+      await clock.sleep(LOOK);
+    }
+  }
+}

@@ -1,0 +1,52 @@
+/** Keys that another client has exported. */
+import { malformed } from "../../base/encoding/refusal.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { isBlsKey, isEd25519Key } from "../../base/crypto/points.js";
+import { type KeyRecord, decodeRecord, recordDigest } from "../core/record.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { DirectoryClient } from "./directory-client.js";
+import type { KeyFolder } from "./key-folder.js";
+
+/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+export function exportedRecord(exported: Uint8Array): KeyRecord {
+  const record = decodeRecord(exported);
+  if (!isEd25519Key(record.keys.ed25519)) throw malformed("record.ed25519", "is not a valid Ed25519 key");
+  if (!isBlsKey(record.keys.bls)) throw malformed("record.bls", "is not a valid BLS key");
+  return record;
+}
+
+/** Whether two records can be versions of one key. The ledger does not show that: a forged record can name another customer. */
+function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
+  const identity = ({ plan: { kind, keyId, customer }, keys: { ed25519, bls } }: KeyRecord): Buffer =>
+    Buffer.concat([Buffer.from(kind), keyId, customer, ed25519, bls]);
+  return identity(one).equals(identity(other));
+}
+
+/**
+ * Adds a key of another client, after a comparison with the ledger if the client has a mesh.
+ * @throws SwarmkeepError `key-exists` for another key, or a newer version, under the name; `record-outdated`
+ */
+export async function addRecord(
+  { folder, directory }: { readonly folder: KeyFolder; readonly directory?: Pick<DirectoryClient, "reader"> },
+  name: string,
+  record: KeyRecord,
+): Promise<KeyRecord> {
+  await directory?.reader.expectListed(record, true);
+  const before = await folder.find(name);
+  const isNewer =
+    before?.record !== undefined &&
+    isSameKey(before.record, record) &&
+    before.record.plan.version <= record.plan.version;
+  // Also keeps what is left to do for it.
+  if (before?.record !== undefined && equalBytes(recordDigest(before.record), recordDigest(record))) return record;
+  if (before === undefined || isNewer) {
+    await folder.write(name, { record, pending: undefined, unfinished: undefined });
+    return record;
+  }
+  throw new SwarmkeepError(`there is another key, or a newer version, under the name ${name}`, {
+    kind: "usage",
+    code: "key-exists",
+    advice: "Choose another name.",
+    details: { name },
+  });
+}

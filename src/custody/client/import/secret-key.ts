@@ -1,0 +1,54 @@
+/**
+ * Secret keys of ordinary software as custody shares them: scalars of edwards25519. A file has a seed (Ed25519, RFC 8032) or random
+ * bytes (X25519, RFC 7748), whose scalar is clamped. It is reduced modulo the order of the group, which changes no product with a
+ * point of the prime-order subgroup, and custodians accept no other points.
+ */
+import { ed25519, x25519 } from "@noble/curves/ed25519.js";
+
+import { bytesToNumberLE, equalBytes } from "../../../base/crypto/bytes.js";
+import { commit, ed, encodeScalar } from "../../../base/crypto/group.js";
+import { montgomeryCoordinate } from "../../core/threshold-x25519.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+
+export interface SecretKey {
+  readonly kind: "ed25519" | "x25519";
+  /** 32 bytes, big-endian. Erased by whoever read the key. */
+  readonly scalar: Uint8Array;
+  /** As a point of edwards25519, 32 bytes. */
+  readonly publicKey: Uint8Array;
+}
+
+/** @param seed 32 bytes */
+export function ed25519Secret(seed: Uint8Array): SecretKey {
+  const { head, prefix, scalar, pointBytes } = ed25519.utils.getExtendedPublicKey(seed);
+  for (const secret of [head, prefix]) secret.fill(0);
+  return { kind: "ed25519", scalar: encodeScalar(scalar), publicKey: pointBytes };
+}
+
+/**
+ * The key for one of its uses. age and ssh-to-age decrypt with the scalar of an Ed25519 key, and a custody key has one use only.
+ * @throws SwarmkeepError `import-kind`
+ */
+export function secretAs(secret: SecretKey, kind: SecretKey["kind"] = secret.kind): SecretKey {
+  if (kind === secret.kind || kind === "x25519") return { ...secret, kind };
+  throw new SwarmkeepError("the file has an X25519 key, which cannot sign", {
+    kind: "usage",
+    code: "import-kind",
+    advice: "Leave out --kind.",
+  });
+}
+
+/** @param secret 32 bytes */
+export function x25519Secret(secret: Uint8Array): SecretKey {
+  // `slice` of a Buffer would share its bytes.
+  const clamped = Uint8Array.from(secret);
+  clamped[0] = (clamped[0] as number) & 0b1111_1000;
+  clamped[31] = ((clamped[31] as number) & 0b0111_1111) | 0b0100_0000;
+  const scalar = bytesToNumberLE(clamped) % ed.order;
+  clamped.fill(0);
+  const publicKey = ed.encode(commit(ed, scalar));
+  if (!equalBytes(montgomeryCoordinate(publicKey), x25519.getPublicKey(secret))) {
+    throw new Error("the public key computed for an X25519 key is wrong");
+  }
+  return { kind: "x25519", scalar: encodeScalar(scalar), publicKey };
+}

@@ -1,0 +1,427 @@
+/**
+ * The folder of a custody client. It contains no secret of a custody key: its own key only authenticates the client.
+ *
+ * ```
+ * kdf.json          salt of the sealing key
+ * tls.sealed        the client's TLS key, whose pin custodians know
+ * keys/<name>.cbor  the record of a key, and what is left to do for it
+ * client.json       the device or account as which it uses keys, and who coordinates (client-settings.ts)
+ * mesh.json         the mesh whose ledger lists the records, if there is one
+ * account.sealed    the account that pays for changes of that list
+ * directories/      what was read of the list, for each customer
+ * trust.cbor        observations of custodians (trust-book.ts)
+ * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
+ * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
+ * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
+ * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
+ * ```
+ *
+ * Files are replaced as a whole, so that commands and an agent may read them while another command writes.
+ */
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+
+import { Wallet, getBytes, hexlify } from "ethers";
+
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, extendedTuple, list, nullable, tuple } from "../../base/encoding/reader.js";
+import type { ChoiceInputs } from "../core/choice.js";
+import type { AgreedKey } from "../core/ceremony.js";
+import { MAXIMUM_INPUT_BYTES } from "../core/message.js";
+import type { Target } from "../core/mandate.js";
+import { type KeyRecord, decodeRecord, encodeRecord } from "../core/record.js";
+import type { CompleteRecord } from "../core/succession.js";
+import type { TrustInputs } from "../core/trust.js";
+import { type WeightInputs, weighCustodians } from "../core/weights.js";
+import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
+import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { type DataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
+import { type MeshFile, readMeshFile, writeMeshFile } from "../../base/runtime/mesh-file.js";
+import { type KdfCost, type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
+import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { type ClientSettings, readClientSettings } from "./client-settings.js";
+
+export const KEYS_ROLE = "keys";
+const FILE = {
+  kdf: "kdf.json",
+  tls: "tls.sealed",
+  keys: "keys",
+  mesh: "mesh.json",
+  account: "account.sealed",
+  directories: "directories",
+  trust: "trust.cbor",
+  choices: "choices",
+  weights: "weights",
+  recovery: "recovery",
+} as const;
+const TLS_PURPOSE = "TLS key";
+const ACCOUNT_PURPOSE = "account";
+const EXTENSION = ".cbor";
+const MAXIMUM_CHOICE_BYTES = 1 << 24;
+
+export interface PendingKey extends AgreedKey {
+  /** Of all custodians, once they have stored it: then it cannot be given up, since the ledger may list it. */
+  readonly receipts?: readonly Uint8Array[];
+}
+
+/** A key as its client knows it. */
+export interface StoredKey {
+  /** What signs now; undefined until all custodians have stored their shares. */
+  readonly record: KeyRecord | undefined;
+  /** A version that custodians have agreed to and have yet to store. */
+  readonly pending: PendingKey | undefined;
+  /** Receipts for `record`, and the pins of custodians that have yet to see them and erase older shares. */
+  readonly unfinished:
+    | {
+        readonly receipts: readonly Uint8Array[];
+        readonly custodians: readonly Target[];
+        /** The version before, if the ledger lists the key: a reorganisation can bring it back. */
+        readonly previous?: KeyRecord;
+        /** Versions between `previous` and `record` that may have to be listed first, the oldest first. */
+        readonly steps?: readonly CompleteRecord[];
+      }
+    | undefined;
+}
+
+/** Of `unfinished.steps`. */
+export const MAXIMUM_UNLISTED = 8;
+
+const encodedRecord = bytes(1, 32_768);
+const messages = list(bytes(1, MAXIMUM_INPUT_BYTES), 1, MAXIMUM_COMMITTEE);
+const readSteps = list(tuple({ record: encodedRecord, receipts: messages }), 1, MAXIMUM_UNLISTED);
+const readStored = extendedTuple(
+  {
+    record: nullable(encodedRecord),
+    pending: nullable(
+      extendedTuple<{ record: Uint8Array; verdicts: Uint8Array[] }, { receipts: Uint8Array[] }>(
+        { record: encodedRecord, verdicts: messages },
+        { receipts: messages },
+      ),
+    ),
+    unfinished: nullable(
+      extendedTuple<
+        { receipts: Uint8Array[]; custodians: { pin: Uint8Array; endpoint: Uint8Array }[] },
+        { previous: Uint8Array }
+      >(
+        {
+          receipts: messages,
+          // Those of two versions, and those on standby.
+          custodians: list(tuple({ pin: bytes(32), endpoint: bytes(1, 255) }), 1, 3 * MAXIMUM_COMMITTEE),
+        },
+        { previous: encodedRecord },
+      ),
+    ),
+  },
+  { steps: readSteps },
+);
+
+/**
+ * Creates the client's key; a second run keeps it.
+ * @param mesh whose ledger is to list the records of keys; that of an earlier run stays if not given
+ * @returns also the account that pays for that, if there is a mesh
+ * @throws SwarmkeepError `wrong-passphrase`, `no-directory`, and those of files
+ */
+export async function initialiseKeys(
+  folder: DataFolder,
+  passphrase: string,
+  cost: KdfCost,
+  mesh?: MeshFile,
+): Promise<TlsIdentity & { readonly account?: string }> {
+  if (mesh !== undefined) expectDirectory(mesh);
+  const sealer = await openSealer(folder.file(FILE.kdf), passphrase, cost);
+  try {
+    await folder.folder(FILE.keys);
+    const path = folder.file(FILE.tls);
+    if ((await readIfPresent(path)) === undefined) {
+      const key = await generateTlsKey();
+      await sealer.write(path, TLS_PURPOSE, key).finally(() => key.fill(0));
+    }
+    if (mesh !== undefined) {
+      const account = folder.file(FILE.account);
+      if ((await readIfPresent(account)) === undefined) {
+        await sealer.write(account, ACCOUNT_PURPOSE, getBytes(Wallet.createRandom().privateKey));
+      }
+      await writeMeshFile(folder.file(FILE.mesh), mesh);
+    }
+    const pkcs8 = await sealer.read(path, TLS_PURPOSE);
+    const identity = await tlsIdentity(pkcs8).finally(() => pkcs8.fill(0));
+    const ledger = await readLedger(folder.path, sealer);
+    return ledger === undefined ? identity : { ...identity, account: new Wallet(ledger.privateKey).address };
+  } finally {
+    sealer.wipe();
+  }
+}
+
+/** The mesh and the account of a client whose keys the ledger lists. */
+export interface KeyLedger {
+  readonly mesh: DirectoryMesh;
+  /** `0x` and 64 digits. */
+  readonly privateKey: string;
+}
+
+/** A mesh with a directory of custody keys. */
+export type DirectoryMesh = MeshFile & { readonly keyDirectory: string };
+
+/** @throws SwarmkeepError `no-directory` */
+function expectDirectory(mesh: MeshFile): DirectoryMesh {
+  const { keyDirectory } = mesh;
+  if (keyDirectory !== undefined) return { ...mesh, keyDirectory };
+  throw new SwarmkeepError("the mesh file names no directory of custody keys", {
+    kind: "usage",
+    code: "no-directory",
+    advice: "Have the operator of the mesh run `swarmkeep mesh directory`, and use the new mesh file.",
+  });
+}
+
+async function readLedger(path: string, sealer: Sealer): Promise<KeyLedger | undefined> {
+  const file = join(path, FILE.mesh);
+  if ((await readIfPresent(file)) === undefined) return undefined;
+  const mesh = expectDirectory(await readMeshFile(file));
+  return { mesh, privateKey: hexlify(await sealer.read(join(path, FILE.account), ACCOUNT_PURPOSE)) };
+}
+
+/** @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and those of files */
+export async function openKeys(path: string, passphrase: string): Promise<KeyFolder> {
+  if ((await readIfPresent(join(path, FILE.tls))) === undefined) {
+    throw new SwarmkeepError(`there is no client of custodians in ${path}`, {
+      kind: "usage",
+      code: "no-keys",
+      advice: "Run `swarmkeep keys init` first, or name its folder with --data or SWARMKEEP_DATA.",
+      details: { path },
+    });
+  }
+  const sealer = await openSealer(join(path, FILE.kdf), passphrase);
+  try {
+    const pkcs8 = await sealer.read(join(path, FILE.tls), TLS_PURPOSE);
+    const identity = await tlsIdentity(pkcs8).finally(() => pkcs8.fill(0));
+    return new KeyFolder(path, identity, await readLedger(path, sealer), await readClientSettings(path));
+  } finally {
+    sealer.wipe();
+  }
+}
+
+export const MAXIMUM_NAME_LENGTH = 64;
+
+/** Returns the name if a key can have it. @throws SwarmkeepError `bad-key-name` */
+export function checkedName(name: string): string {
+  if (name.length <= MAXIMUM_NAME_LENGTH && /^[A-Za-z0-9][A-Za-z0-9._@-]*$/.test(name)) return name;
+  throw new SwarmkeepError(`${JSON.stringify(name.slice(0, 80))} is not a valid name for a key`, {
+    kind: "usage",
+    code: "bad-key-name",
+    advice: "Use 1 to 64 letters, digits, dots, hyphens, underscores or @; begin with a letter or digit.",
+  });
+}
+
+function storedInputs({ trust, ...rest }: { readonly trust: TrustInputs }): unknown {
+  return { ...rest, trust: { ...trust, seeds: [...trust.seeds] } };
+}
+
+function restoredInputs<T extends { readonly trust: TrustInputs }>(stored: T): T {
+  return { ...stored, trust: { ...stored.trust, seeds: new Map(stored.trust.seeds) } };
+}
+
+export class KeyFolder {
+  readonly path: string;
+  readonly identity: TlsIdentity;
+  readonly ledger: KeyLedger | undefined;
+  readonly settings: ClientSettings;
+  /** Compares a record with the ledger before it is used; set if there is a mesh. */
+  expectListed: ((record: KeyRecord) => Promise<void>) | undefined;
+  /** Asks custodians for the version after a record, and stores it. */
+  successorOf: ((record: KeyRecord) => Promise<KeyRecord | undefined>) | undefined;
+  /** Whether a record still works because the listed version has not replaced its shares yet; set if there is a mesh. */
+  isStillHeld: ((record: KeyRecord) => Promise<boolean>) | undefined;
+  /** The last change of this process. */
+  #changes: Promise<unknown> = Promise.resolve();
+
+  constructor(path: string, identity: TlsIdentity, ledger?: KeyLedger, settings: ClientSettings = {}) {
+    this.path = path;
+    this.identity = identity;
+    this.ledger = ledger;
+    this.settings = settings;
+  }
+
+  /** For what was read of directories. */
+  get directories(): string {
+    return join(this.path, FILE.directories);
+  }
+
+  /** For the client's trust book. */
+  get trust(): string {
+    return join(this.path, FILE.trust);
+  }
+
+  /** For recovery files that the user has named no other place for. */
+  get recovery(): string {
+    return join(this.path, FILE.recovery);
+  }
+
+  /** Writes to the folder, one process and one task at a time. @throws SwarmkeepError `folder-locked` */
+  alone<T>(work: () => Promise<T>): Promise<T> {
+    const change = this.#changes.then(async () => {
+      const lock = await openDataFolder(this.path, KEYS_ROLE);
+      return work().finally(() => lock.close());
+    });
+    this.#changes = change.catch(() => undefined);
+    return change;
+  }
+
+  /** In alphabetical order. */
+  async names(): Promise<string[]> {
+    const files = await readdir(join(this.path, FILE.keys)).catch((error: unknown) => {
+      if (systemCode(error) === "ENOENT") return [];
+      throw error;
+    });
+    const names = files.filter((file) => file.endsWith(EXTENSION) && !file.startsWith("."));
+    return names.map((file) => file.slice(0, -EXTENSION.length)).toSorted();
+  }
+
+  /** Seconds since 1970 at which a key's file was written. */
+  async time(name: string): Promise<number> {
+    return Math.floor((await stat(this.#file(name))).mtimeMs / 1_000);
+  }
+
+  /** All keys in alphabetical order. One whose file is damaged has no record, so that the others can be used. */
+  async all(): Promise<(Partial<StoredKey> & { readonly name: string; readonly damaged?: true })[]> {
+    const entryOf = (name: string) =>
+      this.find(name).then(
+        (stored) => ({ name, ...stored }),
+        (error: unknown) => {
+          if (error instanceof SwarmkeepError && error.code === "key-damaged") return { name, damaged: true as const };
+          throw error;
+        },
+      );
+    return Promise.all((await this.names()).map(entryOf));
+  }
+
+  /** @throws SwarmkeepError `key-damaged` */
+  async find(name: string): Promise<StoredKey | undefined> {
+    const path = this.#file(name);
+    const content = await readIfPresent(path);
+    try {
+      return content && this.#decode(content);
+    } catch (cause) {
+      throw new SwarmkeepError(`${path} cannot be read`, {
+        kind: "environment",
+        code: "key-damaged",
+        advice: "Restore it from a backup, or delete it and add the record of another user (`swarmkeep keys add`).",
+        details: { path },
+        cause,
+      });
+    }
+  }
+
+  #decode(content: Uint8Array): StoredKey {
+    const limits = { maximumLength: 1 << 20, maximumDepth: 5 };
+    const { record, pending, unfinished, steps } = readStored(
+      decodeCbor(Uint8Array.from(content), "key", limits),
+      "key",
+    );
+    return {
+      record: record === null ? undefined : decodeRecord(record),
+      pending: pending === null ? undefined : { ...pending, record: decodeRecord(pending.record) },
+      unfinished:
+        unfinished === null
+          ? undefined
+          : {
+              ...(unfinished.previous === undefined ? {} : { previous: decodeRecord(unfinished.previous) }),
+              ...(steps && { steps: steps.map((one) => ({ ...one, record: decodeRecord(one.record) })) }),
+              receipts: unfinished.receipts,
+              custodians: unfinished.custodians.map(({ pin, endpoint }) => ({
+                pin,
+                endpoint: new TextDecoder().decode(endpoint),
+              })),
+            },
+    };
+  }
+
+  /** @throws SwarmkeepError `key-unknown` */
+  async read(name: string): Promise<StoredKey> {
+    const found = await this.find(name);
+    if (found !== undefined) return found;
+    throw new SwarmkeepError(`there is no key ${JSON.stringify(name)} in ${this.path}`, {
+      kind: "usage",
+      code: "key-unknown",
+      advice: "Run `swarmkeep keys list` to see the names of all keys.",
+      details: { name },
+    });
+  }
+
+  async write(name: string, { record, pending, unfinished }: StoredKey): Promise<void> {
+    await makeFolder(join(this.path, FILE.keys));
+    const encoder = new TextEncoder();
+    const steps = (unfinished?.steps ?? []).map((one) => [encodeRecord(one.record), [...one.receipts]]);
+    const content = encodeCbor([
+      record === undefined ? null : encodeRecord(record),
+      pending === undefined
+        ? null
+        : [
+            encodeRecord(pending.record),
+            [...pending.verdicts],
+            ...(pending.receipts === undefined ? [] : [[...pending.receipts]]),
+          ],
+      unfinished === undefined
+        ? null
+        : [
+            [...unfinished.receipts],
+            unfinished.custodians.map(({ pin, endpoint }) => [pin, encoder.encode(endpoint)]),
+            ...(unfinished.previous === undefined ? [] : [encodeRecord(unfinished.previous)]),
+          ],
+      ...(steps.length === 0 ? [] : [steps]),
+    ]);
+    await writeAtomically(this.#file(name), content);
+  }
+
+  /** Keeps the inputs from which the custodians of a key were chosen. */
+  writeChoice(name: string, inputs: ChoiceInputs): Promise<void> {
+    return this.#writeInputs(FILE.choices, name, storedInputs(inputs));
+  }
+
+  /** Undefined if the user has named the custodians. @throws SwarmkeepError `choice-damaged` */
+  readChoice(name: string): Promise<ChoiceInputs | undefined> {
+    return this.#readInputs(FILE.choices, name, (stored: ChoiceInputs) => restoredInputs(stored));
+  }
+
+  /** Keeps the inputs from which numbers of shares were derived, the newest last. */
+  writeWeighings(name: string, all: readonly WeightInputs[]): Promise<void> {
+    return this.#writeInputs(FILE.weights, name, all.map(storedInputs));
+  }
+
+  /** @throws SwarmkeepError `choice-damaged` */
+  async readWeighings(name: string): Promise<readonly WeightInputs[]> {
+    const restored = (stored: readonly WeightInputs[]): WeightInputs[] => {
+      const all = stored.map(restoredInputs);
+      for (const inputs of all) weighCustodians(inputs);
+      return all;
+    };
+    return (await this.#readInputs(FILE.weights, name, restored)) ?? [];
+  }
+
+  async #writeInputs(folder: string, name: string, content: unknown): Promise<void> {
+    await makeFolder(join(this.path, folder));
+    await writeAtomically(join(this.path, folder, `${checkedName(name)}.json`), `${JSON.stringify(content)}\n`);
+  }
+
+  /** @param restored throws if the content is damaged */
+  async #readInputs<T>(folder: string, name: string, restored: (stored: T) => T): Promise<T | undefined> {
+    const path = join(this.path, folder, `${checkedName(name)}.json`);
+    const content = await readIfPresent(path, MAXIMUM_CHOICE_BYTES);
+    if (content === undefined) return undefined;
+    try {
+      return restored(JSON.parse(new TextDecoder().decode(content)) as T);
+    } catch (cause) {
+      throw new SwarmkeepError(`${path} cannot be read`, {
+        kind: "environment",
+        code: "choice-damaged",
+        advice: "Restore it from a backup, or delete it. The key works without it.",
+        details: { path },
+        cause,
+      });
+    }
+  }
+
+  #file(name: string): string {
+    return join(this.path, FILE.keys, checkedName(name) + EXTENSION);
+  }
+}

@@ -1,0 +1,289 @@
+/** Keys in custody for programs: the operations of the commands `swarmkeep keys`, on the same folder. */
+import { type KeyObject, createPublicKey } from "node:crypto";
+
+import { x25519PublicKey } from "../core/age-format.js";
+import { authenticationCode, deriveKey } from "../core/derivation.js";
+import type { OperationRequest } from "../core/operation-approval.js";
+import { expectKind } from "../core/plan.js";
+import { type KeyRecord, encodeRecord } from "../core/record.js";
+import { openDataFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { STRONG_KDF } from "../../base/runtime/sealed-file.js";
+import { type OpenAccess, openAccess } from "./access.js";
+import { type KeyAudit, auditKey } from "./audit.js";
+import type { AccountOwner } from "../ethereum/account-signer.js";
+import type { PendingChange } from "./changes.js";
+import { withCustodians } from "./choosing.js";
+import {
+  type CustodianReport,
+  type Rotation,
+  createKey,
+  inspectKey,
+  storedRecord,
+  usableRecord,
+} from "./custody-keys.js";
+import { expectKept, presentKeys, releaseName } from "./deleted-keys.js";
+import { addRecord, exportedRecord } from "./exported-keys.js";
+import { importKey } from "./import/import-key.js";
+import { readKeyFile } from "./import/key-file.js";
+import { type SecretKey, secretAs } from "./import/secret-key.js";
+import { KEYS_ROLE, initialiseKeys } from "./key-folder.js";
+import { type KeySettings, parseCustodian } from "./new-key.js";
+import { type DataBinding, openData, sealData } from "./sealed-data.js";
+import { isSignature, signMessage } from "./signatures.js";
+import { expectNotInferred } from "./whole-key/inferred.js";
+import { WholeKey } from "./whole-key/whole-key.js";
+
+/**
+ * Creates a client of custodians in a folder, or keeps the one that is there, and returns its pin. The operators of custodians
+ * have to know the pin before the client can create keys.
+ * @param mesh path of the file of a mesh whose ledger is to list the versions of keys
+ * @throws SwarmkeepError `wrong-passphrase`, `folder-locked`, and those of files
+ * @example
+ * ```ts
+ * const pin = await initialiseCustodyClient(`${folder}/client`, passphrase);
+ * pin.length; // => 32
+ * await initialiseCustodyClient(`${folder}/client`, passphrase); // => pin
+ * ```
+ */
+export async function initialiseCustodyClient(path: string, passphrase: string, mesh?: string): Promise<Uint8Array> {
+  const meshFile = mesh === undefined ? undefined : await readMeshFile(mesh);
+  const folder = await openDataFolder(path, KEYS_ROLE);
+  try {
+    return (await initialiseKeys(folder, passphrase, STRONG_KDF, meshFile)).pin;
+  } finally {
+    await folder.close();
+  }
+}
+
+/**
+ * Opens the folder of a client. Programs and commands can use it at the same time.
+ * @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and those of files
+ * @example
+ * ```ts
+ * const keys = await openCustodyKeys(client, passphrase);
+ * await keys.create("deploy", { custodians });
+ * const signature = await keys.sign("deploy", message);
+ * await keys.verify("deploy", message, signature); // => true
+ * await keys.names(); // => ["deploy"]
+ * keys.close();
+ * ```
+ */
+export async function openCustodyKeys(path: string, passphrase: string): Promise<CustodyKeys> {
+  return new CustodyKeys(await openAccess(path, passphrase));
+}
+
+/**
+ * The keys of one client. Every operation with a secret takes `threshold` custodians; the others take none.
+ * @example
+ * ```ts
+ * await keys.create("backup", { kind: "x25519", custodians });
+ * const sealed = await keys.encrypt("backup", message);
+ * await keys.decrypt("backup", sealed); // => message
+ * await keys.create("archive", { kind: "prf", custodians });
+ * const key = await keys.derive("archive", new TextEncoder().encode("tenant 7"));
+ * await keys.derive("archive", new TextEncoder().encode("tenant 7")); // => key
+ * await keys.sign("backup", message); // throws "custody-kind"
+ * await keys.sign("unknown", message); // throws "key-unknown"
+ * (await keys.inspect("backup")).map(({ state }) => state); // => ["current", "current", "current"]
+ * (await keys.rotate("backup")).plan.version; // => 2
+ * ```
+ */
+export class CustodyKeys {
+  readonly #access: OpenAccess;
+
+  constructor(access: OpenAccess) {
+    this.#access = access;
+  }
+
+  /** Ends connections to custodians and the ledger. The promise resolves when the folder is no longer written to. */
+  close(): Promise<void> {
+    return this.#access.close();
+  }
+
+  /** Leaves out the keys that custodians have deleted. */
+  async names(): Promise<string[]> {
+    return (await presentKeys(this.#access, "all")).map(({ name }) => name);
+  }
+
+  /** A key's plan and public keys. @throws SwarmkeepError `key-unknown`, `key-unfinished`, `record-outdated` */
+  record(name: string): Promise<KeyRecord> {
+    return usableRecord(this.#access.folder, name);
+  }
+
+  /** Has custodians create a key. Repeat the call if it was interrupted. @throws SwarmkeepError as `createKey` */
+  create(name: string, settings: KeySettings): Promise<KeyRecord> {
+    const { folder } = this.#access;
+    return folder.alone(() =>
+      withCustodians(this.#access, name, settings, (key) => createKey(this.#access, name, key)),
+    );
+  }
+
+  /**
+   * Deals an existing Ed25519 or X25519 key to custodians, and tries it. Other copies of the key stay as they are.
+   * @param file its content, as OpenSSH, OpenSSL (PKCS#8) or age-keygen wrote it; erase it afterwards
+   * @param settings with the kind `x25519`, an Ed25519 key decrypts what age has encrypted to its public key
+   * @param passphrase of the file, if it has one
+   * @throws SwarmkeepError as `readKeyFile` and `importKey`
+   */
+  async import(
+    name: string,
+    file: Uint8Array,
+    settings: Omit<KeySettings, "kind"> & { readonly kind?: SecretKey["kind"] },
+    passphrase = "",
+  ): Promise<KeyRecord> {
+    const { folder } = this.#access;
+    const secret = await readKeyFile(file, async () => passphrase);
+    try {
+      return await folder.alone(() =>
+        withCustodians(this.#access, name, settings, (key) =>
+          importKey(this.#access, name, key, secretAs(secret, settings.kind)),
+        ),
+      );
+    } finally {
+      secret.scalar.fill(0);
+    }
+  }
+
+  /** A signature by a key of the kind `ed25519` or `bls` over at most 65,536 bytes. */
+  async sign(name: string, message: Uint8Array): Promise<Uint8Array> {
+    return signMessage(this.#access.custodians, await this.record(name), message);
+  }
+
+  async verify(name: string, message: Uint8Array, signature: Uint8Array): Promise<boolean> {
+    return isSignature(await this.record(name), message, signature);
+  }
+
+  /** Encrypts to a key of the kind `x25519` by HPKE. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `version-inherited` */
+  async encrypt(name: string, plaintext: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
+    const record = await this.record(name);
+    await expectKept(this.#access, name, record);
+    await expectNotInferred(this.#access.folder, name, record);
+    return sealData(record, plaintext, binding);
+  }
+
+  /** @throws SwarmkeepError `wrong-data` for data that is not encrypted to this key, with another binding, or changed */
+  async decrypt(name: string, sealed: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
+    const opened = await openData(this.#access.custodians, await this.record(name), sealed, binding);
+    if (opened !== undefined) return opened;
+    throw new SwarmkeepError(`the data cannot be decrypted with the key ${name}`, {
+      kind: "refused",
+      code: "wrong-data",
+      advice: "Use the key, context and associated data with which it was encrypted.",
+    });
+  }
+
+  /** A secret key derived from a context by a key of the kind `prf`: the same context always gives the same key. */
+  async derive(name: string, context: Uint8Array, length?: number): Promise<Uint8Array> {
+    const record = await this.record(name);
+    return deriveKey((input) => this.#access.custodians.evaluate(record, input), context, length);
+  }
+
+  /** A message authentication code by a key of the kind `prf`. Compare codes with `timingSafeEqual`. */
+  async authenticate(name: string, message: Uint8Array, length?: number): Promise<Uint8Array> {
+    const record = await this.record(name);
+    return authenticationCode((input) => this.#access.custodians.evaluate(record, input), message, length);
+  }
+
+  /** Replaces all shares, and custodians if approved and due; the public key stays. @throws SwarmkeepError as `rotateKey` */
+  rotate(
+    name: string,
+    { without = [], custodians = [], shares, threshold }: RotationSettings = {},
+  ): Promise<KeyRecord> {
+    const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), shares, threshold };
+    return this.#whole(name).rotate(rotation);
+  }
+
+  /** What each custodian reports about its shares, and about requests that a user may want to cancel. */
+  async inspect(name: string): Promise<CustodianReport[]> {
+    return inspectKey(this.#access, await storedRecord(this.#access.folder, name));
+  }
+
+  /** What was done with a key by the logs of its custodians, and where these contradict each other or the ledger. */
+  async audit(name: string): Promise<KeyAudit> {
+    return auditKey(this.#access, await storedRecord(this.#access.folder, name));
+  }
+
+  /** Operations and deletions that other users of a key ask this one to approve. */
+  async requests(name: string): Promise<readonly OperationRequest[]> {
+    return this.#whole(name).requests();
+  }
+
+  /** Changes of policy, custodians or customer that approvers have requested. */
+  async changes(name: string): Promise<readonly PendingChange[]> {
+    return this.#whole(name).changes();
+  }
+
+  /** Approves one of the requests or changes. */
+  async approve(name: string, request: OperationRequest | PendingChange): Promise<void> {
+    if ("plan" in request) await this.#whole(name).approveChange(request);
+    else await this.#whole(name).approveRequest(request);
+  }
+
+  /** Cancels the requested changes of a key. */
+  async cancel(name: string): Promise<void> {
+    await this.#whole(name).cancel();
+  }
+
+  /**
+   * Schedules a key's deletion, and returns its time in seconds since 1970.
+   * @throws SwarmkeepError `custody-unapproved` until approvers have approved it
+   */
+  async delete(name: string): Promise<number> {
+    return this.#whole(name).delete(false);
+  }
+
+  /** Cancels the deletion of a key. */
+  async keep(name: string): Promise<void> {
+    await this.#whole(name).delete(true);
+  }
+
+  /** What another client needs to use the key, if its policy permits it. */
+  async export(name: string): Promise<Uint8Array> {
+    return encodeRecord(await storedRecord(this.#access.folder, name));
+  }
+
+  /** Adds a key of another client, or a newer version of it. @throws Refusal `malformed`; SwarmkeepError `key-exists` */
+  async add(name: string, exported: Uint8Array): Promise<KeyRecord> {
+    return this.#access.folder.alone(async () => {
+      await releaseName(this.#access, name);
+      return addRecord(this.#access, name, exportedRecord(exported));
+    });
+  }
+
+  /**
+   * The public key for Node's `crypto`: to verify Ed25519 signatures, or for X25519 key agreement. Node's `sign` and `tls` take
+   * only private keys that are in the process, which a key in custody never is.
+   */
+  async publicKey(name: string): Promise<KeyObject> {
+    const record = await this.record(name);
+    const { kind } = record.plan;
+    if (kind !== "x25519") expectKind(record.plan, "ed25519");
+    const [crv, key] = kind === "x25519" ? ["X25519", x25519PublicKey(record)] : ["Ed25519", record.keys.ed25519];
+    const jwk = { kty: "OKP", crv, x: Buffer.from(key).toString("base64url") };
+    return createPublicKey({ key: jwk, format: "jwk" });
+  }
+
+  /** A key of the kind `bls` as the owner of an Ethereum account: see `CustodyAccountSigner`. */
+  async accountOwner(name: string): Promise<AccountOwner> {
+    const record = await this.record(name);
+    expectKind(record.plan, "bls");
+    return { publicKey: record.keys.bls, sign: (message) => this.#access.custodians.signBls(record, message) };
+  }
+
+  #whole(name: string): WholeKey {
+    return new WholeKey(this.#access, name);
+  }
+}
+
+export interface RotationSettings {
+  /** Pins of custodians that are to have no share any more. */
+  readonly without?: readonly Uint8Array[];
+  /** New custodians as `pin@host:port`. */
+  readonly custodians?: readonly string[];
+  /** Shares in all, divided among the custodians by trust. */
+  readonly shares?: number | undefined;
+  /** A higher threshold. */
+  readonly threshold?: number | undefined;
+}

@@ -1,0 +1,153 @@
+/** Operations of each kind of key, by the party that coordinates them: the client, or a custodian that has its order. */
+import { randomBytes } from "node:crypto";
+
+import type { PartialSecret } from "../core/threshold-x25519.js";
+import { signBlsWithShares } from "../core/bls-signing.js";
+import { type DecryptionRounds, collectSecrets, decryptWithShares, peerPoint } from "../core/decryption.js";
+import { type EvaluationRounds, collectEvaluations, evaluateWithShares, expectBlinded } from "../core/derivation.js";
+import type { OrderResult } from "../core/order.js";
+import { seatsOf } from "../core/plan.js";
+import type { KeyRecord } from "../core/record.js";
+import {
+  decodeCommitAnswer,
+  decodeEvaluateAnswer,
+  decodeMultiplyAnswer,
+  decodePartialAnswer,
+  decodeSession,
+  decodeSignAnswer,
+  encodeBeginRequest,
+  encodeBlindedRequest,
+  encodeCommitRequest,
+  encodeEvaluateAnswer,
+  encodeMultiplyAnswer,
+  encodeSession,
+  encodeSignRequest,
+} from "../core/requests.js";
+import type { PartRounds } from "../core/share-parts.js";
+import { type PartProof, culpritOfPart, encodeReport } from "../core/signed-part.js";
+import { signWithShares } from "../core/signing.js";
+import { PATH } from "../../committee/core/api.js";
+import { blstBls } from "../../base/runtime/blst.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import type { Connections } from "./custodian-connections.js";
+import { type ShareRounds, prepareRounds } from "./share-rounds.js";
+import type { TrustBook } from "./trust-book.js";
+
+export class Operations {
+  readonly #connections: Connections;
+  readonly #trust: TrustBook | undefined;
+
+  /** @param trust without it, custodians are asked in the order of their plans */
+  constructor(connections: Connections, trust: TrustBook | undefined) {
+    this.#connections = connections;
+    this.#trust = trust;
+  }
+
+  /** @throws SwarmkeepError as `signWithShares` */
+  async sign(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
+    const { shareOf, begin, perform, given } = await this.#rounds(record, message, signal);
+    return signWithShares(record, message, {
+      signatures: nativeSignatures,
+      commit: async (holder, abort) => {
+        const body = encodeCommitRequest({ ...shareOf(holder), message });
+        const answer = await begin(holder, PATH.custodyCommit, body, message, abort);
+        return { ...decodeCommitAnswer(answer), seat: holder.seat };
+      },
+      share: async (holder, session, { commitments }) =>
+        decodeSignAnswer(await perform(holder, PATH.custodySign, encodeSignRequest({ session, commitments }))),
+      ...given,
+    });
+  }
+
+  /** @throws SwarmkeepError as `signBlsWithShares` */
+  async signBls(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
+    const { shareOf, begin, perform, given } = await this.#rounds(record, message, signal);
+    return signBlsWithShares(record, message, {
+      bls: blstBls,
+      begin: async (holder, abort) => {
+        const body = encodeCommitRequest({ ...shareOf(holder), message });
+        return decodeSession(await begin(holder, PATH.custodyMessage, body, message, abort));
+      },
+      perform: async (holder, session) =>
+        decodePartialAnswer(await perform(holder, PATH.custodyPartial, encodeSession(session))),
+      ...given,
+    });
+  }
+
+  /** @throws SwarmkeepError as `decryptWithShares` */
+  async decrypt<T>(
+    record: KeyRecord,
+    publicKey: Uint8Array,
+    open: DecryptionRounds<T>["open"],
+    signal?: AbortSignal,
+  ): Promise<T | undefined> {
+    const rounds = secretRounds(await this.#rounds(record, publicKey, signal), publicKey);
+    return decryptWithShares(record, publicKey, { open, ...rounds });
+  }
+
+  /** @throws SwarmkeepError as `evaluateWithShares` */
+  async evaluate(record: KeyRecord, input: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
+    const rounds = evaluationRounds(await this.#rounds(record, input, signal));
+    return evaluateWithShares(record, input, { random: (length) => new Uint8Array(randomBytes(length)), ...rounds });
+  }
+
+  /** The verified result of an order. @param input the message, the sender's X25519 key, or the blinded input */
+  async carryOut(record: KeyRecord, input: Uint8Array, signal: AbortSignal): Promise<OrderResult> {
+    const { kind } = record.plan;
+    if (kind === "ed25519") return [{ seat: 0, part: await this.sign(record, input, signal) }];
+    if (kind === "bls") return [{ seat: 0, part: await this.signBls(record, input, signal) }];
+    const rounds = await this.#rounds(record, input, signal);
+    if (kind === "x25519") {
+      const parts = await collectSecrets(record, input, secretRounds(rounds, input));
+      return [...parts].map(([seat, part]) => ({ seat, part: encodeMultiplyAnswer(part) }));
+    }
+    expectBlinded(input);
+    const parts = await collectEvaluations(record, input, evaluationRounds(rounds));
+    return [...parts].map(([seat, part]) => ({ seat, part: encodeEvaluateAnswer(part) }));
+  }
+
+  #rounds(record: KeyRecord, { length: bytes }: Uint8Array, signal: AbortSignal | undefined): Promise<ShareRounds> {
+    const onLeftOut = (proof: PartProof): void => this.#accuse(record, proof);
+    return prepareRounds(record, { connections: this.#connections, trust: this.#trust, bytes, signal, onLeftOut });
+  }
+
+  /** Reports a part to all other custodians in the background if it is wrong: the operation goes on without the dishonest one. */
+  #accuse(record: KeyRecord, proof: PartProof): void {
+    const { plan } = record;
+    if (plan.mandate === undefined) return;
+    if (culpritOfPart(record, proof, { signatures: nativeSignatures, bls: blstBls }) === undefined) return;
+    const body = encodeReport({ keyId: plan.keyId, proof });
+    for (const [i, target] of plan.custodians.entries()) {
+      if (seatsOf(plan)[i]?.includes(proof.seat)) continue;
+      // Those that cannot be reached get the proof from the others.
+      this.#connections.post(target, PATH.custodyReport, { body }).catch(() => undefined);
+    }
+  }
+}
+
+function secretRounds(
+  { shareOf, begin, perform, given }: ShareRounds,
+  publicKey: Uint8Array,
+): PartRounds<PartialSecret> {
+  return {
+    begin: async (holder, abort) => {
+      const body = encodeBeginRequest({ ...shareOf(holder), publicKey });
+      return decodeSession(await begin(holder, PATH.custodyBegin, body, peerPoint(publicKey), abort));
+    },
+    perform: async (holder, session) =>
+      decodeMultiplyAnswer(await perform(holder, PATH.custodyMultiply, encodeSession(session))),
+    ...given,
+  };
+}
+
+function evaluationRounds({ shareOf, begin, perform, given }: ShareRounds): Omit<EvaluationRounds, "random"> {
+  return {
+    begin: async (holder, element, abort) => {
+      const body = encodeBlindedRequest({ ...shareOf(holder), element });
+      return decodeSession(await begin(holder, PATH.custodyBlinded, body, element, abort));
+    },
+    perform: async (holder, session) =>
+      decodeEvaluateAnswer(await perform(holder, PATH.custodyEvaluate, encodeSession(session))),
+    ...given,
+  };
+}

@@ -1,0 +1,71 @@
+/** The two rounds of an operation with the shares of a key: selects custodians, sends them their requests, and observes them. */
+import type { Target } from "../core/mandate.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
+import { selectCustodians } from "../core/selection.js";
+import type { ShareHolder } from "../core/share-holders.js";
+import { type PartProof, decodeSignedPart } from "../core/signed-part.js";
+import type { Connections } from "./custodian-connections.js";
+import { PartWatch } from "./part-watch.js";
+import type { TrustBook } from "./trust-book.js";
+
+/** How long a custodian may take for its part of an operation before others are asked. */
+export const PART_MILLISECONDS = 5_000;
+
+export interface RoundsOptions {
+  readonly connections: Connections;
+  readonly trust: TrustBook | undefined;
+  /** Bytes that each custodian is sent. */
+  readonly bytes: number;
+  /** Ends the whole operation. */
+  readonly signal: AbortSignal | undefined;
+  /** Gets each signed part that the operation has left out, whether it is wrong or not. */
+  readonly onLeftOut: (proof: PartProof) => void;
+}
+
+export type ShareRounds = Awaited<ReturnType<typeof prepareRounds>>;
+
+/** Prepares the requests of an operation to the custodians that are expected to answer first. */
+export async function prepareRounds(
+  record: KeyRecord,
+  { connections, trust, bytes, signal, onLeftOut }: RoundsOptions,
+) {
+  const { plan } = record;
+  const version = { keyId: plan.keyId, record: recordDigest(record) };
+  const standings = await trust?.standings(plan.custodians.map(({ pin }) => pin));
+  const selection = standings && selectCustodians(plan, standings, bytes);
+  const watch = trust && new PartWatch(trust, selection);
+  const inputs = new Map<number, Uint8Array>();
+  const signed = new Map<number, PartProof>();
+  const target = ({ custodian }: ShareHolder): Target => plan.custodians[custodian] as Target;
+  return {
+    /** Options of the operation itself. */
+    given: {
+      ...(signal === undefined ? {} : { signal }),
+      ...(selection === undefined ? {} : { selection }),
+      leftOut: (holder: ShareHolder, error: unknown): void => {
+        watch?.leftOut(target(holder), error);
+        const proof = signed.get(holder.seat);
+        if (proof !== undefined) onLeftOut(proof);
+      },
+    },
+    shareOf: ({ seat }: ShareHolder) => ({ ...version, seat }),
+    /**
+     * Sends a request of the first round.
+     * @param input what the share is to be used on. @param abort ends the request once enough other custodians have answered
+     */
+    begin: (holder: ShareHolder, path: string, body: Uint8Array, input: Uint8Array, abort: AbortSignal) => {
+      inputs.set(holder.seat, input);
+      const asked = connections.postPatiently(target(holder), path, { body, signal: abort });
+      return watch === undefined ? asked : watch.begun(holder, target(holder), asked, abort);
+    },
+    /** Sends a request of the second round. Returns the part, and keeps it with its signature in case it is wrong. */
+    perform: async (holder: ShareHolder, path: string, body: Uint8Array) => {
+      const request = { body, timeoutMilliseconds: PART_MILLISECONDS, ...(signal === undefined ? {} : { signal }) };
+      const asked = connections.postPatiently(target(holder), path, request);
+      const answer = decodeSignedPart(await (watch === undefined ? asked : watch.performed(target(holder), asked)));
+      const input = inputs.get(holder.seat) as Uint8Array;
+      signed.set(holder.seat, { record: version.record, seat: holder.seat, input, request: body, ...answer });
+      return answer.part;
+    },
+  };
+}

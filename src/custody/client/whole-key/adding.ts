@@ -1,0 +1,51 @@
+/** Creates subkeys, with the terms that their main key has now. The caller has the folder's lock. */
+import { randomBytes } from "node:crypto";
+
+import type { KeyRecord } from "../../core/record.js";
+import { MAXIMUM_TRANSIT_VERSION, type Slot, subkeyId, termsForSlot } from "../../core/subkeys.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { notCustomer } from "../changes.js";
+import { type KeyAccess, createKey, isCustomerOf, newestRecord } from "../custody-keys.js";
+import { hasInferredKey } from "./inferred.js";
+import { slotName, subkeysIn } from "./names.js";
+
+/**
+ * Creates the next version of a transit key. Can be repeated after an interruption.
+ * @throws SwarmkeepError `not-customer`, `too-many-versions`, and as `createKey`
+ */
+export async function addVersion(access: KeyAccess, name: string): Promise<void> {
+  const main = await newestRecord(access, name);
+  if (!isCustomerOf(access, main)) throw notCustomer("add a version");
+  let version = ((await subkeysIn(access.folder, name)).findLast(({ isMac }) => !isMac)?.version ?? 1) + 1;
+  while (await hasInferredKey(access.folder, name, version)) version++;
+  if (version > MAXIMUM_TRANSIT_VERSION) {
+    throw new SwarmkeepError(`the key ${name} has ${MAXIMUM_TRANSIT_VERSION} versions, and can have no more`, {
+      kind: "refused",
+      code: "too-many-versions",
+      advice: "Create another key.",
+      details: { name },
+    });
+  }
+  // First, so that a version that exists is complete.
+  await addCodes(access, name, main, version);
+  await addSubkey(access, name, main, { version, isMac: false });
+}
+
+/** Creates the key for a version's authentication codes, unless it exists or the version makes them itself. */
+export async function addCodes(access: KeyAccess, name: string, main: KeyRecord, version: number): Promise<void> {
+  const slot = { version, isMac: true };
+  if (main.plan.kind === "prf" || (await access.folder.find(slotName(name, slot)))?.record !== undefined) return;
+  await addSubkey(access, name, main, slot);
+}
+
+async function addSubkey(access: KeyAccess, name: string, main: KeyRecord, slot: Slot): Promise<void> {
+  const { kind, threshold, custodians, policy, mandate } = termsForSlot(main.plan, slot);
+  await createKey(access, slotName(name, slot), {
+    keyId: subkeyId(main.plan.keyId, slot, randomBytes),
+    kind,
+    threshold,
+    custodians,
+    policy,
+    ...(mandate && { mandate: { standby: mandate.standby, silence: mandate.silence, refresh: mandate.refresh } }),
+  });
+}

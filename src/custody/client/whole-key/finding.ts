@@ -1,0 +1,154 @@
+/** Adds the subkeys that custodians have of a key to the folder: a new client knows none, and a copy of the client may have made more. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { type KeyPlan, positionOf } from "../../core/plan.js";
+import { type KeyRecord, recordDigest } from "../../core/record.js";
+import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../core/subkeys.js";
+import type { KeyAccess } from "../custody-keys.js";
+import type { RecoveryFile, RecoveryFiles } from "../recovery-files.js";
+import { noteInferred } from "./inferred.js";
+import { freeSlotName, subkeysIn } from "./names.js";
+
+/** Versions that may be missing before one. A thief of the client could otherwise take the last number, and so end all rotations. */
+const MAXIMUM_GAP = 8;
+
+interface Found extends Slot {
+  readonly record: KeyRecord;
+}
+
+export interface Search {
+  /** False if custodians with fewer shares than the threshold answered, so that subkeys may be missing. */
+  readonly isSure: boolean;
+  /** Subkeys that are not in the folder because their names would be too long. */
+  readonly unnamed: readonly Slot[];
+}
+
+/** Takes the folder's lock if there is something to add. */
+export async function findSubkeys(
+  access: KeyAccess,
+  name: string,
+  main: KeyRecord,
+  files?: RecoveryFiles,
+): Promise<Search> {
+  const { folder } = access;
+  const unnamed: Slot[] = [];
+  const { held, isSure } = await confirmedSubkeys(access, main.plan);
+  const codes = files?.ofCodes?.record;
+  if (held.length === 0 && codes === undefined) return { isSure, unnamed };
+
+  const missing = async (): Promise<Found[]> => {
+    const all = (await folder.all()).flatMap(({ record, pending }) => record ?? pending?.record ?? []);
+    const ids = new Set(all.map(({ plan }) => bytesToHex(plan.keyId)));
+    const isNew = ({ plan }: KeyRecord): boolean => !ids.has(bytesToHex(plan.keyId));
+    const known = await subkeysIn(folder, name);
+    const first = codes !== undefined && isNew(codes) ? [{ version: 1, isMac: true, record: codes }] : [];
+    for (const { record } of first) ids.add(bytesToHex(record.plan.keyId));
+    const unknown = held.filter(({ record }) => isNew(record));
+    const marked = unknown.flatMap(({ record }) => {
+      const slot = slotOf(record.plan.keyId, main.plan.keyId);
+      return slot === undefined ? [] : [{ ...slot, record }];
+    });
+    const unmarked = known.filter(({ record, isMac }) => !isMac && roleOf(record.plan.keyId) === "unmarked");
+    const earlier = numbered(ofEarlierRelease(unknown, main.plan, access, files?.own), main.plan, unmarked.at(-1));
+    return withoutGaps([...first, ...marked, ...earlier], known.at(-1)?.version ?? 1);
+  };
+  if ((await missing()).length === 0) return { isSure, unnamed };
+  await folder.alone(async () => {
+    const taken = new Set(await folder.names());
+    for (const { record, ...slot } of await missing()) {
+      const free = freeSlotName(name, slot, taken);
+      if (free === undefined) {
+        unnamed.push(slot);
+        continue;
+      }
+      if (record !== codes && roleOf(record.plan.keyId) === "unmarked") await noteInferred(folder, record);
+      await folder.write(free, { record, pending: undefined, unfinished: undefined });
+      taken.add(free);
+    }
+  });
+  return { isSure, unnamed };
+}
+
+/** One record of each subkey that custodians with a threshold of the main key's shares report: fewer could invent it. */
+async function confirmedSubkeys(
+  { custodians }: KeyAccess,
+  main: KeyPlan,
+): Promise<{ readonly held: readonly HeldSubkey[]; readonly isSure: boolean }> {
+  const settled = await Promise.allSettled(main.custodians.map((target) => custodians.subkeys(target, main.keyId)));
+  const answers = main.custodians.flatMap((custodian, i) => {
+    const answer = settled[i];
+    if (answer?.status !== "fulfilled") return [];
+    return [{ ...custodian, held: new Map(answer.value.map((one) => [bytesToHex(recordDigest(one.record)), one])) }];
+  });
+  const isThreshold = (some: typeof answers): boolean =>
+    some.reduce((sum, { shares }) => sum + shares, 0) >= main.threshold;
+
+  const byId = new Map<string, HeldSubkey>();
+  for (const digest of new Set(answers.flatMap(({ held }) => [...held.keys()]))) {
+    if (!isThreshold(answers.filter(({ held }) => held.has(digest)))) continue;
+    const reports = answers.flatMap(({ held }) => held.get(digest) ?? []).toSorted((a, b) => a.stored - b.stored);
+    const { record, stored } = reports[reports.length >> 1] as HeldSubkey;
+    const isComplete = reports.some((one) => one.isComplete);
+    // A client uses a version once all have stored it, and completes it when the ledger's block is final.
+    const isGivenUp = answers.some(({ pin, held }) => !held.has(digest) && positionOf(record.plan, pin) !== undefined);
+    if (!isComplete && isGivenUp) continue;
+    // The oldest record: the usual rules of succession lead on from there.
+    const id = bytesToHex(record.plan.keyId);
+    const other = byId.get(id)?.record.plan.version ?? Infinity;
+    if (record.plan.version < other) byId.set(id, { record, stored, isComplete });
+  }
+  return { held: [...byId.values()], isSure: isThreshold(answers) };
+}
+
+/**
+ * Subkeys of earlier releases name no main key. They are recognised by the recovery file that was written for it, which they have among their
+ * approvers. Their customer's own folder has them under their names.
+ */
+function ofEarlierRelease(
+  held: readonly HeldSubkey[],
+  main: KeyPlan,
+  { folder }: KeyAccess,
+  file: RecoveryFile | undefined,
+): HeldSubkey[] {
+  const written = file?.record?.plan;
+  if (written === undefined || !equalBytes(written.keyId, main.keyId)) return [];
+  const isAtItsCustodians = ({ custodians, threshold }: KeyPlan): boolean =>
+    threshold >= written.threshold &&
+    custodians.every(({ pin }) => (positionOf(main, pin) ?? positionOf(written, pin)) !== undefined);
+  const found = held.filter(
+    ({ record: { plan } }) =>
+      roleOf(plan.keyId) === "unmarked" &&
+      plan.imported === undefined &&
+      [main.kind, "prf"].includes(plan.kind) &&
+      [main, written].some(({ customer }) => equalBytes(customer, plan.customer)) &&
+      !equalBytes(plan.customer, folder.identity.pin) &&
+      (plan.version > 1 || isAtItsCustodians(plan)),
+  );
+  // Each version came with a key for its codes. Without any, these are other keys with the same approver.
+  return found.some(({ record }) => record.plan.kind === "prf") ? found : [];
+}
+
+/** Numbers versions by their age. A refresh can change that order, so operations also try the other unmarked versions. */
+function numbered(held: readonly HeldSubkey[], main: KeyPlan, last: Slot | undefined): Found[] {
+  const next = (last?.version ?? 1) + 1;
+  // The nonce of a refresh has its time in milliseconds.
+  const records = held
+    .toSorted((a, b) => a.stored - b.stored || Buffer.compare(a.record.plan.nonce, b.record.plan.nonce))
+    .map(({ record }) => record);
+  const versions = records.filter(({ plan }) => plan.kind === main.kind);
+  const codes = records.filter(({ plan }) => plan.kind !== main.kind);
+  const firstOfCodes = codes.length > versions.length ? next - 1 : next;
+  return [
+    ...versions.map((record, i) => ({ record, version: next + i, isMac: false })),
+    ...codes.map((record, i) => ({ record, version: firstOfCodes + i, isMac: true })),
+  ];
+}
+
+function withoutGaps(found: readonly Found[], latest: number): Found[] {
+  const reached: Found[] = [];
+  for (const one of found.toSorted((a, b) => a.version - b.version)) {
+    if (one.version <= Math.max(latest, reached.at(-1)?.version ?? 0) + 1 + MAXIMUM_GAP) reached.push(one);
+  }
+  return reached;
+}

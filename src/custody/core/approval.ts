@@ -1,0 +1,174 @@
+/**
+ * Approval of deletions, and of changes of policy, custodians or customer (docs/protocol.md, section 21.1). Each takes a quorum of the key's
+ * approvers and then the delay of its policy, during which it can be cancelled. Every custodian checks both by the policy in force.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
+import { type KeyPlan, decodePlan, encodePlan, termsOf } from "./plan.js";
+import type { KeyPolicy } from "./policy.js";
+
+/** A requested change, as a custodian stores it. */
+export interface RequestedChange {
+  /** As it was first requested. Only its terms count, so that the request outlasts a refresh. */
+  readonly plan: Uint8Array;
+  /** Approvers that have requested it. */
+  readonly users: readonly Uint8Array[];
+  /** End of the delay, in seconds since 1970. It is set anew when the last approval arrives. */
+  readonly due: number;
+}
+
+type Parties = Pick<KeyPlan, "customer" | "policy">;
+
+export function isAmong(all: readonly Uint8Array[], user: Uint8Array): boolean {
+  return all.some((one) => equalBytes(one, user));
+}
+
+/** The customer and the others that decide on a key. Policies of earlier versions name no approvers: their users decide. */
+export function approversOf({ customer, policy }: Parties): readonly Uint8Array[] {
+  const all = [customer, ...(policy.approvers ?? policy.users)];
+  return all.filter((one, i) => !isAmong(all.slice(0, i), one));
+}
+
+/** All that may see the state of a key, and cancel requests. */
+export function membersOf({ customer, policy }: Parties): readonly Uint8Array[] {
+  return [customer, ...policy.users, ...(policy.approvers ?? [])];
+}
+
+/** With fewer approvals than operations and deletions take, a change of the policy would be a way around these. */
+function mostApprovals({ approvals = 0, deletionApprovals = 0, changeApprovals = 0 }: KeyPolicy): number {
+  return Math.max(1, approvals, deletionApprovals, changeApprovals);
+}
+
+/** Approvers that a request takes besides the first. 0 only for a key of an earlier version with a single user. */
+export function approvalsFor(request: "change" | "deletion", plan: Parties): number {
+  const { policy } = plan;
+  const named = request === "change" ? mostApprovals(policy) : Math.max(1, policy.deletionApprovals ?? 0);
+  return Math.min(named, approversOf(plan).length - 1);
+}
+
+/** Approvers that a policy lacks for a quorum to remain after any one of them is lost. */
+export function missingApprovers({ customer, policy }: Parties): number {
+  const named = approversOf({ customer, policy: { ...policy, approvers: policy.approvers ?? [] } });
+  return Math.max(0, mostApprovals(policy) + 2 - named.length);
+}
+
+/** Applies to new keys and to changes of who decides. @throws SwarmkeepError `custody-approvers` */
+export function expectSpareApprover(plan: Parties, before?: Parties): void {
+  const deciding = (one: Parties): string => `${approversOf(one).join(" ")} ${mostApprovals(one.policy)}`;
+  const missing = missingApprovers(plan);
+  if (missing === 0 || (before !== undefined && deciding(plan) === deciding(before))) return;
+  const needed = mostApprovals(plan.policy) + 1;
+  throw new SwarmkeepError(
+    `the key needs ${needed} approvers besides its customer so that one can be lost, and has ${needed - missing}`,
+    {
+      kind: "usage",
+      code: "custody-approvers",
+      advice: "Name all of them with --approver. `swarmkeep keys recovery NAME FILE` makes a new one.",
+      details: { missing },
+    },
+  );
+}
+
+/** Identifies a change for those who approve it. */
+export function changeDigest(plan: KeyPlan): Uint8Array {
+  return sha256(termsOf(plan));
+}
+
+export function requestedChange(known: readonly RequestedChange[], plan: KeyPlan): RequestedChange | undefined {
+  const terms = termsOf(plan);
+  return known.find((change) => equalBytes(termsOf(decodePlan(change.plan)), terms));
+}
+
+/** Approvals that a change still lacks. @param before the plan in force, as in all functions here */
+export function missingApprovals({ users }: Pick<RequestedChange, "users">, before: KeyPlan): number {
+  const given = approversOf(before).filter((one) => isAmong(users, one)).length;
+  return Math.max(0, approvalsFor("change", before) + 1 - given);
+}
+
+/**
+ * Adds a request of `user`. Each approver has one at a time: a request for another change withdraws its previous one.
+ * @returns `known` itself if it has the request. @throws SwarmkeepError `custody-approver`
+ */
+export function requestChange(
+  known: readonly RequestedChange[],
+  plan: KeyPlan,
+  user: Uint8Array,
+  before: KeyPlan,
+  nowSeconds: number,
+): readonly RequestedChange[] {
+  expectApprover(before, user);
+  const same = requestedChange(known, plan);
+  if (same !== undefined && isAmong(same.users, user)) return known;
+  const others = known
+    .filter((change) => change !== same)
+    .map((change) => ({ ...change, users: change.users.filter((one) => !equalBytes(one, user)) }))
+    .filter(({ users }) => users.length > 0);
+  const isRunning = same !== undefined && missingApprovals(same, before) === 0;
+  const due = isRunning ? same.due : nowSeconds + before.policy.deletionDelay;
+  return [...others, { plan: encodePlan(plan), users: [...(same?.users ?? []), user], due }];
+}
+
+/** @throws SwarmkeepError `custody-approver` */
+export function expectApprover(plan: KeyPlan, user: Uint8Array): void {
+  if (isAmong(approversOf(plan), user)) return;
+  throw new SwarmkeepError("this client is not an approver of the key", {
+    kind: "refused",
+    code: "custody-approver",
+    advice: "Run the command on the client of an approver that `swarmkeep keys show` lists, or add --recovery FILE.",
+  });
+}
+
+/**
+ * Whether a member of a key can cancel a change. A user cannot cancel its own removal, nor can an approver if no other one is removed:
+ * otherwise one stolen client could prevent all changes for ever.
+ */
+export function canCancel(change: RequestedChange, user: Uint8Array, before: KeyPlan): boolean {
+  const next = decodePlan(change.plan);
+  if (!isAmong(approversOf(before), user)) return isAmong(membersOf(next), user);
+  const removed = approversOf(before).filter((one) => !isAmong(approversOf(next), one));
+  return removed.length !== 1 || !isAmong(removed, user);
+}
+
+/** Whether a quorum has approved another customer for the key. */
+export function isCustomerLeaving(known: readonly RequestedChange[], before: KeyPlan): boolean {
+  return known.some(
+    (change) =>
+      missingApprovals(change, before) === 0 && !equalBytes(decodePlan(change.plan).customer, before.customer),
+  );
+}
+
+/** The earliest time at which a change can be carried out, in seconds since 1970; 0 if it can be now. */
+export function acceptedFrom(change: RequestedChange | undefined, before: KeyPlan, nowSeconds: number): number {
+  if (change === undefined || missingApprovals(change, before) > 0) return nowSeconds + before.policy.deletionDelay;
+  return nowSeconds >= change.due ? 0 : change.due;
+}
+
+/** @throws SwarmkeepError `custody-approval` unless this change is approved and its delay has passed */
+export function expectApproved(
+  known: readonly RequestedChange[],
+  plan: KeyPlan,
+  before: KeyPlan,
+  nowSeconds: number,
+): void {
+  const change = requestedChange(known, plan);
+  const from = acceptedFrom(change, before, nowSeconds);
+  if (from !== 0) throw awaitingApproval(from, missingApprovals(change ?? { users: [] }, before));
+}
+
+/** @param from seconds since 1970. @param missing approvals */
+export function awaitingApproval(from: number, missing: number): SwarmkeepError {
+  const state =
+    missing === 0
+      ? `is approved, and custodians accept it from ${when(from)} on`
+      : `awaits ${missing} more ${missing === 1 ? "approval" : "approvals"}, and then a delay until ${when(from)} at least`;
+  return new SwarmkeepError(`the change ${state}`, {
+    kind: "refused",
+    code: "custody-approval",
+    advice:
+      "While approvals are missing, approvers run `swarmkeep keys approve NAME`, on their own client or with --recovery FILE. Run this command again after the delay; `swarmkeep keys rotate NAME --cancel` cancels the change.",
+    details: { from, missing },
+  });
+}

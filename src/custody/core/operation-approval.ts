@@ -1,0 +1,177 @@
+/**
+ * Approval of single operations, where the policy of a key requires it (docs/protocol.md, section 21.10). A user requests it by trying the
+ * operation. Others approve exactly this content for this user, and every custodian counts approvals by itself. Each of its shares can
+ * take part once for them.
+ */
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type Reader, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { MAXIMUM_USERS } from "./policy.js";
+
+/** Requests and approvals count for a day. */
+export const APPROVAL_SECONDS = 86_400;
+/** Open requests of one user. One more replaces the oldest. */
+const REQUESTS_OF_EACH = 16;
+
+/** What is to be approved. */
+export interface ApprovalSubject {
+  /** Digest of the key's record: no operation is left to approve after a rotation. */
+  readonly record: Uint8Array;
+  readonly action: "sign" | "decrypt" | "derive" | "delete";
+  /** Pin of the client that asks. */
+  readonly user: Uint8Array;
+  /** SHA-256 of the content, as in the custodian's log; that of the record for a deletion. */
+  readonly digest: Uint8Array;
+}
+
+export interface OperationRequest extends ApprovalSubject {
+  /** Seconds since 1970. */
+  readonly asked: number;
+  readonly approvals: readonly { readonly user: Uint8Array; readonly time: number }[];
+  /** Shares that have taken part. */
+  readonly spent: readonly number[];
+}
+
+const ACTIONS: readonly string[] = ["sign", "decrypt", "derive", "delete"] satisfies ApprovalSubject["action"][];
+const SUBJECT = {
+  record: bytes(32),
+  action: text("an action", (word) => ACTIONS.includes(word)) as Reader<ApprovalSubject["action"]>,
+  user: bytes(32),
+  digest: bytes(32),
+};
+const readRequests = list(
+  tuple<OperationRequest>({
+    ...SUBJECT,
+    asked: uint(),
+    approvals: list(tuple({ user: bytes(32), time: uint() }), 0, MAXIMUM_USERS),
+    spent: list(uint(MAXIMUM_COMMITTEE), 0, MAXIMUM_COMMITTEE),
+  }),
+  0,
+  (MAXIMUM_USERS + 1) * REQUESTS_OF_EACH,
+);
+const LIMITS: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
+/** Bytes of the longest list of requests. */
+export const REQUESTS_ANSWER_BYTES = LIMITS.maximumLength;
+
+/** Also the form in which a custodian stores them. */
+export function encodeOperationRequests(requests: readonly OperationRequest[]): Uint8Array {
+  const rows = requests.map(({ asked, approvals, spent, ...subject }): CborValue => [
+    ...subjectValue(subject),
+    asked,
+    approvals.map(({ user, time }) => [user, time]),
+    [...spent],
+  ]);
+  return encodeCbor(rows);
+}
+
+/** @throws Refusal `malformed`, as all decoders here */
+export function decodeOperationRequests(encoded: Uint8Array): readonly OperationRequest[] {
+  return readRequests(decodeCbor(encoded, "requests", LIMITS), "requests");
+}
+
+/** Approves an operation; without a subject, only asks for the list of requests. */
+export interface ApproveRequest {
+  readonly keyId: Uint8Array;
+  /** Digest of the key's record. */
+  readonly record: Uint8Array;
+  readonly subject: ApprovalSubject | null;
+}
+
+const readApprove = tuple<ApproveRequest>({
+  keyId: bytes(16),
+  record: bytes(32),
+  subject: nullable(tuple<ApprovalSubject>(SUBJECT)),
+});
+
+export function encodeApproveRequest({ keyId, record, subject }: ApproveRequest): Uint8Array {
+  return encodeCbor([keyId, record, subject === null ? null : subjectValue(subject)]);
+}
+
+export function decodeApproveRequest(encoded: Uint8Array): ApproveRequest {
+  return readApprove(decodeCbor(encoded, "approve", { maximumLength: 256, maximumDepth: 2 }), "approve");
+}
+
+function subjectValue({ record, action, user, digest }: ApprovalSubject): CborValue[] {
+  return [record, action, user, digest];
+}
+
+export function isSameSubject(one: ApprovalSubject, other: ApprovalSubject): boolean {
+  const isSame = (name: "record" | "user" | "digest"): boolean => equalBytes(one[name], other[name]);
+  return one.action === other.action && isSame("record") && isSame("user") && isSame("digest");
+}
+
+/** Requests that still count, with one for `subject`. */
+export function withRequest(
+  known: readonly OperationRequest[],
+  subject: ApprovalSubject,
+  nowSeconds: number,
+): readonly OperationRequest[] {
+  const open = openRequests(known, subject.record, nowSeconds);
+  if (open.some((one) => isSameSubject(one, subject))) return open;
+  const own = open.filter(({ user }) => equalBytes(user, subject.user));
+  const [oldest] = own.length < REQUESTS_OF_EACH ? [] : own;
+  const { record, action, user, digest } = subject;
+  const request = { record, action, user, digest, asked: nowSeconds, approvals: [], spent: [] };
+  return [...open.filter((one) => one !== oldest), request];
+}
+
+/**
+ * A deletion concerns all versions, so that its request counts for any: custodians and approvers need not know the same newest one.
+ * @param record digest of the record that is in use
+ */
+export function openRequests(
+  known: readonly OperationRequest[],
+  record: Uint8Array,
+  nowSeconds: number,
+): readonly OperationRequest[] {
+  return known
+    .map((one) => (one.action === "delete" ? { ...one, record, digest: record } : one))
+    .map((one) => ({ ...one, approvals: one.approvals.filter(({ time }) => nowSeconds - time < APPROVAL_SECONDS) }))
+    .filter((one) => equalBytes(one.record, record))
+    .filter(({ asked, approvals }) => nowSeconds - asked < APPROVAL_SECONDS || approvals.length > 0);
+}
+
+/**
+ * Adds an approval. The custodian need not know the request: the user may have asked others.
+ * @throws SwarmkeepError `approval-own`
+ */
+export function withApproval(
+  known: readonly OperationRequest[],
+  subject: ApprovalSubject,
+  approver: Uint8Array,
+  nowSeconds: number,
+): readonly OperationRequest[] {
+  if (equalBytes(subject.user, approver)) {
+    throw new SwarmkeepError("a user cannot approve its own request", {
+      kind: "refused",
+      code: "approval-own",
+      advice: "Have another user of the key run `swarmkeep keys approve` on its own machine.",
+    });
+  }
+  return withRequest(known, subject, nowSeconds).map((one) => {
+    if (!isSameSubject(one, subject)) return one;
+    // What was approved before counts for what was done before.
+    const others = one.spent.length > 0 ? [] : one.approvals.filter(({ user }) => !equalBytes(user, approver));
+    return { ...one, approvals: [...others, { user: approver, time: nowSeconds }], spent: [] };
+  });
+}
+
+/** Number of approvals by users that the key still has. */
+export function approvalsOf(request: OperationRequest | undefined, users: readonly Uint8Array[]): number {
+  const approvals = request?.approvals ?? [];
+  return approvals.filter(({ user }) => users.some((one) => equalBytes(one, user))).length;
+}
+
+/** @param missing approvals */
+export function awaitingApprovals(action: string, missing: number): SwarmkeepError {
+  const [what, of] = action === "delete" ? ["the deletion", "approvers"] : ["the operation", "users"];
+  return new SwarmkeepError(`${what} awaits ${missing} ${missing === 1 ? "approval" : "approvals"} of other ${of}`, {
+    kind: "refused",
+    code: "custody-unapproved",
+    advice:
+      "Have them run `swarmkeep keys approve` with the key's name (a deletion also with --recovery FILE), then try the same again within a day.",
+    details: { missing },
+  });
+}

@@ -1,0 +1,301 @@
+/**
+ * A plan: which custodians are to hold how many shares of a key, and under which policy. The key's customer proposes it, every
+ * custodian checks it, and everything that custodians sign while they carry it out names its hash (docs/protocol.md, section 21.1).
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type Reader, bytes, extendedTuple, list, nullable, oneOf, tuple, uint } from "../../base/encoding/reader.js";
+import { type Randomness, bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { TAG } from "../../base/statements/tags.js";
+import {
+  type Mandate,
+  type Target,
+  deviceValue,
+  mandateValue,
+  problemOfMandate,
+  readDevice,
+  readEndpoint,
+  readMandate,
+} from "./mandate.js";
+import { DELETION_DELAY, type KeyPolicy, OPERATION, approvalProblem, policyValue, readPolicy } from "./policy.js";
+
+/** `ed25519` and `bls` keys sign, `x25519` keys decrypt, `prf` keys derive other keys. A key never has two uses. */
+export type KeyKind = "ed25519" | "x25519" | "prf" | "bls";
+
+export interface Custodian extends Target {
+  readonly shares: number;
+}
+
+export interface KeyPlan {
+  readonly kind: KeyKind;
+  /** 16 random bytes, the same for all versions. */
+  readonly keyId: Uint8Array;
+  /** Counts from 1. */
+  readonly version: number;
+  /** 16 bytes: the same plan tried again is another run. Also orders versions with the same number (`supersedes`). */
+  readonly nonce: Uint8Array;
+  /** Digest of the record whose shares are replaced; null for a new key. */
+  readonly previous: Uint8Array | null;
+  /** Pin of the TLS key of the customer's client, which carries out changes and deletions once they are approved. */
+  readonly customer: Uint8Array;
+  /** Shares that make a signature. */
+  readonly threshold: number;
+  readonly custodians: readonly Custodian[];
+  readonly policy: KeyPolicy;
+  /** Undefined if custodians may change nothing without the customer. */
+  readonly mandate?: Mandate;
+  /**
+   * For a key that existed before: its public key as a point of edwards25519, 32 bytes. Copies of such a key may exist outside custody.
+   */
+  readonly imported?: Uint8Array;
+}
+
+/** Numbers of kinds in plans and on the ledger. Plans of Ed25519 keys omit it unless another item follows. */
+export const KIND_NUMBER = { ed25519: 1, x25519: 2, prf: 3, bls: 4 } as const satisfies Record<KeyKind, number>;
+const USES: Readonly<Record<KeyKind, string>> = {
+  ed25519: "only signs",
+  x25519: "only decrypts",
+  prf: "only derives keys",
+  bls: "only makes BLS signatures",
+};
+
+type PlanFields = Omit<KeyPlan, "kind" | "mandate" | "imported">;
+const FIELDS: { readonly [K in keyof PlanFields]: Reader<PlanFields[K]> } = {
+  keyId: bytes(16),
+  version: uint(0xffff_ffff),
+  nonce: bytes(16),
+  previous: nullable(bytes(32)),
+  customer: bytes(32),
+  threshold: uint(MAXIMUM_COMMITTEE),
+  custodians: list(
+    extendedTuple<Omit<Custodian, "device">, { device: number }>(
+      { pin: bytes(32), endpoint: readEndpoint, shares: uint(MAXIMUM_COMMITTEE) },
+      { device: readDevice },
+    ),
+    1,
+    MAXIMUM_COMMITTEE,
+  ),
+  policy: readPolicy,
+};
+const readShort = extendedTuple<PlanFields, { kind: number }>(FIELDS, {
+  kind: oneOf(KIND_NUMBER.x25519, KIND_NUMBER.prf, KIND_NUMBER.bls),
+});
+const readWithMandate = tuple<PlanFields & { kind: number; mandate: Mandate }>({
+  ...FIELDS,
+  kind: oneOf(...Object.values(KIND_NUMBER)),
+  mandate: readMandate,
+});
+const readImported = tuple<PlanFields & { kind: number; mandate: Mandate | null; imported: Uint8Array }>({
+  ...FIELDS,
+  kind: oneOf(KIND_NUMBER.ed25519, KIND_NUMBER.x25519),
+  mandate: nullable(readMandate),
+  imported: bytes(32),
+});
+
+type DecodedPlan = PlanFields & { kind?: number; mandate?: Mandate | null; imported?: Uint8Array };
+const readPlan: Reader<DecodedPlan> = (value, field) => {
+  const others = Array.isArray(value) ? value.length - Object.keys(FIELDS).length : 0;
+  return (others > 2 ? readImported : others === 2 ? readWithMandate : readShort)(value, field);
+};
+
+export function encodePlan(plan: KeyPlan): Uint8Array {
+  const { kind, keyId, version, nonce, previous, customer, threshold, custodians, policy, mandate, imported } = plan;
+  const rows = custodians.map((one) => [one.pin, one.endpoint, one.shares, ...deviceValue(one)]);
+  const fields = [keyId, version, nonce, previous, customer, threshold, rows, policyValue(policy)];
+  const mandated = mandate === undefined ? null : mandateValue(mandate);
+  if (imported !== undefined) return encodeCbor([...fields, KIND_NUMBER[kind], mandated, imported]);
+  if (mandated !== null) return encodeCbor([...fields, KIND_NUMBER[kind], mandated]);
+  return encodeCbor(kind === "ed25519" ? fields : [...fields, KIND_NUMBER[kind]]);
+}
+
+/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+export function decodePlan(encoded: Uint8Array): KeyPlan {
+  const { kind, mandate, ...fields } = readPlan(decodeCbor(encoded, "plan"), "plan");
+  const plan: KeyPlan = {
+    ...fields,
+    kind: kindOfNumber(kind ?? KIND_NUMBER.ed25519),
+    ...(mandate && { mandate }),
+  };
+  checkPlan(plan);
+  return plan;
+}
+
+/** @param number one of `KIND_NUMBER` */
+export function kindOfNumber(number: number): KeyKind {
+  return (Object.keys(KIND_NUMBER) as KeyKind[]).find((kind) => KIND_NUMBER[kind] === number) as KeyKind;
+}
+
+/** Names the plan in every message of its run, 32 bytes. */
+export function planId(plan: KeyPlan): Uint8Array {
+  return sha256(concatBytes(utf8ToBytes(TAG.custodyPlan), encodePlan(plan)));
+}
+
+/** Set in the first byte of a nonce by the customer, and by nobody else. */
+const OF_CUSTOMER = 0x80;
+
+/** A nonce with which the customer's plan follows all earlier plans of the same version. @param milliseconds since 1970 */
+export function customerNonce(milliseconds: number, random: Randomness): Uint8Array {
+  return concatBytes(Uint8Array.of(OF_CUSTOMER), toBytes(milliseconds, 6), random(9));
+}
+
+/** A nonce for a plan that a custodian proposes under the mandate. */
+export function custodianNonce(random: Randomness): Uint8Array {
+  return concatBytes(Uint8Array.of(0), random(15));
+}
+
+export function hasCustomerNonce({ nonce }: KeyPlan): boolean {
+  return ((nonce[0] as number) & OF_CUSTOMER) !== 0;
+}
+
+/**
+ * Whether a version replaces another one once it is complete: it has a higher number, or the same number and is the customer's later one.
+ * All custodians agree on this order, so that the last complete version is erased by none, whatever each of them receives.
+ */
+export function supersedes(plan: KeyPlan, other: KeyPlan): boolean {
+  if (plan.version !== other.version) return plan.version > other.version;
+  return hasCustomerNonce(plan) && bytesToNumberBE(plan.nonce) > bytesToNumberBE(other.nonce);
+}
+
+/** Whether the plan makes custodians the holders of a key that its customer has: only the customer deals. */
+export function isImport({ version, imported }: KeyPlan): boolean {
+  return version === 1 && imported !== undefined;
+}
+
+/** Whether two plans are for keys of the same origin. */
+function isSameOrigin({ imported: one }: KeyPlan, { imported: other }: KeyPlan): boolean {
+  return one === undefined || other === undefined ? one === other : equalBytes(one, other);
+}
+
+/** All shares of the plan. */
+export function shareCount({ custodians }: Pick<KeyPlan, "custodians">): number {
+  return custodians.reduce((sum, { shares }) => sum + shares, 0);
+}
+
+/** Seats of each custodian's shares, counted from 1 in the order of the plan. */
+export function seatsOf({ custodians }: Pick<KeyPlan, "custodians">): readonly (readonly number[])[] {
+  let next = 1;
+  return custodians.map(({ shares }) => Array.from({ length: shares }, () => next++));
+}
+
+/** The position of a custodian in the plan; undefined if it is not in it. */
+export function positionOf({ custodians }: Pick<KeyPlan, "custodians">, pin: Uint8Array): number | undefined {
+  const position = custodians.findIndex((one) => equalBytes(one.pin, pin));
+  return position === -1 ? undefined : position;
+}
+
+/**
+ * No custodian can use the key alone, or make it unusable by being away: it holds at most min(t - 1, n - t) shares.
+ * @throws SwarmkeepError `custody-shares`, `custody-plan`, `custody-delay`
+ */
+export function checkPlan(plan: KeyPlan): void {
+  const { kind, threshold, custodians, policy, mandate } = plan;
+  const n = shareCount(plan);
+  const most = Math.min(threshold - 1, n - threshold);
+  const wrong = custodians.find(({ shares }) => shares < 1 || shares > most);
+  if (wrong !== undefined || n > MAXIMUM_COMMITTEE) {
+    const problem =
+      wrong === undefined
+        ? `${n} shares are more than ${MAXIMUM_COMMITTEE}`
+        : `${wrong.endpoint} cannot hold ${wrong.shares} of ${n} shares with a threshold of ${threshold}`;
+    throw new SwarmkeepError(`the shares of a key cannot be divided like this: ${problem}`, {
+      kind: "usage",
+      code: "custody-shares",
+      advice:
+        "Give each custodian at least one share, and at most the smaller of threshold - 1 and shares - threshold: 3 custodians allow a threshold of 2, 5 one of 2 to 4.",
+      details: { threshold, shares: n },
+    });
+  }
+  const pins = [...custodians, ...(mandate?.standby ?? [])].map(({ pin }) => pin);
+  const isRepeated = pins.some((pin, i) => pins.findIndex((one) => equalBytes(one, pin)) !== i);
+  const isFirst = plan.version === 1;
+  const isForSsh = kind !== "ed25519" && policy.operations.some((operation) => operation !== OPERATION.any);
+  const contradiction = approvalProblem(policy, kind) ?? (mandate && problemOfMandate(mandate));
+  if (
+    isRepeated ||
+    isForSsh ||
+    contradiction !== undefined ||
+    plan.version === 0 ||
+    isFirst !== (plan.previous === null)
+  ) {
+    const problem = isRepeated
+      ? "it names a custodian twice"
+      : isForSsh
+        ? `keys of the kind ${kind} make no SSH signatures`
+        : (contradiction ?? "only version 1 follows no other record");
+    throw new SwarmkeepError(`the plan of a key is wrong: ${problem}`, {
+      kind: "usage",
+      code: "custody-plan",
+      advice: "Name each custodian once, and build the plan as docs/protocol.md, section 21, describes it.",
+    });
+  }
+  if (policy.deletionDelay >= DELETION_DELAY.minimum) return;
+  throw new SwarmkeepError(`a key cannot be deleted ${policy.deletionDelay} s after the request`, {
+    kind: "usage",
+    code: "custody-delay",
+    advice: `Allow at least ${DELETION_DELAY.minimum} s in which the request can be cancelled.`,
+    details: { deletionDelay: policy.deletionDelay },
+  });
+}
+
+/** @throws SwarmkeepError `custody-kind` unless the key is of the kind that an operation needs */
+export function expectKind({ kind }: KeyPlan, needed: KeyKind): void {
+  if (kind === needed) return;
+  throw new SwarmkeepError(`the key is of the kind ${kind}, which ${USES[kind]}`, {
+    kind: "refused",
+    code: "custody-kind",
+    advice: `Use a key that was created with --kind ${needed}.`,
+    details: { kind, needed },
+  });
+}
+
+/** Shares that a custodian has in a plan; 0 if it is not in it. */
+function sharesIn(plan: KeyPlan, pin: Uint8Array): number {
+  return plan.custodians[positionOf(plan, pin) ?? -1]?.shares ?? 0;
+}
+
+/**
+ * The rules for every resharing: a thief of the customer's client cannot lower the threshold. Custodians
+ * that stay have to hold enough of the old shares: they deal them, and their signatures prove that the change is legitimate.
+ * @param digest of the record of `before`
+ * @throws SwarmkeepError `custody-change`
+ */
+export function checkSuccessor(next: KeyPlan, before: KeyPlan, digest: Uint8Array): void {
+  const staying = next.custodians.reduce((sum, { pin }) => sum + sharesIn(before, pin), 0);
+  const problem =
+    next.previous === null || !equalBytes(next.previous, digest) || next.version !== before.version + 1
+      ? "it does not follow the version that this custodian holds"
+      : next.kind !== before.kind ||
+          !isSameOrigin(next, before) ||
+          !equalBytes(next.keyId, before.keyId) ||
+          (!equalBytes(next.customer, before.customer) && before.policy.approvers === undefined)
+        ? "it is for another key or customer"
+        : staying < before.threshold
+          ? `custodians that stay have ${staying} of the ${before.threshold} shares that are needed`
+          : next.threshold < before.threshold
+            ? `the threshold would fall from ${before.threshold} to ${next.threshold}`
+            : undefined;
+  if (problem === undefined) return;
+  throw new SwarmkeepError(`the shares of the key cannot be replaced like this: ${problem}`, {
+    kind: "refused",
+    code: "custody-change",
+    advice: "Keep most custodians, and replace others one after the other; create another key for anything else.",
+  });
+}
+
+/** All of a plan that a refresh keeps, encoded. */
+export function termsOf(plan: KeyPlan): Uint8Array {
+  const custodians = plan.custodians.toSorted((a, b) => (bytesToNumberBE(a.pin) < bytesToNumberBE(b.pin) ? -1 : 1));
+  return encodePlan({ ...plan, version: 1, nonce: new Uint8Array(16), previous: null, custodians });
+}
+
+/**
+ * Whether a resharing is more than a refresh, and so needs approvals and the delay (`approval.ts`). Otherwise a thief of the customer's
+ * client could move the key to its own machines, use it beyond its policy, or leave it with too few custodians.
+ */
+export function needsApproval(next: KeyPlan, before: KeyPlan): boolean {
+  return !equalBytes(termsOf(next), termsOf(before));
+}

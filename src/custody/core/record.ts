@@ -1,0 +1,83 @@
+/**
+ * The record of a custody key: its plan and the resulting public keys. It is public, and enough to use the key as a client
+ * that the policy names (docs/protocol.md, section 21.3).
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, tuple } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { chunks, concatBytes } from "../../base/crypto/bytes.js";
+import type { SharedEdKey } from "../../base/crypto/frost.js";
+import type { GroupKeys, VerificationKey } from "../../base/crypto/outcome.js";
+import type { SharedBlsKey } from "../../base/crypto/threshold-bls.js";
+import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { TAG } from "../../base/statements/tags.js";
+import { type KeyPlan, decodePlan, encodePlan, shareCount } from "./plan.js";
+
+export interface KeyRecord {
+  readonly plan: KeyPlan;
+  /** Both public keys, and those of all shares in seat order. A key of one kind never uses the other. */
+  readonly keys: GroupKeys;
+}
+
+const VERIFICATION_KEY_LENGTH = 48 + 32;
+
+const readRecord = tuple({
+  plan: bytes(1, 16_384),
+  bls: bytes(48),
+  ed25519: bytes(32),
+  verificationKeys: bytes(VERIFICATION_KEY_LENGTH, MAXIMUM_COMMITTEE * VERIFICATION_KEY_LENGTH),
+});
+
+export function encodeRecord({ plan, keys }: KeyRecord): Uint8Array {
+  const verificationKeys = concatBytes(...keys.verificationKeys.flatMap(({ g1, ed25519 }) => [g1, ed25519]));
+  return encodeCbor([encodePlan(plan), keys.bls, keys.ed25519, verificationKeys]);
+}
+
+/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+export function decodeRecord(encoded: Uint8Array): KeyRecord {
+  const limits = { maximumLength: 32_768, maximumDepth: 2 };
+  const fields = readRecord(decodeCbor(encoded, "record", limits), "record");
+  const plan = decodePlan(fields.plan);
+  const n = shareCount(plan);
+  if (fields.verificationKeys.length !== n * VERIFICATION_KEY_LENGTH) {
+    throw malformed("record.verificationKeys", `takes ${n} keys of ${VERIFICATION_KEY_LENGTH} bytes`);
+  }
+  const verificationKeys = chunks(fields.verificationKeys, VERIFICATION_KEY_LENGTH).map((pair, i): VerificationKey => ({
+    seat: i + 1,
+    g1: pair.slice(0, 48),
+    ed25519: pair.slice(48),
+  }));
+  return { plan, keys: { bls: fields.bls, ed25519: fields.ed25519, verificationKeys } };
+}
+
+/**
+ * Identifies one version of one key, 32 bytes. Custodians store and use shares by this digest, so that shares of two versions are
+ * never combined.
+ */
+export function recordDigest(record: KeyRecord): Uint8Array {
+  return sha256(concatBytes(utf8ToBytes(TAG.custodyRecord), encodeRecord(record)));
+}
+
+/** The key in the form that FROST uses. */
+export function signingKey({ plan, keys }: KeyRecord): SharedEdKey {
+  return {
+    groupKey: keys.ed25519,
+    t: plan.threshold,
+    n: shareCount(plan),
+    verificationKeys: new Map(keys.verificationKeys.map(({ seat, ed25519 }) => [seat, ed25519])),
+  };
+}
+
+/** The key in the form that BLS signatures use. */
+export function blsKey({ plan, keys }: KeyRecord): SharedBlsKey {
+  const verificationKeys = new Map(keys.verificationKeys.map(({ seat, g1 }) => [seat, g1]));
+  return { groupKey: keys.bls, t: plan.threshold, verificationKeys };
+}
+
+/** The verification key of a seat's share on edwards25519, 32 bytes. */
+export function verificationKeyOf({ keys }: KeyRecord, seat: number): Uint8Array {
+  return (keys.verificationKeys[seat - 1] as VerificationKey).ed25519;
+}

@@ -1,0 +1,93 @@
+/**
+ * Users of a key (docs/protocol.md, section 21.11). A policy names each by 32 bytes: the pin of a client's key, a device of the swarm, or
+ * an account. The last two begin with a word, so that finding a key with such a pin takes a preimage of SHA-256.
+ */
+import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, tuple, uint } from "../../base/encoding/reader.js";
+import { bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
+
+const prefixOf = (word: string, length: number): Uint8Array =>
+  concatBytes(utf8ToBytes(word), new Uint8Array(length - word.length));
+const DEVICE = prefixOf("device", 28);
+const ACCOUNT = prefixOf("account", 12);
+const LAST_DEVICE = 0xffff_ffff;
+
+/** The device with this index, which shows its X.509 certificate in the handshake. */
+export function deviceUser(index: number): Uint8Array {
+  return concatBytes(DEVICE, toBytes(index, 4));
+}
+
+/** The account with this address of 20 bytes, which signs grants for clients. */
+export function accountUser(address: Uint8Array): Uint8Array {
+  return concatBytes(ACCOUNT, address);
+}
+
+/** As `parseUser` reads it. */
+export function describeUser(user: Uint8Array): string {
+  if (equalBytes(user.subarray(0, DEVICE.length), DEVICE)) {
+    return `device:${bytesToNumberBE(user.subarray(DEVICE.length))}`;
+  }
+  const isAccount = equalBytes(user.subarray(0, ACCOUNT.length), ACCOUNT);
+  return isAccount ? `account:0x${bytesToHex(user.subarray(ACCOUNT.length))}` : `0x${bytesToHex(user)}`;
+}
+
+/** Reads a pin, `device:<index>` or `account:<address>`. @throws SwarmkeepError `bad-user` */
+export function parseUser(text: string): Uint8Array {
+  const [, pin, index, address] =
+    /^(?:(?:0x)?([0-9a-fA-F]{64})|device:([0-9]{1,10})|account:0x([0-9a-fA-F]{40}))$/.exec(text.trim()) ?? [];
+  if (pin !== undefined) return hexToBytes(pin);
+  if (address !== undefined) return accountUser(hexToBytes(address));
+  if (index !== undefined && Number(index) <= LAST_DEVICE) return deviceUser(Number(index));
+  throw new SwarmkeepError(`${JSON.stringify(text.slice(0, 80))} is not a valid user`, {
+    kind: "usage",
+    code: "bad-user",
+    advice: "Write the pin that `swarmkeep keys init` prints, device:<index> or account:<address>.",
+  });
+}
+
+/** An account's permission for one client to use keys in its name. */
+export interface Grant {
+  /** Seconds since 1970. */
+  readonly until: number;
+  /** Of `grantText` by the account (EIP-191), r | s | v. */
+  readonly signature: Uint8Array;
+}
+
+/** A grant cannot be withdrawn, so that it is valid for a year at most. */
+export const GRANT_SECONDS = 366 * 86_400;
+export const GRANT_BYTES = 80;
+const LATEST = 253_402_300_799;
+
+/** Message that the account signs, and its wallet shows. @param client pin of the client's key */
+export function grantText(client: Uint8Array, until: number): string {
+  return `The client 0x${bytesToHex(client)} may use keys in the custody of Swarmkeep as this account until ${when(until)}.`;
+}
+
+const readGrant = tuple<Grant>({ until: uint(LATEST), signature: bytes(65) });
+
+export function encodeGrant({ until, signature }: Grant): Uint8Array {
+  return encodeCbor([until, signature]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeGrant(encoded: Uint8Array): Grant {
+  return readGrant(decodeCbor(encoded, "grant", { maximumLength: GRANT_BYTES, maximumDepth: 1 }), "grant");
+}
+
+/** @throws SwarmkeepError `custody-grant` */
+export function expectValidGrant({ until }: Pick<Grant, "until">, nowSeconds: number): void {
+  if (until < nowSeconds) throw invalidGrant(`ended at ${when(until)}`);
+  if (until > nowSeconds + GRANT_SECONDS) throw invalidGrant(`is valid until ${when(until)}, which is over a year`);
+}
+
+export function invalidGrant(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`the grant of the account ${problem}`, {
+    kind: "refused",
+    code: "custody-grant",
+    advice: "Run `swarmkeep keys identify --account`, and have the account sign exactly the text that it prints.",
+  });
+}

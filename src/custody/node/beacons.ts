@@ -1,0 +1,81 @@
+/** This custodian's trust beacons (docs/protocol.md, section 21.7): a new one for each request, which costs one signature. */
+import { availableParallelism, freemem, loadavg } from "node:os";
+
+import {
+  type TrustBeacon,
+  MAXIMUM_ATTESTATION_BYTES,
+  MAXIMUM_OBSERVATIONS,
+  decodeBeaconRequest,
+  encodeBeaconAnswer,
+  signBeacon,
+} from "../core/beacon.js";
+import type { MessageSigner } from "../core/message.js";
+import type { Observation } from "../core/trust.js";
+import { readIfPresent } from "../../base/runtime/atomic-file.js";
+import { packageVersion } from "../../base/runtime/version.js";
+import { hex } from "./share-vault.js";
+
+/** What a custodian says about itself besides its load. */
+export interface About {
+  readonly region?: string;
+  /** File with the record of the machine's attestation, which another process renews. */
+  readonly attestation?: string;
+  readonly observations?: () => Promise<readonly Observation[]>;
+}
+
+export interface BeaconsOptions {
+  readonly signer: MessageSigner;
+  /** Pins of the clients that may create keys here, in hexadecimal. */
+  readonly customers: readonly string[];
+  readonly nowMilliseconds: () => number;
+  readonly about?: About;
+}
+
+const MEBIBYTE = 1_048_576;
+
+export class Beacons {
+  readonly #options: BeaconsOptions;
+  readonly #version = packageVersion().slice(0, 32);
+  #number = 0;
+
+  constructor(options: BeaconsOptions) {
+    this.#options = options;
+  }
+
+  /** @param user pin of the caller's TLS key */
+  async answer(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
+    const padding = decodeBeaconRequest(body);
+    const { signer, customers } = this.#options;
+    return encodeBeaconAnswer({
+      beacon: signBeacon(await this.#next(), signer),
+      isCustomer: customers.includes(hex(user)),
+      padding,
+    });
+  }
+
+  async #next(): Promise<TrustBeacon> {
+    const { nowMilliseconds, about = {} } = this.#options;
+    const { region = "", attestation, observations = async () => [] } = about;
+    const known = await observations();
+    const now = nowMilliseconds();
+    // Rises also after a restart, without a number on the disk.
+    this.#number = Math.max(this.#number + 1, now);
+    return {
+      version: this.#version,
+      region,
+      // Averaged over a minute; 0 on Windows, which does not have it.
+      load: Math.min(1, (loadavg()[0] as number) / availableParallelism()),
+      freeMemory: Math.floor(freemem() / MEBIBYTE),
+      attestation: attestation === undefined ? null : await recordIn(attestation),
+      number: this.#number,
+      time: Math.floor(now / 1_000),
+      observations: known.slice(-MAXIMUM_OBSERVATIONS),
+    };
+  }
+}
+
+/** Null if there is no record yet: then the custodian counts as one that was not attested. */
+async function recordIn(path: string): Promise<Uint8Array | null> {
+  const record = await readIfPresent(path, MAXIMUM_ATTESTATION_BYTES).catch(() => undefined);
+  return record === undefined || record.length === 0 ? null : Uint8Array.from(record);
+}

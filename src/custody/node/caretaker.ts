@@ -1,0 +1,322 @@
+/**
+ * Replaces the shares of keys with a mandate, without a person (docs/protocol.md, section 21.8): on schedule, and when a custodian is to be
+ * replaced. Each custodian runs one. The first in the plan begins, and the next ones take over if nothing happens.
+ */
+import { randomBytes } from "node:crypto";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { type Coordination, dealKey, storeKey } from "../core/ceremony.js";
+import type { Target } from "../core/mandate.js";
+import { type KeyPlan, checkPlan, custodianNonce, encodePlan, positionOf } from "../core/plan.js";
+import { encodeFinishRequest, encodeRunRequest } from "../core/requests.js";
+import { type KeyRecord, encodeRecord, recordDigest } from "../core/record.js";
+import { type CompleteRecord, isSuccessor, mandatedPlan } from "../core/succession.js";
+import type { TlsIdentity } from "../../base/net/tls-identity.js";
+import { CustodianClient } from "../client/custodian-client.js";
+import type { TrustBook } from "../client/trust-book.js";
+import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { RemoteError } from "../../base/net/error-body.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { inParallel } from "../../base/runtime/in-parallel.js";
+import type { Logger } from "../../base/runtime/log.js";
+import { addressOf } from "./contacts.js";
+import type { Custodian } from "./custodian.js";
+import { versionOf } from "./kept-key.js";
+import { Leftovers } from "./leftovers.js";
+import type { Mandates } from "./mandates.js";
+import { type HeldVersion, type ShareVault, hex } from "./share-vault.js";
+
+export interface CaretakerOptions {
+  readonly custodian: Pick<Custodian, "run" | "finish">;
+  readonly vault: ShareVault;
+  readonly mandates: Mandates;
+  readonly identity: TlsIdentity;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Where it notes what it observes of other custodians. */
+  readonly trust?: TrustBook;
+}
+
+/** Between two looks at all keys. */
+const LOOK_SECONDS = 60;
+/** Between two contacts with the same custodian. */
+const CONTACT_SECONDS = 300;
+/** How long a custodian waits for each one before it in the plan. */
+const TURN_SECONDS = 60;
+/** Between two attempts at the same change. */
+const RETRY_SECONDS = 300;
+/** Between two searches for the leftovers of a customer. */
+const SWEEP_SECONDS = 86_400;
+/** Custodians that are contacted at once for one customer. */
+const CONTACTS_AT_ONCE = 32;
+
+export class Caretaker {
+  readonly #options: CaretakerOptions;
+  readonly #client: CustodianClient;
+  readonly #leftovers: Leftovers;
+  /** When leftovers were last looked for, by customer. */
+  readonly #swept = new Map<string, number>();
+  /** Since when the next version of a key is due, by id, and the changes for which it is. */
+  readonly #due = new Map<string, { readonly since: number; readonly change: string; readonly tried?: number }>();
+  #pause = new AbortController();
+
+  constructor(options: CaretakerOptions) {
+    this.#options = options;
+    this.#client = new CustodianClient(options.identity);
+    const { identity } = options;
+    const finish = (complete: CompleteRecord): Promise<void> => this.#finish(identity, complete);
+    this.#leftovers = new Leftovers({ ...options, client: this.#client, pin: identity.pin, finish });
+  }
+
+  /** Looks after all keys until the signal is aborted. No customer waits for another, whose custodians may take minutes to answer. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    // A silent custodian would delay the end of the process for a minute.
+    signal.addEventListener("abort", () => this.#client.abort(), { once: true });
+    const busy = new Map<string, Promise<void>>();
+    const waiting = new Set<string>();
+    const serve = async (customer: string): Promise<void> => {
+      while (waiting.delete(customer) && !signal.aborted) {
+        await this.#lookAfter(customer).catch((error: unknown) =>
+          log.error({ error }, "custody keys could not be looked after"),
+        );
+      }
+      busy.delete(customer);
+    };
+    while (!signal.aborted) {
+      this.#pause = new AbortController();
+      for (const customer of this.#customers()) {
+        waiting.add(customer);
+        if (!busy.has(customer)) busy.set(customer, serve(customer));
+      }
+      await clock.sleep(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal])).catch(() => undefined);
+    }
+    await Promise.all(busy.values());
+    this.#client.close();
+  }
+
+  /** Looks at once instead of after the pause. */
+  wake(): void {
+    this.#pause.abort();
+  }
+
+  /** Contacts other custodians, replaces the shares of all keys for which it is due, and removes leftovers. */
+  async look(): Promise<void> {
+    await Promise.all([...this.#customers()].map((customer) => this.#lookAfter(customer)));
+  }
+
+  /** Pins in hexadecimal. */
+  #customers(): ReadonlySet<string> {
+    const { vault, mandates } = this.#options;
+    const holding = [...vault.known.values()].map(({ customer }) => customer);
+    return new Set([...holding, ...mandates.followed.values(), ...mandates.contacts.customers]);
+  }
+
+  async #lookAfter(customer: string): Promise<void> {
+    const { vault, log } = this.#options;
+    for (const id of this.#due.keys()) if (!vault.mandated.has(id)) this.#due.delete(id);
+    for (const [id, held] of vault.mandated) {
+      if (hex(held.record.plan.customer) !== customer) continue;
+      try {
+        await this.#careFor(id, held);
+      } catch (error) {
+        log.warn({ key: id, error }, "the shares of a custody key could not be replaced yet");
+      }
+    }
+    await this.#contact(customer);
+    await this.#sweep(customer);
+  }
+
+  async #sweep(customer: string): Promise<void> {
+    const { vault, mandates, clock, log } = this.#options;
+    const now = seconds(clock);
+    const isDue = now - (this.#swept.get(customer) ?? -Infinity) >= SWEEP_SECONDS;
+    if (isDue) this.#swept.set(customer, now);
+    const attempt = (key: string, work: Promise<void>): Promise<void> =>
+      work.catch((error: unknown) => log.debug({ key, error }, "leftovers of a custody key stay for now"));
+    for (const [id, { customer: owner, chosen, creation }] of vault.known) {
+      if (owner !== customer) continue;
+      if (chosen !== undefined) await attempt(id, this.#leftovers.eraseRivals(id, chosen));
+      if (isDue && creation !== undefined) await attempt(id, this.#leftovers.eraseGivenUp(id, creation, now));
+    }
+    for (const [id, owner] of isDue ? mandates.followed : []) {
+      if (owner === customer) await attempt(id, this.#leftovers.follow(id));
+    }
+  }
+
+  /** Asks each other custodian of a customer for its newest record of a key that both have, which also shows that it answers. */
+  async #contact(customer: string): Promise<void> {
+    const { vault, identity, clock, mandates, trust } = this.#options;
+    const { contacts } = mandates;
+    const now = seconds(clock);
+    const others = new Map<string, { readonly target: Target; readonly keys: HeldVersion[] }>();
+    for (const held of vault.mandated.values()) {
+      if (hex(held.record.plan.customer) !== customer) continue;
+      for (const target of held.record.plan.custodians) {
+        if (equalBytes(target.pin, identity.pin)) continue;
+        const known = others.get(addressOf(target)) ?? { target, keys: [] };
+        known.keys.push(held);
+        others.set(addressOf(target), known);
+      }
+    }
+    contacts.retain(customer, others);
+    const due = [...others.values()].filter(({ target }) => now - contacts.last(customer, target) >= CONTACT_SECONDS);
+    await inParallel(due, CONTACTS_AT_ONCE, async ({ target, keys }) => {
+      // Another key each time, so that a missed version of any is found.
+      const known = keys[Math.floor(now / CONTACT_SECONDS) % keys.length] as HeldVersion;
+      const start = performance.now();
+      try {
+        const newest = await this.#client.newest(target, known.record.plan.keyId, known);
+        trust?.note(target.pin, { kind: "correct", milliseconds: performance.now() - start });
+        contacts.answered(customer, target, now);
+        if (newest !== undefined)
+          await this.#catchUp(known, newest).catch((error: unknown) => this.#refused(known, error));
+      } catch (error) {
+        // An error that it has sent is an answer.
+        if (isAnswer(error)) return contacts.answered(customer, target, now);
+        contacts.missed(customer, target, now);
+        // Clients of all customers read this in beacons.
+        if (contacts.hasFailed(customer, target)) trust?.note(target.pin, { kind: "failed" });
+      }
+    });
+  }
+
+  /** The customer has to confirm some changes itself, and does so when it can reach this custodian. */
+  #refused({ record }: HeldVersion, error: unknown): void {
+    this.#options.log.debug(
+      { key: hex(record.plan.keyId), error },
+      "a later version of a custody key was not accepted",
+    );
+  }
+
+  /** Completes a version of which this custodian missed the end, or erases its shares if it was replaced. */
+  async #catchUp({ record }: HeldVersion, newest: CompleteRecord): Promise<void> {
+    if (!isSuccessor(newest, record, nativeSignatures)) return;
+    await this.#finish(this.#options.identity, newest);
+  }
+
+  #finish(target: Pick<Target, "pin"> & Partial<Target>, { record, receipts }: CompleteRecord): Promise<void> {
+    const { custodian, identity } = this.#options;
+    if (!equalBytes(target.pin, identity.pin)) return this.#client.finish(target as Target, record, receipts);
+    return custodian.finish(encodeFinishRequest({ record: encodeRecord(record), receipts }), identity.pin);
+  }
+
+  async #careFor(id: string, held: HeldVersion): Promise<void> {
+    const { mandates, identity, clock, log } = this.#options;
+    const { custodians, mandate } = held.record.plan;
+    const reasons = await mandates.reasons(held);
+    const position = positionOf(held.record.plan, identity.pin);
+    if (mandate === undefined || position === undefined || reasons.has(position)) return;
+    if (reasons.size === 0 && !mandates.isRefreshDue(held)) return void this.#due.delete(id);
+
+    const change = `${hex(recordDigest(held.record))} ${[...reasons.keys()].join()}`;
+    const known = this.#due.get(id);
+    const now = seconds(clock);
+    const { since, tried = -Infinity } = known?.change === change ? known : { since: now };
+    this.#due.set(id, { since, change, tried });
+    const before = custodians.filter((_, i) => i < position && !reasons.has(i)).length;
+    if (now - since < before * TURN_SECONDS || now - tried < RETRY_SECONDS) return;
+    this.#due.set(id, { since, change, tried: now });
+    if (mandate.isListed && (await mandates.isReplacedAfter(held.record))) return;
+    if (mandate.isListed && reasons.size === 0 && (await this.#awaitsListing(held.record))) {
+      log.warn(
+        { key: id },
+        "the refresh of a custody key waits until the customer has had older shares erased (`swarmkeep keys agent`)",
+      );
+      return;
+    }
+
+    const standby = reasons.size === 0 ? [] : await this.#prepare(id, held, [...reasons.keys()]);
+    if (standby.length < reasons.size) {
+      log.error(
+        { key: id, replace: [...reasons.keys()].map((i) => custodians[i]?.endpoint) },
+        "custodians of a key are to be replaced, but too few on standby can be reached: the customer has to name others (`swarmkeep keys rotate`)",
+      );
+      return;
+    }
+    const replaced = new Map([...reasons.keys()].map((at, i) => [at, standby[i] as Target]));
+    const record = await this.#deal(held, replaced);
+    this.#due.delete(id);
+    log.info(
+      {
+        key: id,
+        version: record.plan.version,
+        replaced: [...reasons].map(([at, reason]) => ({ custodian: custodians[at]?.endpoint, reason })),
+      },
+      "the shares of a custody key were dealt anew",
+    );
+  }
+
+  /**
+   * Whether other custodians still have the previous version, and so refuse a refresh. One that came from standby cannot see that in its own
+   * files.
+   */
+  async #awaitsListing({ plan: { keyId, previous, custodians } }: KeyRecord): Promise<boolean> {
+    if (previous === null) return false;
+    const others = custodians.filter(({ pin }) => !equalBytes(pin, this.#options.identity.pin));
+    const answers = await Promise.allSettled(others.map((target) => this.#client.status(target, keyId)));
+    return answers.some(
+      (one) => one.status === "fulfilled" && one.value.records.some((digest) => equalBytes(digest, previous)),
+    );
+  }
+
+  /** Gives the other custodians the proofs, and finds custodians on standby that know the newest record. */
+  async #prepare(id: string, { record, receipts }: HeldVersion, replaced: readonly number[]): Promise<Target[]> {
+    const { plan } = record;
+    const { identity, vault } = this.#options;
+    const staying = plan.custodians.filter((one, i) => !replaced.includes(i) && !equalBytes(one.pin, identity.pin));
+    const proofs = await this.#options.mandates.proofs(id);
+    const kept = await vault.inTurn(id, () => vault.key(id));
+    const reports = proofs.map((proof) => {
+      const about = kept && versionOf(kept, proof.record)?.record;
+      const isEarlier = about !== undefined && about.plan.version < plan.version;
+      return { keyId: plan.keyId, proof, ...(isEarlier && { record: about }) };
+    });
+    // A proof can be about an older version that they do not have any more.
+    await Promise.allSettled(staying.flatMap((target) => reports.map((report) => this.#client.report(target, report))));
+    const ready = await Promise.all(
+      (plan.mandate?.standby ?? []).map((target) =>
+        this.#finish(target, { record, receipts }).then(
+          () => [target],
+          () => [],
+        ),
+      ),
+    );
+    return ready.flat().slice(0, replaced.length);
+  }
+
+  async #deal(held: HeldVersion, replaced: ReadonlyMap<number, Target>): Promise<KeyRecord> {
+    const before = held.record;
+    const plan = mandatedPlan(before, replaced, custodianNonce(randomBytes));
+    checkPlan(plan);
+    const coordination = this.#coordination(plan, before);
+    const agreed = await dealKey({ plan, previous: before }, coordination);
+    const receipts = await storeKey(agreed, coordination);
+    const left = before.plan.custodians.filter((_, i) => replaced.has(i));
+    // Those that cannot be reached find out from the others.
+    await Promise.allSettled(
+      [...plan.custodians, ...plan.mandate.standby, ...left].map((target) =>
+        this.#finish(target, { record: agreed.record, receipts }),
+      ),
+    );
+    return agreed.record;
+  }
+
+  /** This custodian may not be able to reach its own public address. */
+  #coordination(plan: KeyPlan, before: KeyRecord): Coordination {
+    const { custodian, identity } = this.#options;
+    const others = this.#client.coordination(plan, before);
+    const own = positionOf(plan, identity.pin);
+    return {
+      ...others,
+      ask: (position, step, messages) =>
+        position === own
+          ? custodian.run(encodeRunRequest({ plan: encodePlan(plan), step, messages }), identity.pin)
+          : others.ask(position, step, messages),
+    };
+  }
+}
+
+function isAnswer(error: unknown): boolean {
+  return error instanceof RemoteError || (error instanceof Error && error.cause instanceof RemoteError);
+}

@@ -1,0 +1,144 @@
+/** The end of a run at a custodian (docs/protocol.md, section 21.3): what a complete record erases, and who may send it. */
+import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { missingApprovals, requestedChange } from "../core/approval.js";
+import { checkReceipts } from "../core/ceremony.js";
+import { needsApproval, positionOf, shareCount, supersedes } from "../core/plan.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
+import type { HeldKey } from "../core/run.js";
+import { type CompleteRecord, descendsByMandate, isSuccessor } from "../core/succession.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
+import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
+import type { Mandates } from "./mandates.js";
+import type { ShareOperations } from "./share-operations.js";
+import { type ShareVault, hex } from "./share-vault.js";
+
+export interface CompletionOptions {
+  readonly vault: ShareVault;
+  readonly mandates: Mandates;
+  readonly operations: Pick<ShareOperations, "withdraw">;
+  /** Of this custodian. */
+  readonly pin: Uint8Array;
+  /** Pins of the clients that may create keys here, in hexadecimal. */
+  readonly customers: readonly string[];
+  readonly signatures: DeviceSignatures;
+  /** Called before a key takes a place of its customer. */
+  readonly expectPlace: (customer: Uint8Array) => void;
+}
+
+/**
+ * Erases older shares once every custodian of the record has signed that it stored its own. A custodian that is not in the record
+ * erases the key, and one on standby keeps the record.
+ * @throws SwarmkeepError `custody-customer`, `custody-handover`, `custody-key-exists`, `custody-stranger`, `custody-version`
+ */
+export function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
+  const { vault, mandates, operations, pin, customers, signatures } = options;
+  const { record, receipts } = next;
+  const { plan } = record;
+  if (plan.mandate === undefined) expectCustomer(plan, user);
+  checkReceipts(record, receipts, signatures);
+  const id = hex(plan.keyId);
+  const isOfCustomer = equalBytes(plan.customer, user);
+  const isListed = plan.mandate?.isListed === true;
+  const isOwn = positionOf(plan, pin) !== undefined;
+  const follow = (): Promise<void> =>
+    mandates.follow(next, pin, isOfCustomer && customers.includes(hex(user)), options.expectPlace);
+  return vault.inTurn(id, async () => {
+    const kept = await vault.key(id);
+    if (kept === undefined) {
+      if (isOwn) throw versionUnknown(plan.version);
+      // Asked again after the key is gone, or on standby.
+      return follow();
+    }
+    // Ids are not secret.
+    if (!isOwn && !kept.versions.some((one) => isSameKey(one.record, record))) throw keyExists();
+    expectStaying(plan, kept, isOfCustomer);
+    const own = versionOf(kept, recordDigest(record));
+    if (own !== undefined && rivalsOf(kept).includes(own)) {
+      if (isOfCustomer) throw versionUnknown(plan.version);
+      return;
+    }
+    const isHandedOver = !isOwn && isOfCustomer && endsFormerCustomer(kept, record);
+    const isKnown = isOwn
+      ? own !== undefined
+      : isHandedOver ||
+        kept.versions.some(
+          (one) =>
+            // Otherwise a threshold of dishonest custodians could have the others erase their shares, and destroy the key.
+            (isOfCustomer || descendsByMandate(plan, one.record.plan)) && isSuccessor(next, one.record, signatures),
+        );
+    // The first choice stands. With a second one, custodians could erase different rivals, and so the key.
+    const isChoice = isOfCustomer && isListed && (kept.chosen?.plan.version ?? 0) < plan.version;
+    if (!isKnown) {
+      // It stays on standby while it has a version that was never completed.
+      if (!isOwn && kept.versions.some((one) => equalBytes(one.record.plan.customer, plan.customer))) await follow();
+      // It has only versions that were completed beside this one, or after it.
+      if (isOwn || kept.versions.some((one) => supersedes(plan, one.record.plan))) throw versionUnknown(plan.version);
+      if (isChoice && kept.versions.some((one) => isBeside(record, one.record)))
+        await vault.keep(id, { ...kept, chosen: record });
+      return;
+    }
+    await follow().catch((error: unknown) => {
+      // A record on standby that the former customer has invented must not keep its shares here.
+      if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
+    });
+    const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
+    await mandates.keepSteps(earlier, next, !isOwn);
+    const stays = afterCompletion(kept, record, own && { ...own, receipts }, isOfCustomer || !isListed);
+    const after = isChoice ? { ...stays, chosen: record } : stays;
+    const erased = kept.versions.filter((one) => versionOf(after, recordDigest(one.record)) === undefined);
+    if (after.versions.length === 0) {
+      await vault.erase(id);
+      await mandates.eraseProofs(id);
+    } else {
+      const isNew = erased.length > 0 || (own !== undefined && !isComplete(own));
+      if (isNew || rivalsOf(after).length > rivalsOf(kept).length) await vault.keep(id, after);
+      // A run from an erased version has its shares from the step `judge` on, and could still store them.
+      const isOrphan = (previous: Uint8Array | null): boolean =>
+        erased.some((one) => previous !== null && equalBytes(recordDigest(one.record), previous));
+      await vault.runs.erase(id, (run) => run.plan.version <= plan.version || isOrphan(run.plan.previous));
+      await mandates.forget(record);
+    }
+    for (const { record: one } of erased) {
+      if (needsApproval(plan, one.plan) && !descendsByMandate(plan, one.plan)) operations.withdraw(one);
+    }
+  });
+}
+
+/**
+ * Whether a handover ends the shares of a custodian that has no place in it. They would otherwise serve the former customer, and complete a
+ * threshold of dishonest custodians. Receipts alone do not end a version in force, since a threshold of liars could destroy the key by them.
+ */
+function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
+  const { plan } = next;
+  const isReplaced = ({ record }: HeldKey): boolean => {
+    const staying = record.plan.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+    return (
+      !equalBytes(record.plan.customer, plan.customer) &&
+      isSameKey(record, next) &&
+      supersedes(plan, record.plan) &&
+      shareCount({ custodians: staying }) >= record.plan.threshold
+    );
+  };
+  const inForce = newestComplete(kept);
+  // It came from standby for a repair that was withheld, or lost against a rival.
+  if (inForce === undefined) return kept.versions.every((one) => one.record.plan.previous !== null && isReplaced(one));
+  const change = requestedChange(kept.changes ?? [], plan);
+  return change !== undefined && missingApprovals(change, inForce.record.plan) === 0 && kept.versions.some(isReplaced);
+}
+
+/**
+ * What a custodian keeps once a version is complete. A new customer's version also replaces all that the previous customer has withheld,
+ * whatever their numbers and nonces. Requested changes outlast a refresh.
+ * @param own the complete version with its receipts, if the custodian has shares of it
+ * @param mayErase false while the ledger may still list an older version
+ */
+function afterCompletion(kept: KeptKey, { plan }: KeyRecord, own: HeldKey | undefined, mayErase: boolean): KeptKey {
+  const known = own && versionOf(kept, recordDigest(own.record));
+  const all = kept.versions.map((one) => (one === known ? (own as HeldKey) : one));
+  if (!mayErase) return { ...kept, versions: all };
+  const later = all.filter(({ record }) => !supersedes(plan, record.plan));
+  const isChanged = all.some(({ record }) => record.plan.version < plan.version && needsApproval(plan, record.plan));
+  return { ...kept, versions: withoutWithheld(later, plan), ...(isChanged && { changes: [] }) };
+}

@@ -1,0 +1,444 @@
+/**
+ * A custodian: holds shares of customers' keys and takes part in their operations (docs/protocol.md, section 21). It trusts neither
+ * clients nor other custodians: it checks every plan, message and operation, and stores its state before it responds.
+ */
+import { randomBytes } from "node:crypto";
+
+import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import { type Randomness, equalBytes } from "../../base/crypto/bytes.js";
+import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../core/audit.js";
+import {
+  acceptedFrom,
+  approversOf,
+  canCancel,
+  changeDigest,
+  expectApproved,
+  expectApprover,
+  expectSpareApprover,
+  isAmong,
+  requestChange,
+  requestedChange,
+} from "../core/approval.js";
+import { type OperationRequest, decodeApproveRequest } from "../core/operation-approval.js";
+import { checkReceipts } from "../core/ceremony.js";
+import { type MessageSigner, STEP, type Step } from "../core/message.js";
+import { type KeyPlan, decodePlan, hasCustomerNonce, needsApproval, positionOf } from "../core/plan.js";
+import { expectUser } from "../core/policy.js";
+import { decodeRecord, recordDigest } from "../core/record.js";
+import {
+  type CustodyStatus,
+  decodeChangeRequest,
+  decodeDeleteRequest,
+  decodeFinishRequest,
+  decodeRunRequest,
+  decodeStatusRequest,
+} from "../core/requests.js";
+import { type HeldKey, type RunState, joinRun, takeStep } from "../core/run.js";
+import { decodeReport } from "../core/signed-part.js";
+import { type CompleteRecord, decodeComplete, decodeRecordRequest, isSuccessor } from "../core/succession.js";
+import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../base/net/tls-identity.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { type About, Beacons } from "./beacons.js";
+import { HeldSubkeys } from "./held-subkeys.js";
+import { complete } from "./completion.js";
+import { type KeptKey, currentOf, newestComplete, versionOf, withoutRivals } from "./kept-key.js";
+import {
+  canFollowListed,
+  expectCustomer,
+  expectCustomerNonce,
+  expectHeld,
+  expectRoom,
+  expectStaying,
+  isNextCustomer,
+  isParty,
+  isSameKey,
+  isUser,
+  isWithoutShares,
+  keyExists,
+  ownRemoval,
+  reportedRecord,
+  versionUnknown,
+  withVersion,
+  withoutShares,
+} from "./key-versions.js";
+import { type Mandates, notPermitted, stranger } from "./mandates.js";
+import { approvedUse } from "./operation-approvals.js";
+import { Orders, type OrdersOptions } from "./orders.js";
+import { type KnownRun, isGivenUp } from "./run-files.js";
+import { ShareOperations } from "./share-operations.js";
+import { type ShareVault, hex, readKey } from "./share-vault.js";
+
+export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
+  readonly vault: ShareVault;
+  readonly mandates: Mandates;
+  readonly identity: TlsIdentity;
+  /** Pins of the clients that may create keys here, in hexadecimal. */
+  readonly customers: readonly string[];
+  /** Keys that each customer may have here. */
+  readonly maximumKeys?: number;
+  readonly signatures: DeviceSignatures;
+  readonly nowMilliseconds: () => number;
+  /** For its trust beacons. */
+  readonly about?: About;
+  /** Called with the id of a key when a custodian of it was proven dishonest. */
+  readonly onAccused?: (id: string) => void;
+  /** Called for each stored key that cannot be read. The others are served. */
+  readonly onDamaged?: (id: string, error: unknown) => void;
+}
+
+const CLEANING_SECONDS = 86_400;
+/** Keys of one customer, with those for which this custodian is on standby or which it has left. */
+const MAXIMUM_KEYS = 10_000;
+
+export class Custodian {
+  readonly operations: ShareOperations;
+  readonly beacons: Beacons;
+  readonly orders: Orders;
+  readonly subkeys: HeldSubkeys;
+  readonly #options: CustodianOptions;
+  readonly #signer: MessageSigner;
+  /** When logs of keys that are gone are looked for again. */
+  #nextCleaning = 0;
+
+  private constructor(options: CustodianOptions) {
+    this.#options = options;
+    this.#signer = messageSigner(options.identity);
+    this.operations = new ShareOperations({ ...options, signer: this.#signer });
+    this.beacons = new Beacons({ ...options, signer: this.#signer });
+    this.subkeys = new HeldSubkeys(options.vault);
+    this.orders = new Orders({ ...options, operations: this.operations });
+  }
+
+  static async open(options: CustodianOptions): Promise<Custodian> {
+    const { vault, mandates, onDamaged = () => undefined } = options;
+    await vault.load(onDamaged);
+    await mandates.load((id) => vault.key(id), onDamaged);
+    return new Custodian(options);
+  }
+
+  /**
+   * Performs one step of a run, and returns this custodian's signed message.
+   * @param user pin of the caller's TLS key, as in all methods
+   */
+  run(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
+    const { plan: encoded, step, messages, attached } = decodeRunRequest(body);
+    const plan = decodePlan(encoded);
+    const [previous, imported] = plan.previous === null ? [undefined, attached] : [attached, undefined];
+    const { customers, identity, vault, mandates, signatures } = this.#options;
+    const isOfCustomer = equalBytes(plan.customer, user);
+    // Under a mandate the custodians coordinate as well.
+    const isMandated = plan.mandate !== undefined && plan.previous !== null;
+    if (!isMandated || positionOf(plan, user) === undefined) expectCustomer(plan, user);
+    const isNewHere = plan.previous === null || previous !== undefined;
+    if (isNewHere && isOfCustomer && !customers.includes(hex(user))) throw stranger(user);
+    const position = positionOf(plan, identity.pin);
+    if (position === undefined) throw notNamed();
+    const id = hex(plan.keyId);
+    return vault.inTurn(id, async () => {
+      const kept = await vault.key(id);
+      expectStaying(plan, kept, isOfCustomer);
+      if (kept === undefined) await this.subkeys.expectAdmitted(plan, previous);
+      const run = await vault.runs.read(plan);
+      // A step that is done needs no older shares, which may be gone by now.
+      const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;
+      const isNewcomer = previous !== undefined && isWithoutShares(plan, kept);
+      const held = !needsShares
+        ? undefined
+        : isNewcomer
+          ? withoutShares(plan, decodeRecord(previous), identity.pin)
+          : expectHeld(plan, kept);
+      const random: Randomness = (length) => new Uint8Array(randomBytes(length));
+      const tools = { position, signer: this.#signer, signatures, random, held, ...(imported && { imported }) };
+      if (step === STEP.join && run === undefined) {
+        await this.#expectPermitted(plan, kept, held, isOfCustomer);
+        expectRoom(kept?.versions ?? [], plan, isOfCustomer);
+        if (kept === undefined && !mandates.followed.has(id)) this.#expectPlace(plan.customer);
+      }
+      // A custodian's version would replace the customer's, and the customer's would pass for a custodian's.
+      if (isOfCustomer) expectCustomerNonce(plan);
+      else if (hasCustomerNonce(plan)) throw notPermitted();
+      const { state, answer, keep } =
+        run === undefined
+          ? firstStep(plan, step, () => joinRun(plan, this.nowSeconds(), tools))
+          : step === STEP.join
+            ? repeatedJoin(run)
+            : takeStep(run, step as Step, messages, tools);
+      if (keep !== undefined) {
+        // Another run may have stored a key under this id since this one was admitted.
+        if (kept !== undefined && !kept.versions.some(({ record }) => isSameKey(record, keep.record)))
+          throw keyExists();
+        await vault.keep(id, withVersion(kept, { ...keep, stored: this.nowSeconds() }, isOfCustomer));
+        await this.#record("store-shares", user, plan, recordDigest(keep.record));
+      }
+      if (run === undefined) await vault.runs.begin(state, user);
+      else if (state !== run) await vault.runs.keep(state);
+      return answer;
+    });
+  }
+
+  /** @throws SwarmkeepError `custody-approval`, `custody-approvers`, `custody-mandate` */
+  async #expectPermitted(
+    plan: KeyPlan,
+    kept: KeptKey | undefined,
+    held: HeldKey | undefined,
+    isOfCustomer: boolean,
+  ): Promise<void> {
+    const { mandates } = this.#options;
+    const isNewcomer = held === undefined || held.shares.size === 0;
+    // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
+    const awaited = kept === undefined ? (await mandates.standby(hex(plan.keyId)))?.record : undefined;
+    // Only holders of the shares can deal the same public keys. The record here may be an earlier one, or a thief's invention.
+    const isHandover = awaited !== undefined && held !== undefined && isSameKey(held.record, awaited);
+    if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
+    expectSpareApprover(plan, held?.record.plan);
+    if (isOfCustomer && (isNewcomer || !needsApproval(plan, held.record.plan))) return;
+    if (isNewcomer) {
+      if (await mandates.isStandbyFor(plan)) return;
+      throw notPermitted();
+    }
+    const { record, stored = 0, receipts = [] } = held;
+    const canFollow = !plan.mandate?.isListed || canFollowListed(plan, record, kept);
+    if (receipts.length > 0 && canFollow && (await mandates.permits(plan, { record, stored, receipts }))) return;
+    if (!isOfCustomer) throw notPermitted();
+    expectApproved(kept?.changes ?? [], plan, record.plan, this.nowSeconds());
+  }
+
+  /** Accepts a complete record, as `complete` describes. */
+  finish(body: Uint8Array, user: Uint8Array): Promise<void> {
+    const { record, receipts } = decodeFinishRequest(body);
+    const expectPlace = (customer: Uint8Array): void => this.#expectPlace(customer);
+    const parts = { ...this.#options, operations: this.operations, pin: this.#options.identity.pin, expectPlace };
+    return complete(parts, { record: decodeRecord(record), receipts }, user);
+  }
+
+  /** Keeps a proof that another custodian of a key is dishonest, and has it replaced if the key has a mandate. */
+  async report(body: Uint8Array, user: Uint8Array): Promise<void> {
+    const report = decodeReport(body);
+    const { vault, mandates, onAccused } = this.#options;
+    const id = hex(report.keyId);
+    const isNew = await vault.inTurn(id, async () =>
+      mandates.accuse(reportedRecord(report, await vault.key(id), user), report.proof),
+    );
+    if (isNew) onAccused?.(id);
+  }
+
+  /** The newest complete record of a key, for its customer, users and custodians, also former ones; undefined if there is none. */
+  async newestRecord(body: Uint8Array, user: Uint8Array): Promise<CompleteRecord | undefined> {
+    const { vault, mandates, signatures } = this.#options;
+    const { keyId, known } = decodeRecordRequest(body);
+    const id = hex(keyId);
+    const kept = await readKey(vault, id);
+    const steps = await mandates.steps(id);
+    const newestOne = (kept && newestComplete(kept)) ?? (await mandates.standby(id)) ?? steps.at(-1);
+    const next = typeof known === "number" ? steps.find((one) => one.record.plan.version > known) : undefined;
+    const { record, receipts = [] } = next ?? newestOne ?? {};
+    if (record === undefined) return undefined;
+    const isFormer = steps.some((one) => positionOf(one.record.plan, user) !== undefined);
+    if (isParty(record, user) || isFormer || isNextCustomer(kept, user)) return { record, receipts };
+    const earlier = typeof known === "object" ? decodeComplete(known) : undefined;
+    if (earlier === undefined || !isParty(earlier.record, user)) return undefined;
+    checkReceipts(earlier.record, earlier.receipts, signatures);
+    return isSuccessor({ record, receipts }, earlier.record, signatures) ? { record, receipts } : undefined;
+  }
+
+  /** The key's status at this custodian, for its customer, users and other custodians only. */
+  async status(body: Uint8Array, user: Uint8Array): Promise<CustodyStatus> {
+    const kept = await readKey(this.#options.vault, hex(decodeStatusRequest(body)));
+    const isKnown =
+      kept !== undefined && (isUser(kept, user) || isNextCustomer(kept, user) || (await this.#isCustodian(kept, user)));
+    if (!isKnown) return { records: [], deletion: 0, changes: [] };
+    const { deletion, changes = [] } = kept;
+    return { records: withoutRivals(kept).map(({ record }) => recordDigest(record)), deletion, changes };
+  }
+
+  /** Whether a caller is a custodian of any version here, also on standby, or has had shares of the key: it may have those of a rival. */
+  async #isCustodian({ versions }: KeptKey, user: Uint8Array): Promise<boolean> {
+    const { plan } = (versions[0] as HeldKey).record;
+    const plans = [...versions, ...(await this.#options.mandates.steps(hex(plan.keyId)))].map(
+      ({ record }) => record.plan,
+    );
+    const targets = plans.flatMap(({ custodians, mandate }) => [...custodians, ...(mandate?.standby ?? [])]);
+    return targets.some(({ pin }) => equalBytes(pin, user));
+  }
+
+  /**
+   * Records an approver's request for a change, or cancels the recorded requests and the runs that have begun.
+   * @returns when it can be carried out at the earliest, in seconds since 1970; 0 if it can be now, and once cancelled
+   * @throws SwarmkeepError `custody-approver`, `custody-approvers`, `custody-own-removal`
+   */
+  change(body: Uint8Array, user: Uint8Array): Promise<number> {
+    const { keyId, plan: encoded } = decodeChangeRequest(body);
+    const { vault } = this.#options;
+    const id = hex(keyId);
+    return vault.inTurn(id, async () => {
+      const kept = await vault.key(id);
+      const isAsking = encoded !== null && isNextCustomer(kept, user);
+      if (kept === undefined || !(isUser(kept, user) || isAsking)) throw versionUnknown();
+      if (encoded === null) return this.#cancelChanges(id, kept, user);
+      const plan = decodePlan(encoded);
+      const before = expectHeld(plan, kept)?.record.plan;
+      if (before === undefined || !needsApproval(plan, before)) return 0;
+      expectSpareApprover(plan, before);
+      const known = kept.changes ?? [];
+      // A new customer only asks whether it is time.
+      const isNew = equalBytes(user, plan.customer) && !isAmong(approversOf(before), user);
+      const changes = isNew ? known : requestChange(known, plan, user, before, this.nowSeconds());
+      if (changes !== known) {
+        await vault.keep(id, { ...kept, changes });
+        await this.#record("request-change", user, plan, changeDigest(plan));
+      }
+      return acceptedFrom(requestedChange(changes, plan), before, this.nowSeconds());
+    });
+  }
+
+  async #cancelChanges(id: string, kept: KeptKey, user: Uint8Array): Promise<0> {
+    const { vault } = this.#options;
+    const { plan } = (kept.versions[0] as HeldKey).record;
+    const { changes: known = [] } = kept;
+    const changes = known.filter((change) => !canCancel(change, user, plan));
+    if (changes.length < known.length) {
+      await vault.keep(id, { ...kept, changes });
+      await this.#record("cancel-changes", user, plan);
+    }
+    await vault.runs.erase(id, (run) => run.isOpen && requestedChange(changes, run.plan) === undefined);
+    if (changes.length > 0) throw ownRemoval();
+    return 0;
+  }
+
+  /**
+   * Schedules the deletion of the key after the delay of its policy, and stops signing with it. Every user can cancel that.
+   * @returns when it is deleted, in seconds since 1970; 0 once cancelled
+   * @throws SwarmkeepError `custody-unapproved` until a quorum of approvers has approved it
+   */
+  delete(body: Uint8Array, user: Uint8Array): Promise<number> {
+    const { keyId, cancel } = decodeDeleteRequest(body);
+    const id = hex(keyId);
+    const { vault } = this.#options;
+    return vault.inTurn(id, async () => {
+      const kept = await vault.key(id);
+      if (kept === undefined || !isUser(kept, user)) throw versionUnknown();
+      const { record } = currentOf(kept);
+      if (!cancel) expectCustomer(record.plan, user);
+      if (cancel === (kept.deletion === 0)) return kept.deletion;
+      const use = approvedUse(
+        { record },
+        { seat: 0, action: "delete", user, digest: recordDigest(record) },
+        this.nowSeconds(),
+      );
+      if (!cancel && use !== undefined) await vault.approvals.spend(id, use);
+      const deletion = cancel ? 0 : this.nowSeconds() + record.plan.policy.deletionDelay;
+      await vault.keep(id, { ...kept, deletion });
+      await this.#record(cancel ? "cancel-deletion" : "request-deletion", user, record.plan);
+      return deletion;
+    });
+  }
+
+  /** Approves an operation of another user, if one is given. Returns all that await approval. */
+  approve(body: Uint8Array, user: Uint8Array): Promise<readonly OperationRequest[]> {
+    const { keyId, record, subject } = decodeApproveRequest(body);
+    const id = hex(keyId);
+    const { vault } = this.#options;
+    return vault.inTurn(id, async () => {
+      const kept = await vault.key(id);
+      const held = kept && versionOf(kept, record);
+      if (kept === undefined || held === undefined || !isUser(kept, user)) throw versionUnknown();
+      if (subject !== null) {
+        if (!isUser(kept, subject.user) || !equalBytes(subject.record, record)) throw versionUnknown();
+        if (subject.action === "delete") expectApprover(held.record.plan, user);
+        else expectUser(held.record.plan.policy, user);
+        await vault.approvals.approve(id, subject, user, this.nowSeconds());
+        await this.#record("approve", user, held.record.plan, subject.digest);
+      }
+      return vault.approvals.open(id, record, this.nowSeconds());
+    });
+  }
+
+  /** What was done with a key here, signed, for its customer and users. @throws SwarmkeepError `custody-version` */
+  async audit(body: Uint8Array, user: Uint8Array): Promise<AuditAnswer> {
+    const { keyId, from } = decodeAuditRequest(body);
+    const { vault } = this.#options;
+    const kept = await readKey(vault, hex(keyId));
+    if (kept === undefined || !isUser(kept, user)) throw versionUnknown();
+    const { sequence, hash, ...page } = await vault.audit.page(hex(keyId), from);
+    return { ...page, head: signHead(keyId, { sequence, hash }, this.#signer) };
+  }
+
+  /** Deletes the keys that are due, and returns their ids. Also erases the secrets of abandoned operations and runs. */
+  async deleteDue(): Promise<string[]> {
+    const { vault, mandates } = this.#options;
+    this.operations.dropExpired();
+    const isDue = (id: string): boolean => (vault.known.get(id)?.deletion || Infinity) <= this.nowSeconds();
+    const due = [...vault.known.keys()].filter(isDue);
+    for (const id of due) {
+      await vault.inTurn(id, async () => {
+        // Cancelled in the meantime.
+        if (!isDue(id)) return;
+        await mandates.erase(id);
+        await vault.erase(id);
+      });
+    }
+    const isOver = (run: KnownRun): boolean => isGivenUp(run, this.nowSeconds());
+    for (const id of vault.runs.keysWith(isOver)) await vault.inTurn(id, () => vault.runs.erase(id, isOver));
+    if (this.nowSeconds() >= this.#nextCleaning) {
+      this.#nextCleaning = this.nowSeconds() + CLEANING_SECONDS;
+      await vault.audit.eraseRetired(await vault.keys());
+    }
+    return due;
+  }
+
+  nowSeconds(): number {
+    return Math.floor(this.#options.nowMilliseconds() / 1_000);
+  }
+
+  #record(action: AuditedAction, user: Uint8Array, plan: KeyPlan, digest: Uint8Array | null = null): Promise<void> {
+    const entry = { time: this.nowSeconds(), action, version: plan.version, user, digest, refusal: "", seats: [] };
+    return this.#options.vault.audit.record(hex(plan.keyId), entry);
+  }
+
+  /** Expects a customer to have room for one more key. @throws SwarmkeepError `custody-full` */
+  #expectPlace(customer: Uint8Array): void {
+    const { vault, mandates, maximumKeys = MAXIMUM_KEYS } = this.#options;
+    const own = hex(customer);
+    const held = [...vault.known.values()].filter((one) => one.customer === own).length;
+    const followed = [...mandates.followed].filter(([id, one]) => one === own && !vault.has(id)).length;
+    if (held + followed < maximumKeys) return;
+    throw new SwarmkeepError(`this custodian takes no more than ${maximumKeys} keys of one customer`, {
+      kind: "environment",
+      code: "custody-full",
+      advice: "Choose another custodian, or delete keys that are not needed.",
+    });
+  }
+}
+
+/** A custodian signs with its pinned TLS key. */
+export function messageSigner(identity: TlsIdentity): MessageSigner {
+  return { key: compressedKey(identity), sign: (message) => signWithTlsKey(identity, message) };
+}
+
+function firstStep<T>(plan: KeyPlan, step: number, join: () => T): T {
+  if (step === STEP.join) return join();
+  throw new SwarmkeepError("this custodian does not know the run", {
+    kind: "refused",
+    code: "custody-run",
+    advice: "Start another run of the plan: one that is not finished within an hour is forgotten.",
+    details: { version: plan.version },
+  });
+}
+
+function repeatedJoin(run: RunState): { state: RunState; answer: Uint8Array; keep?: HeldKey } {
+  const [answer = new Uint8Array()] = run.answers;
+  if (answer.length > 0) return { state: run, answer };
+  throw new SwarmkeepError("the shares of this run are stored", {
+    kind: "refused",
+    code: "custody-run",
+    advice: "Go on with the key, or start another run.",
+  });
+}
+
+function notNamed(): SwarmkeepError {
+  return new SwarmkeepError("the plan does not name this custodian", {
+    kind: "usage",
+    code: "custody-not-named",
+    advice: "Send a plan only to the custodians that it names.",
+  });
+}

@@ -1,0 +1,83 @@
+/** HTTP routes of a custodian (docs/protocol.md, section 21.5). Clients are known by what they show in the handshake. */
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { encodeAuditAnswer } from "../core/audit.js";
+import { encodeOperationRequests } from "../core/operation-approval.js";
+import { ENVELOPE_BYTES, decodeEnvelope, encodeOrderResult } from "../core/order.js";
+import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../core/requests.js";
+import { RECORD_REQUEST_BYTES, encodeComplete } from "../core/succession.js";
+import { REPORT_BYTES } from "../core/signed-part.js";
+import { encodeSubkeys } from "../core/subkeys.js";
+import type { Route } from "../../base/net/server.js";
+import { PATH } from "../../committee/core/api.js";
+import type { CallerOptions } from "../../committee/node/network/caller.js";
+import { type Identify, grantingAccount, identifier } from "./callers.js";
+import type { Custodian } from "./custodian.js";
+import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
+
+type Answer = OperationHandler["answer"];
+
+/** Requests that exceed the server's usual limit. */
+const BODY_BYTES: Readonly<Record<string, number>> = {
+  [PATH.custodyRun]: RUN_BODY_BYTES,
+  [PATH.custodyFinish]: RUN_BODY_BYTES,
+  [PATH.custodyCommit]: COMMIT_BODY_BYTES,
+  [PATH.custodyMessage]: COMMIT_BODY_BYTES,
+  [PATH.custodyReport]: REPORT_BYTES,
+  [PATH.custodyRecord]: RECORD_REQUEST_BYTES,
+  [PATH.custodyGranted]: ENVELOPE_BYTES,
+  [PATH.custodyOrdered]: ENVELOPE_BYTES,
+  [PATH.custodyCoordinate]: ENVELOPE_BYTES,
+};
+
+/** @param calling verifies the certificates of devices */
+export function custodyRoutes(
+  custodian: Custodian,
+  calling?: CallerOptions,
+  identify: Identify = identifier(calling),
+): Route[] {
+  const ofUsers = requestsOfUsers(custodian);
+  const answers = new Map<string, Answer>([
+    ...ofUsers,
+    [PATH.custodyRun, (body, user) => custodian.run(body, user)],
+    [PATH.custodyFinish, (body, user) => custodian.finish(body, user).then(() => encodeCbor(null))],
+    [PATH.custodyOrdered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
+    [
+      PATH.custodyGranted,
+      (encoded, client) => {
+        const { authority, path, body } = decodeEnvelope(encoded);
+        const answer = ofUsers.get(path);
+        if (answer === undefined) throw malformed("envelope.path", "is not a request that an account can make");
+        return answer(body, grantingAccount(authority, client, custodian.nowSeconds()));
+      },
+    ],
+  ]);
+  const route = (path: string, handle: Route["handle"]): Route => {
+    const bodyBytes = BODY_BYTES[path];
+    return { method: "POST", path, ...(bodyBytes === undefined ? {} : { bodyBytes }), handle };
+  };
+  return [
+    ...[...answers].map(([path, answer]) =>
+      route(path, async ({ body, peer }) => ({ body: await answer(body, identify(peer.certificate)) })),
+    ),
+    route(PATH.custodyCoordinate, async ({ body, peer, signal }) => ({
+      body: encodeOrderResult(await custodian.orders.coordinate(body, peer.certificate, identify, signal)),
+    })),
+  ];
+}
+
+/** Requests that any user of a key can make, by their paths. */
+function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
+  return new Map<string, Answer>([
+    ...[...operationHandlers(custodian.operations)].map(([path, { answer }]) => [path, answer] as const),
+    [PATH.custodyReport, (body, user) => custodian.report(body, user).then(() => encodeCbor(null))],
+    [PATH.custodyRecord, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
+    [PATH.custodyBeacon, (body, user) => custodian.beacons.answer(body, user)],
+    [PATH.custodyStatus, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
+    [PATH.custodySubkeys, async (body, user) => encodeSubkeys(await custodian.subkeys.list(body, user))],
+    [PATH.custodyChange, async (body, user) => encodeCbor(await custodian.change(body, user))],
+    [PATH.custodyApprove, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
+    [PATH.custodyAudit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],
+    [PATH.custodyDelete, async (body, user) => encodeCbor(await custodian.delete(body, user))],
+  ]);
+}

@@ -1,0 +1,42 @@
+/** Signs changes of customers' directories of custody keys (docs/protocol.md, section 21.6). */
+import { checkAnchorUpdate, decodeAnchorUpdate } from "../core/audit-anchor.js";
+import { type SwarmCheck, checkDirectoryUpdate, decodeDirectoryUpdate } from "../core/directory.js";
+import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import type { PartialAnswer } from "../../committee/core/api.js";
+import { blstBls } from "../../base/runtime/blst.js";
+import { domainSeparator } from "../../base/statements/eip712.js";
+import type { MeshContext } from "../../committee/node/mesh-context.js";
+import type { SigningStatus } from "../../committee/node/signing-status.js";
+
+/**
+ * Returns this member's part of the signature. The request names the address of the directory, which is not checked: the
+ * signature is valid there only, and no other contract accepts this statement.
+ * @throws SwarmkeepError as `checkDirectoryUpdate`, `checkAnchorUpdate` and `SigningStatus.inOffice`; Refusal `malformed`
+ */
+export function coSignDirectory(
+  { meshId, chainId }: MeshContext,
+  signingStatus: SigningStatus,
+  signatures: DeviceSignatures,
+  body: Uint8Array,
+  digestOf: DirectoryCheck,
+): PartialAnswer {
+  const { signer, committee } = signingStatus.inOffice();
+  const separatorOf = (verifyingContract: Uint8Array): Uint8Array =>
+    domainSeparator({ chainId, meshId, verifyingContract });
+  const isOfSwarm: SwarmCheck = (digest, signature) => blstBls.verify(committee.keys.bls, digest, signature);
+  return signer.partial(digestOf(body, separatorOf, signatures, isOfSwarm));
+}
+
+/** Digest of the statement for a request, if all signatures that it needs are in it. */
+export type DirectoryCheck = (
+  body: Uint8Array,
+  separatorOf: (contract: Uint8Array) => Uint8Array,
+  signatures: DeviceSignatures,
+  isOfSwarm?: SwarmCheck,
+) => Uint8Array;
+
+export const ofRecords: DirectoryCheck = (body, ...rest) =>
+  checkDirectoryUpdate(decodeDirectoryUpdate(body), ...rest).digest;
+
+export const ofAnchors: DirectoryCheck = (body, separatorOf, signatures) =>
+  checkAnchorUpdate(decodeAnchorUpdate(body), separatorOf, signatures);

@@ -1,0 +1,108 @@
+/** The subkeys that a custodian holds: which ones it admits, and their list for a main key (docs/protocol.md, section 21.13). */
+import { hexToBytes } from "@noble/hashes/utils.js";
+
+import { isAmong } from "../core/approval.js";
+import { type KeyPlan, positionOf } from "../core/plan.js";
+import { decodeRecord } from "../core/record.js";
+import {
+  type HeldSubkey,
+  SUBKEYS_PAGE,
+  type Slot,
+  decodeSubkeysRequest,
+  hasTermsOf,
+  roleOf,
+  slotOf,
+} from "../core/subkeys.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { type KeptKey, currentOf } from "./kept-key.js";
+import { beingDeleted, isNextCustomer, isUser } from "./key-versions.js";
+import { type ShareVault, hex, readKey } from "./share-vault.js";
+
+export class HeldSubkeys {
+  readonly #vault: Pick<ShareVault, "key" | "keys" | "inTurn">;
+
+  constructor(vault: Pick<ShareVault, "key" | "keys" | "inTurn">) {
+    this.#vault = vault;
+  }
+
+  /**
+   * Checks each step of a run that brings a subkey here. A thief of the client could otherwise add a version whose secret it knows, or one
+   * that the approvers cannot take from it.
+   * @param previous the record that a new custodian of an existing key is given
+   * @throws SwarmkeepError `custody-subkey`, `custody-deletion`
+   */
+  async expectAdmitted(plan: KeyPlan, previous: Uint8Array | undefined): Promise<void> {
+    if (roleOf(plan.keyId) !== "subkey") return;
+    const found = await this.#mainOf(plan.keyId);
+    if (plan.previous === null) {
+      if (found === undefined) throw notAdmitted("this custodian has no share of the key");
+      const { kept, slot } = found;
+      if (kept.deletion !== 0) throw beingDeleted(kept.deletion);
+      // Its approvals would not cover the new version.
+      if ((kept.changes ?? []).length > 0) throw notAdmitted("a change of the key is requested");
+      if (!hasTermsOf(plan, planInForce(kept), slot)) throw notAdmitted("it has other terms than the key");
+    } else if (found !== undefined && previous !== undefined) {
+      // Otherwise it could have been dealt at the thief's own machines, and be moved here.
+      const main = planInForce(found.kept);
+      const before = decodeRecord(previous).plan;
+      const staying = before.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+      const dealers = main.custodians.filter(({ pin }) => positionOf({ custodians: staying }, pin) !== undefined);
+      const shares = dealers.reduce((sum, one) => sum + one.shares, 0);
+      // A change can raise the main key's threshold above what all previous custodians have.
+      const isRaised = plan.threshold > before.threshold && dealers.length === staying.length;
+      if (shares < main.threshold && !isRaised) {
+        throw notAdmitted("too few custodians of the key have shares of it");
+      }
+    }
+  }
+
+  /**
+   * One page of a main key's subkeys in the order of their ids, for its users, approvers and next customer. For an unmarked key, an approver
+   * also gets the other unmarked keys that it approves: subkeys of earlier releases are among them.
+   */
+  async list(body: Uint8Array, user: Uint8Array): Promise<readonly HeldSubkey[]> {
+    const { keyId, after } = decodeSubkeysRequest(body);
+    const isKnownTo = (kept: KeptKey): boolean => isUser(kept, user) || isNextCustomer(kept, user);
+    const approves = (kept: KeptKey): boolean => isAmong(planInForce(kept).policy.approvers ?? [], user);
+    const main = await readKey(this.#vault, hex(keyId));
+    if (main === undefined || !isKnownTo(main)) return [];
+    const withUnmarked = roleOf(keyId) === "unmarked" && approves(main);
+    const first = after === null ? "" : hex(after);
+    const page: HeldSubkey[] = [];
+    for (const id of (await this.#vault.keys()).toSorted()) {
+      if (page.length >= SUBKEYS_PAGE) break;
+      if (id <= first || id === hex(keyId)) continue;
+      const isSubkey = slotOf(hexToBytes(id), keyId) !== undefined;
+      if (!isSubkey && !(withUnmarked && roleOf(hexToBytes(id)) === "unmarked")) continue;
+      // A damaged file concerns its own key alone.
+      const kept = await readKey(this.#vault, id).catch(() => undefined);
+      if (kept === undefined || !(isSubkey ? isKnownTo(kept) : approves(kept))) continue;
+      for (const { record, stored = 0, receipts = [] } of kept.versions) {
+        page.push({ record, stored, isComplete: receipts.length > 0 });
+      }
+    }
+    return page;
+  }
+
+  async #mainOf(keyId: Uint8Array): Promise<{ readonly kept: KeptKey; readonly slot: Slot } | undefined> {
+    for (const id of await this.#vault.keys()) {
+      const slot = slotOf(keyId, hexToBytes(id));
+      const kept = slot && (await readKey(this.#vault, id));
+      if (slot !== undefined && kept !== undefined) return { kept, slot };
+    }
+    return undefined;
+  }
+}
+
+function planInForce(kept: KeptKey): KeyPlan {
+  return currentOf(kept).record.plan;
+}
+
+function notAdmitted(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`the transit key cannot get this version: ${problem}`, {
+    kind: "refused",
+    code: "custody-subkey",
+    advice:
+      "Complete or cancel the changes that `swarmkeep keys show NAME` lists, run `swarmkeep keys rotate NAME`, and try again.",
+  });
+}

@@ -1,0 +1,34 @@
+/** Custody in a daemon: the custodian, if the process is one, and a validator's signatures for directories of keys. */
+import { DIRECTORY_BODY_BYTES } from "../core/directory.js";
+import { PATH, encodePartialAnswer } from "../../committee/core/api.js";
+import type { Sealer } from "../../base/runtime/sealed-file.js";
+import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/module.js";
+import type { CalledRoute } from "../../committee/node/network/caller.js";
+import { coSignDirectory, ofAnchors, ofRecords } from "./directory-signing.js";
+import { type CustodySettings, isCustodian } from "./settings.js";
+
+/** The custodian begins before the ledger is reached, so that it has to be the first module of its daemon. */
+export async function openCustody(
+  host: DaemonHost,
+  settings: CustodySettings,
+  sealer: Sealer | undefined,
+): Promise<DaemonModule> {
+  if (sealer === undefined || !isCustodian(host.folder, settings)) return { routes: [] };
+  const { openCustodianModule } = await import("./custodian-module.js");
+  return openCustodianModule(host, settings, sealer);
+}
+
+export async function openDirectorySigning(host: ValidatorHost): Promise<DaemonModule> {
+  const { context, signingStatus, calling, limited, withCaller } = await host.connect();
+  const route = (path: string, digestOf: Parameters<typeof coSignDirectory>[4]): CalledRoute => ({
+    method: "POST",
+    path,
+    bodyBytes: DIRECTORY_BODY_BYTES,
+    handle: (exchange) => {
+      limited(exchange);
+      const answer = coSignDirectory(context, signingStatus, calling.signatures, exchange.body, digestOf);
+      return { body: encodePartialAnswer(answer) };
+    },
+  });
+  return { routes: withCaller([route(PATH.custodyDirectory, ofRecords), route(PATH.custodyAnchor, ofAnchors)]) };
+}

@@ -1,0 +1,108 @@
+/**
+ * Removes what a custodian keeps in vain (docs/protocol.md, section 21.14). Nobody notifies it of a deleted key for which it is on standby,
+ * or of a creation that was given up, so it asks the key's custodians. Their silence erases nothing, and neither do liars alone.
+ */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { type Custodian as KeyCustodian, type KeyPlan, positionOf, shareCount } from "../core/plan.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
+import type { CompleteRecord } from "../core/succession.js";
+import type { CustodianClient } from "../client/custodian-client.js";
+import { isComplete, rivalsOf, withoutRivals } from "./kept-key.js";
+import type { Mandates } from "./mandates.js";
+import { type HeldVersion, type ShareVault, hex } from "./share-vault.js";
+
+export interface LeftoversOptions {
+  readonly vault: Pick<ShareVault, "key" | "keep" | "erase" | "inTurn" | "has">;
+  readonly mandates: Mandates;
+  readonly client: Pick<CustodianClient, "newest" | "status">;
+  /** Of this custodian. */
+  readonly pin: Uint8Array;
+  readonly finish: (complete: CompleteRecord) => Promise<void>;
+}
+
+/** Time for which a client can complete an interrupted creation. */
+const CREATION_SECONDS = 30 * 86_400;
+
+export class Leftovers {
+  readonly #options: LeftoversOptions;
+
+  constructor(options: LeftoversOptions) {
+    this.#options = options;
+  }
+
+  /** Erases the rivals of a chosen version once all its custodians have made the same choice, which none of them can take back. */
+  async eraseRivals(id: string, chosen: KeyRecord): Promise<void> {
+    const { vault, client } = this.#options;
+    const answers = await Promise.all(this.#others(chosen.plan).map((one) => client.status(one, chosen.plan.keyId)));
+    await vault.inTurn(id, async () => {
+      const kept = await vault.key(id);
+      if (kept?.chosen === undefined || !equalBytes(recordDigest(kept.chosen), recordDigest(chosen))) return;
+      const isAgreed = answers.every(({ records }) => {
+        const has = (record: KeyRecord): boolean => records.some((one) => equalBytes(one, recordDigest(record)));
+        return has(chosen) && !rivalsOf(kept).some(({ record }) => has(record));
+      });
+      if (!isAgreed) return;
+      const versions = withoutRivals(kept);
+      await (versions.length === 0 ? vault.erase(id) : vault.keep(id, { ...kept, versions }));
+    });
+  }
+
+  /**
+   * Erases a first version that was never completed, if too few custodians have shares of it. Age alone proves nothing: a client may use
+   * a key whose receipts never arrived here.
+   */
+  async eraseGivenUp(id: string, { record, stored }: HeldVersion, nowSeconds: number): Promise<void> {
+    const { vault, client } = this.#options;
+    const { plan } = record;
+    if (nowSeconds - stored < CREATION_SECONDS) return;
+    const others = this.#others(plan);
+    const answers = await Promise.allSettled(others.map((one) => client.status(one, plan.keyId)));
+    const lacking = sharesOf(others, answers, ({ records }) => records.length === 0);
+    if (lacking < plan.threshold || shareCount(plan) - lacking >= plan.threshold) return;
+    await vault.inTurn(id, async () => {
+      const [first, second] = (await vault.key(id))?.versions ?? [];
+      if (first !== undefined && second === undefined && !isComplete(first)) await vault.erase(id);
+    });
+  }
+
+  /** Follows a key of which this custodian has records but no shares, and forgets it once its custodians have deleted it. */
+  async follow(id: string): Promise<void> {
+    const { vault, mandates, client, finish } = this.#options;
+    const standby = await mandates.standby(id);
+    const known = standby ?? (await mandates.steps(id)).at(-1);
+    if (known === undefined || vault.has(id)) return;
+    const { plan } = known.record;
+    const others = this.#others(plan);
+    const answers = await Promise.allSettled(others.map((one) => client.newest(one, plan.keyId, known)));
+    // Release 566d5392 kept the steps of deleted keys. They are older than the record by which a custodian has left.
+    const least = plan.version + (positionOf(plan, this.#options.pin) === undefined ? 0 : 1);
+    const isAlive = (one: CompleteRecord | undefined): one is CompleteRecord =>
+      one !== undefined && one.record.plan.version >= least;
+    const found = answers.map((one) => (one.status === "fulfilled" ? one.value : undefined)).filter(isAlive);
+    for (const one of standby === undefined ? [] : found.filter(({ record }) => hex(record.plan.keyId) === id)) {
+      // An invalid answer of one does not hide the others.
+      await finish(one).catch(() => undefined);
+    }
+    if (found.length > 0 || sharesOf(others, answers, (one) => !isAlive(one)) < plan.threshold) return;
+    await vault.inTurn(id, async () => {
+      const now = (await mandates.standby(id)) ?? (await mandates.steps(id)).at(-1);
+      const isSame = now !== undefined && hex(recordDigest(now.record)) === hex(recordDigest(known.record));
+      if (isSame && !vault.has(id)) await mandates.erase(id);
+    });
+  }
+
+  #others({ custodians }: KeyPlan): readonly KeyCustodian[] {
+    return custodians.filter(({ pin }) => !equalBytes(pin, this.#options.pin));
+  }
+}
+
+/** Shares of the custodians that have given such an answer. */
+function sharesOf<T>(
+  custodians: readonly KeyCustodian[],
+  answers: readonly PromiseSettledResult<T>[],
+  isMeant: (answer: T) => boolean,
+): number {
+  return shareCount({
+    custodians: custodians.filter((_, i) => answers[i]?.status === "fulfilled" && isMeant(answers[i].value)),
+  });
+}

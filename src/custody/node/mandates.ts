@@ -1,0 +1,268 @@
+/**
+ * Decides what this custodian accepts without the customer (docs/protocol.md, section 21.8). It trusts no report of others: it replaces
+ * another custodian only for a reason that it has verified itself, and all that stay have to take part.
+ */
+import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { pinOfKey } from "../core/message.js";
+import { type KeyPlan, positionOf, shareCount, supersedes } from "../core/plan.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
+import { type PartProof, culpritOfPart } from "../core/signed-part.js";
+import { type CompleteRecord, isSuccessor, replacedByMandate } from "../core/succession.js";
+import { blstBls } from "../../base/runtime/blst.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { Contacts } from "./contacts.js";
+import type { KeptKey } from "./kept-key.js";
+import { isBeside, isSameKey } from "./key-versions.js";
+import type { RepairFiles } from "./repair-files.js";
+import { type HeldVersion, hex } from "./share-vault.js";
+
+export interface MandatesOptions {
+  readonly files: RepairFiles;
+  readonly signatures: DeviceSignatures;
+  readonly nowSeconds: () => number;
+  /** Whether the ledger excludes the custodian with this pin, and the index of its device if the plan has one. */
+  readonly isExcluded?: (pin: Uint8Array, device: number | undefined) => boolean;
+}
+
+/** Why a custodian is to be replaced. */
+export type Reason = "lie" | "revoked" | "silent";
+
+/** Clocks differ, and so do the times at which custodians store a version. */
+const TOLERANCE_SECONDS = 300;
+
+export class Mandates {
+  readonly contacts = new Contacts();
+  readonly #options: MandatesOptions;
+  readonly #followed = new Map<string, string>();
+
+  constructor(options: MandatesOptions) {
+    this.#options = options;
+  }
+
+  /** Keys with a record on standby or with steps, and the pins of their customers in hexadecimal. */
+  get followed(): ReadonlyMap<string, string> {
+    return this.#followed;
+  }
+
+  /**
+   * Reads all files, before any request is served. Removes those that release 566d5392 left: proofs about keys that are gone, and records
+   * on standby that another customer has sent under the id of a key that is here.
+   * @param onDamaged called for each key whose files cannot be read
+   */
+  async load(
+    keyOf: (id: string) => Promise<KeptKey | undefined>,
+    onDamaged: (id: string, error: unknown) => void,
+  ): Promise<void> {
+    const { files } = this.#options;
+    for (const id of await files.keys()) {
+      try {
+        const [kept, standby] = [await keyOf(id), await files.standby(id)];
+        const isOwn = ({ record }: Pick<CompleteRecord, "record">): boolean =>
+          standby !== undefined &&
+          isSameKey(record, standby.record) &&
+          equalBytes(record.plan.customer, standby.record.plan.customer);
+        if (kept === undefined) await files.eraseProofs(id);
+        else if (!kept.versions.some(isOwn)) await files.eraseStandby(id);
+        await this.#note(id);
+      } catch (error) {
+        onDamaged(id, error);
+      }
+    }
+  }
+
+  /** Erases all records and proofs of a key. */
+  async erase(id: string): Promise<void> {
+    const { files } = this.#options;
+    await files.eraseProofs(id);
+    await files.eraseSteps(id);
+    await files.eraseStandby(id);
+    this.#followed.delete(id);
+  }
+
+  eraseProofs(id: string): Promise<void> {
+    return this.#options.files.eraseProofs(id);
+  }
+
+  async #note(id: string): Promise<void> {
+    const known = (await this.standby(id)) ?? (await this.steps(id)).at(-1);
+    if (known === undefined) this.#followed.delete(id);
+    else this.#followed.set(id, hex(known.record.plan.customer));
+  }
+
+  /** Reasons to replace custodians of a key, by their position in its plan. */
+  async reasons({ record, stored }: HeldVersion): Promise<ReadonlyMap<number, Reason>> {
+    const { isExcluded = () => false, nowSeconds } = this.#options;
+    const { custodians, mandate, keyId, customer } = record.plan;
+    const found = new Map<number, Reason>();
+    if (mandate === undefined) return found;
+    const { silence } = mandate;
+    const now = nowSeconds();
+    // Limits the rate: a disturbance of the network ends sooner than a few replacements.
+    const isSettled = now - stored >= silence;
+    const liars = await this.#liars(hex(keyId));
+    for (const [position, target] of custodians.entries()) {
+      const { pin, device } = target;
+      if (liars.some((one) => one !== undefined && equalBytes(one, pin))) found.set(position, "lie");
+      else if (isExcluded(pin, device)) found.set(position, "revoked");
+      else if (isSettled && this.contacts.isSilent(hex(customer), target, silence, now)) found.set(position, "silent");
+    }
+    return found;
+  }
+
+  isRefreshDue({ record, stored }: HeldVersion, tolerance = 0): boolean {
+    const { refresh = 0 } = record.plan.mandate ?? {};
+    return refresh !== 0 && this.#options.nowSeconds() - stored >= refresh - tolerance;
+  }
+
+  /** Whether the mandate of the version that this custodian has permits a plan now. */
+  async permits(plan: KeyPlan, held: HeldVersion): Promise<boolean> {
+    const replaced = replacedByMandate(plan, held.record);
+    if (replaced === undefined) return false;
+    if (replaced.length === 0) return this.isRefreshDue(held, TOLERANCE_SECONDS);
+    const reasons = await this.reasons(held);
+    return replaced.every((position) => reasons.has(position));
+  }
+
+  /**
+   * Keeps a proof that a custodian is dishonest.
+   * @returns whether it is the first one against that custodian. @throws SwarmkeepError `custody-proof`
+   */
+  async accuse(record: KeyRecord, proof: PartProof): Promise<boolean> {
+    const { files, signatures } = this.#options;
+    if (culpritOfPart(record, proof, { signatures, bls: blstBls }) === undefined) throw provesNothing();
+    const id = hex(record.plan.keyId);
+    const known = await files.proofs(id);
+    if (known.some(({ key }) => equalBytes(key, proof.key))) return false;
+    await files.keepProofs(id, [...known, proof]);
+    return true;
+  }
+
+  proofs(id: string): Promise<PartProof[]> {
+    return this.#options.files.proofs(id);
+  }
+
+  /** Whether this custodian is on standby for the key with exactly the version that a plan follows. */
+  async isStandbyFor(plan: KeyPlan): Promise<boolean> {
+    const known = await this.#options.files.standby(hex(plan.keyId));
+    return known !== undefined && replacedByMandate(plan, known.record) !== undefined;
+  }
+
+  standby(id: string): Promise<CompleteRecord | undefined> {
+    return this.#options.files.standby(id);
+  }
+
+  /**
+   * Keeps the newest record of a key for which this custodian is on standby, or forgets the key if it is not any more.
+   * @param isOfCustomer whether a customer of this custodian has sent it; others can only replace one by its successor
+   * @param expectPlace called before the first record of a key is kept
+   * @throws SwarmkeepError `custody-stranger`
+   */
+  async follow(
+    next: CompleteRecord,
+    own: Uint8Array,
+    isOfCustomer: boolean,
+    expectPlace: (customer: Uint8Array) => void,
+  ): Promise<void> {
+    const { files, signatures } = this.#options;
+    const { plan } = next.record;
+    const id = hex(plan.keyId);
+    const known = await files.standby(id);
+    const isStandby = plan.mandate?.standby.some(({ pin }) => equalBytes(pin, own)) ?? false;
+    if (known === undefined) {
+      if (!isStandby) return;
+      if (!isOfCustomer) throw stranger(plan.customer);
+      if (!this.#followed.has(id)) expectPlace(plan.customer);
+    } else if (positionOf(plan, own) === undefined) {
+      // Ids are not secret: another customer could take a key's place here.
+      const isSame = equalBytes(known.record.plan.customer, plan.customer);
+      // A coordinator sends the rival from which it goes on.
+      const isRival = isBeside(next.record, known.record) && isSameKey(next.record, known.record);
+      if (isSame && !isRival && !supersedes(plan, known.record.plan)) return;
+      const isAccepted =
+        isOfCustomer && (isSame ? isSameKey(next.record, known.record) : isHandover(next.record, known.record));
+      if (!isAccepted && !isRival && !isSuccessor(next, known.record, signatures)) throw stranger(plan.customer);
+    }
+    if (isStandby) await files.keepStandby(id, next);
+    else await files.eraseStandby(id);
+    await this.#note(id);
+  }
+
+  steps(id: string): Promise<CompleteRecord[]> {
+    return this.#options.files.steps(id);
+  }
+
+  /** Whether this custodian was replaced after a version. It keeps its shares of a listed key until the customer has them erased. */
+  async isReplacedAfter({ plan }: KeyRecord): Promise<boolean> {
+    return (await this.steps(hex(plan.keyId))).some(({ record }) => record.plan.version > plan.version);
+  }
+
+  /**
+   * Keeps the last record with each set of custodians, and the one by which this custodian has left. Otherwise clients that were away
+   * could not verify the newest one once too few of the custodians that they know are left.
+   * @param versions complete ones that this custodian has had
+   */
+  async keepSteps(versions: readonly CompleteRecord[], next: CompleteRecord, isLeft: boolean): Promise<void> {
+    const { plan } = next.record;
+    const isSameSet = ({ record }: CompleteRecord): boolean =>
+      record.plan.custodians.every(({ pin }) => positionOf(plan, pin) !== undefined);
+    const before =
+      versions.find(({ record }) => plan.previous !== null && equalBytes(recordDigest(record), plan.previous)) ??
+      versions.findLast(({ record }) => record.plan.version < plan.version);
+    if (plan.mandate === undefined || before === undefined || isSameSet(before)) return;
+    const id = hex(plan.keyId);
+    const steps = await this.steps(id);
+    const others = steps.filter(({ record }) => record.plan.version < before.record.plan.version);
+    await this.#options.files.keepSteps(id, [...others, before, ...(isLeft ? [next] : [])]);
+    await this.#note(id);
+  }
+
+  /** Forgets proofs against custodians that a key does not have any more. */
+  async forget(record: KeyRecord): Promise<void> {
+    const { files } = this.#options;
+    const id = hex(record.plan.keyId);
+    const liars = await this.#liars(id);
+    const isGone = liars.every((pin) => pin === undefined || positionOf(record.plan, pin) === undefined);
+    if (liars.length > 0 && isGone) await files.eraseProofs(id);
+  }
+
+  async #liars(id: string): Promise<(Uint8Array | undefined)[]> {
+    return (await this.proofs(id)).map(({ key }) => pinOfKey(key));
+  }
+}
+
+/**
+ * Whether a complete record follows the known one with another customer, with the receipts of holders of a threshold of the known shares. Unlike
+ * `isSuccessor` it permits lost custodians, since a record on standby guards no share.
+ */
+function isHandover({ plan, keys }: KeyRecord, known: KeyRecord): boolean {
+  const staying = known.plan.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+  const isNext = plan.previous !== null && equalBytes(plan.previous, recordDigest(known));
+  return isNext && isSameKey({ plan, keys }, known) && shareCount({ custodians: staying }) >= known.plan.threshold;
+}
+
+/** @param customer pin of the client whose keys this custodian does not keep */
+export function stranger(customer: Uint8Array): SwarmkeepError {
+  return new SwarmkeepError("this custodian keeps no keys for this client", {
+    kind: "refused",
+    code: "custody-stranger",
+    advice: `Have its operator run \`swarmkeep holder init\` again with --customer 0x${hex(customer)}.`,
+  });
+}
+
+function provesNothing(): SwarmkeepError {
+  return new SwarmkeepError("the proof does not show that a custodian of the key is dishonest", {
+    kind: "refused",
+    code: "custody-proof",
+    advice: "Report only parts that are wrong and that their custodian has signed.",
+  });
+}
+
+export function notPermitted(): SwarmkeepError {
+  return new SwarmkeepError("the mandate of the key does not permit this change now", {
+    kind: "refused",
+    code: "custody-mandate",
+    advice:
+      "Wait: each custodian that stays needs its own reason to replace another one. The customer can replace it earlier with `swarmkeep keys rotate --without`.",
+  });
+}

@@ -1,0 +1,89 @@
+/** The custodian of a process: a gateway that runs `holder run`, or a validator, whose operator has named customers. */
+import type { Projection } from "../../base/ledger/projection.js";
+import type { TlsIdentity } from "../../base/net/tls-identity.js";
+import { TrustBook } from "../client/trust-book.js";
+import { type Clock, seconds } from "../../base/runtime/clock.js";
+import type { DataFolder } from "../../base/runtime/data-folder.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import type { Logger } from "../../base/runtime/log.js";
+import type { Sealer } from "../../base/runtime/sealed-file.js";
+import { Caretaker } from "./caretaker.js";
+import { Custodian } from "./custodian.js";
+import { isExcluded } from "./exclusion.js";
+import { Mandates } from "./mandates.js";
+import { RepairFiles } from "./repair-files.js";
+import type { CustodySettings } from "./settings.js";
+import { ShareVault } from "./share-vault.js";
+
+/** Between two searches for deletions that are due. */
+const DELETION_MILLISECONDS = 2_000;
+
+export interface CustodianParts {
+  readonly folder: DataFolder;
+  readonly sealer: Sealer;
+  readonly identity: TlsIdentity;
+  readonly settings: CustodySettings;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** The finalised ledger. */
+  readonly projection?: Projection;
+  /** Registers a step for the end of the process. */
+  readonly atEnd: (step: () => Promise<void>) => void;
+}
+
+/** Opens the custodian, and has it look after its keys until the process ends. */
+export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
+  const { folder, sealer, identity, settings, clock, log, projection, atEnd } = parts;
+  const vault = await ShareVault.open(folder, sealer);
+  const mandates = new Mandates({
+    files: await RepairFiles.open(folder),
+    signatures: nativeSignatures,
+    nowSeconds: () => seconds(clock),
+    isExcluded: (pin, device) => projection !== undefined && isExcluded(projection, pin, device),
+  });
+  const trust = new TrustBook(folder.file("trust.cbor"), identity.pin, clock);
+  const { region, attestation } = settings;
+  const custodian = await Custodian.open({
+    vault,
+    mandates,
+    identity,
+    customers: settings.customers ?? [],
+    signatures: nativeSignatures,
+    nowMilliseconds: () => clock.now(),
+    trust,
+    about: {
+      ...(region === undefined ? {} : { region }),
+      ...(attestation === undefined ? {} : { attestation }),
+      observations: () => trust.observations(),
+    },
+    onAccused: () => caretaker.wake(),
+    onDamaged: (key, error) =>
+      log.error(
+        { key, error },
+        "a custody key cannot be read: restore its file from a backup, or replace this custodian",
+      ),
+  });
+  const caretaker = new Caretaker({ custodian, vault, mandates, identity, clock, log, trust });
+  const end = new AbortController();
+  const ended = Promise.all([caretaker.run(end.signal), deleteWhenDue(custodian, clock, log, end.signal)]);
+  atEnd(async () => {
+    end.abort(new Error("the custodian stops"));
+    custodian.orders.close();
+    await ended;
+    await trust.save();
+  });
+  return custodian;
+}
+
+/** Runs by the clock and not by blocks, so that keys are also deleted while the ledger cannot be reached. */
+async function deleteWhenDue(custodian: Custodian, clock: Clock, log: Logger, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      const keys = await custodian.deleteDue();
+      if (keys.length > 0) log.info({ keys }, "custody keys deleted");
+    } catch (error) {
+      log.warn({ error }, "custody keys could not be deleted yet");
+    }
+    await clock.sleep(DELETION_MILLISECONDS, signal).catch(() => undefined);
+  }
+}

@@ -1,0 +1,119 @@
+/** Requests and approvals of single operations, in a sealed file for each key. Callers take turns (`ShareVault.inTurn`). */
+import { join } from "node:path";
+
+import { approvalsFor, approversOf } from "../core/approval.js";
+import {
+  type ApprovalSubject,
+  type OperationRequest,
+  approvalsOf,
+  awaitingApprovals,
+  decodeOperationRequests,
+  encodeOperationRequests,
+  isSameSubject,
+  openRequests,
+  withApproval,
+  withRequest,
+} from "../core/operation-approval.js";
+import { recordDigest } from "../core/record.js";
+import type { HeldKey } from "../core/run.js";
+import { eraseFile } from "../../base/runtime/atomic-file.js";
+import type { Sealer } from "../../base/runtime/sealed-file.js";
+
+/** An operation with one share; 0 for a deletion. */
+export interface ApprovedUse {
+  readonly subject: ApprovalSubject;
+  readonly seat: number;
+  /** Approvals that it takes. */
+  readonly needed: number;
+  /** Those whose approvals count. */
+  readonly users: readonly Uint8Array[];
+  readonly nowSeconds: number;
+}
+
+export class OperationApprovals {
+  readonly #folder: string;
+  readonly #sealer: Sealer;
+
+  constructor(folder: string, sealer: Sealer) {
+    this.#folder = folder;
+    this.#sealer = sealer;
+  }
+
+  /**
+   * Expects an operation to be approved, or records that its user asks for that.
+   * @throws SwarmkeepError `custody-unapproved`
+   */
+  async expect(id: string, use: ApprovedUse): Promise<void> {
+    await this.#approved(id, use);
+  }
+
+  /** Uses the approvals of an operation up for one share, on disk. @throws SwarmkeepError `custody-unapproved` */
+  async spend(id: string, use: ApprovedUse): Promise<void> {
+    const requests = await this.#approved(id, use);
+    const spent = requests.map((one) =>
+      isSameSubject(one, use.subject) ? { ...one, spent: [...one.spent, use.seat] } : one,
+    );
+    await this.#write(id, spent);
+  }
+
+  /** All open requests, if the one for this use is approved. */
+  async #approved(
+    id: string,
+    { subject, seat, needed, users, nowSeconds }: ApprovedUse,
+  ): Promise<readonly OperationRequest[]> {
+    const known = await this.open(id, subject.record, nowSeconds);
+    const isOpen = (one: OperationRequest): boolean => isSameSubject(one, subject) && !one.spent.includes(seat);
+    // The same operation once more takes other approvals.
+    const others = known.filter((one) => isOpen(one) || !isSameSubject(one, subject));
+    const requests = withRequest(others, subject, nowSeconds);
+    const missing = needed - approvalsOf(requests.find(isOpen), users);
+    if (missing <= 0) return requests;
+    if (!known.some(isOpen)) await this.#write(id, requests);
+    throw awaitingApprovals(subject.action, missing);
+  }
+
+  /** @param approver another user of the key */
+  async approve(id: string, subject: ApprovalSubject, approver: Uint8Array, nowSeconds: number): Promise<void> {
+    await this.#write(id, withApproval(await this.#read(id), subject, approver, nowSeconds));
+  }
+
+  async open(id: string, record: Uint8Array, nowSeconds: number): Promise<readonly OperationRequest[]> {
+    return openRequests(await this.#read(id), record, nowSeconds);
+  }
+
+  async erase(id: string): Promise<void> {
+    await eraseFile(this.#file(id));
+  }
+
+  async #read(id: string): Promise<readonly OperationRequest[]> {
+    const content = await this.#sealer.readIfPresent(this.#file(id), purpose(id));
+    return content === undefined ? [] : decodeOperationRequests(content);
+  }
+
+  async #write(id: string, requests: readonly OperationRequest[]): Promise<void> {
+    await this.#sealer.write(this.#file(id), purpose(id), encodeOperationRequests(requests));
+  }
+
+  #file(id: string): string {
+    return join(this.#folder, `${id}.sealed`);
+  }
+}
+
+/** The approvals that an operation with a share takes; undefined for none. */
+export function approvedUse(
+  { record }: Pick<HeldKey, "record">,
+  { seat, ...subject }: Omit<ApprovalSubject, "record"> & { readonly seat: number },
+  nowSeconds: number,
+): ApprovedUse | undefined {
+  const { plan } = record;
+  const [needed, users] =
+    subject.action === "delete"
+      ? [approvalsFor("deletion", plan), approversOf(plan)]
+      : [plan.policy.approvals ?? 0, plan.policy.users];
+  if (needed === 0) return undefined;
+  return { subject: { ...subject, record: recordDigest(record) }, seat, needed, users, nowSeconds };
+}
+
+function purpose(id: string): string {
+  return `approvals of custody key ${id}`;
+}

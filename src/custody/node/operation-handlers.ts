@@ -1,0 +1,55 @@
+/** The two rounds of each kind of operation, by their paths. */
+import {
+  type CommitRequest,
+  decodeBeginRequest,
+  decodeBlindedRequest,
+  decodeCommitRequest,
+  encodeCommitAnswer,
+  encodeSession,
+} from "../core/requests.js";
+import { encodeSignedPart } from "../core/signed-part.js";
+import { PATH } from "../../committee/core/api.js";
+import type { ShareOperations } from "./share-operations.js";
+
+export interface OperationHandler {
+  answer(body: Uint8Array, user: Uint8Array): Promise<Uint8Array>;
+  /** For a first round: the share, and what it is to be used on. */
+  subjectOf?(body: Uint8Array): CommitRequest;
+}
+
+export function operationHandlers(operations: ShareOperations): ReadonlyMap<string, OperationHandler> {
+  const second = (round: "sign" | "multiply" | "evaluate" | "signBls"): OperationHandler => ({
+    answer: async (body, user) => encodeSignedPart(await operations[round](body, user)),
+  });
+  const first = (
+    round: "begin" | "beginEvaluation" | "beginBls",
+    subjectOf: (body: Uint8Array) => CommitRequest,
+  ): OperationHandler => ({
+    answer: async (body, user) => encodeSession(await operations[round](body, user)),
+    subjectOf,
+  });
+  const commit: OperationHandler = {
+    answer: async (body, user) => encodeCommitAnswer(await operations.commit(body, user)),
+    subjectOf: decodeCommitRequest,
+  };
+  return new Map([
+    [PATH.custodyCommit, commit],
+    [PATH.custodySign, second("sign")],
+    [PATH.custodyBegin, first("begin", senderKey)],
+    [PATH.custodyMultiply, second("multiply")],
+    [PATH.custodyBlinded, first("beginEvaluation", blindedInput)],
+    [PATH.custodyEvaluate, second("evaluate")],
+    [PATH.custodyMessage, first("beginBls", decodeCommitRequest)],
+    [PATH.custodyPartial, second("signBls")],
+  ]);
+}
+
+function senderKey(body: Uint8Array): CommitRequest {
+  const { publicKey, ...share } = decodeBeginRequest(body);
+  return { ...share, message: publicKey };
+}
+
+function blindedInput(body: Uint8Array): CommitRequest {
+  const { element, ...share } = decodeBlindedRequest(body);
+  return { ...share, message: element };
+}

@@ -1,0 +1,253 @@
+/**
+ * A custodian's storage for customers' keys, in the folder `custody` of its data folder:
+ *
+ * ```
+ * keys/<key>.sealed        shares of each stored version, and requested deletions and changes (`kept-key.ts`)
+ * runs/<key>-<run>.sealed  a run that deals shares, between two of its steps (`run-files.ts`)
+ * use/<key>.cbor           operations of the day, by share, where the policy limits them
+ * audit/<key>/             what was done with the key (`audit-logs.ts`)
+ * approvals/<key>.sealed   operations that users have asked for and approved, where the policy requires it
+ * ```
+ *
+ * Secrets are sealed, and files are overwritten when they are replaced or removed.
+ */
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type Reader, bytes, extendedTuple, list, tuple, uint } from "../../base/encoding/reader.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import type { RequestedChange } from "../core/approval.js";
+import { type KeyRecord, decodeRecord, encodeRecord } from "../core/record.js";
+import { changesValue, readChanges } from "../core/requests.js";
+import { type HeldKey, decodeHeld, encodeHeld } from "../core/run.js";
+import type { CompleteRecord } from "../core/succession.js";
+import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
+import type { DataFolder } from "../../base/runtime/data-folder.js";
+import type { Sealer } from "../../base/runtime/sealed-file.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { AuditLogs } from "./audit-logs.js";
+import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
+import { OperationApprovals } from "./operation-approvals.js";
+import { type KnownRun, RunFiles } from "./run-files.js";
+import { CUSTODY_FOLDER } from "./settings.js";
+
+/** A complete version of a key, without the shares. */
+export interface HeldVersion extends CompleteRecord {
+  /** When this custodian stored it, in seconds since 1970. */
+  readonly stored: number;
+}
+
+/** Versions of one key: the current one, and later ones that not all custodians have stored yet. */
+export const MAXIMUM_VERSIONS = 8;
+/** Further places for versions with a new customer, which a thief of the previous one's client cannot fill. */
+export const HANDOVER_VERSIONS = 4;
+
+/** What the index in memory has of a key. */
+export interface KnownKey {
+  /** Pin in hexadecimal. */
+  readonly customer: string;
+  /** As in `KeptKey`. */
+  readonly deletion: number;
+  readonly chosen: KeyRecord | undefined;
+  /** Its first version, as long as that is neither complete nor followed by another. */
+  readonly creation: HeldVersion | undefined;
+}
+
+type StoredKey = {
+  versions: Uint8Array[];
+  deletion: number;
+  changes?: readonly RequestedChange[];
+  chosen?: Uint8Array;
+};
+const STORED = { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS + HANDOVER_VERSIONS), deletion: uint() };
+const readUnchosen = extendedTuple(STORED, { changes: readChanges });
+const readChosen = tuple({ ...STORED, changes: readChanges, chosen: bytes(1, 32_768) });
+const readKept: Reader<StoredKey> = (value, field) =>
+  (Array.isArray(value) && value.length > 3 ? readChosen : readUnchosen)(value, field);
+const KEPT_LIMITS = { maximumLength: 1 << 21, maximumDepth: 4 };
+const readUses = tuple({
+  day: uint(),
+  uses: list(tuple({ seat: uint(MAXIMUM_COMMITTEE), count: uint() }), 0, MAXIMUM_COMMITTEE),
+});
+const SEALED = ".sealed";
+const FOLDERS = ["keys", "runs", "use", "audit", "approvals"] as const;
+
+/** Reads a key outside its turn. A read that meets a write or an erasure sees overwritten content, and is repeated after it. */
+export async function readKey(vault: Pick<ShareVault, "key" | "inTurn">, id: string): Promise<KeptKey | undefined> {
+  try {
+    return await vault.key(id);
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || error.code !== "sealed-file-damaged") throw error;
+    return vault.inTurn(id, () => vault.key(id));
+  }
+}
+
+export class ShareVault {
+  readonly #keys: string;
+  readonly #use: string;
+  readonly #sealer: Sealer;
+  /** The newest complete version of each key with a mandate, by id. */
+  readonly #mandated = new Map<string, HeldVersion>();
+  readonly #known = new Map<string, KnownKey>();
+  readonly runs: RunFiles;
+  readonly audit: AuditLogs;
+  readonly approvals: OperationApprovals;
+  /** The last work on each key. */
+  readonly #turns = new Map<string, Promise<unknown>>();
+
+  /** @param parent of its folders */
+  private constructor(parent: string, sealer: Sealer) {
+    const inside = (name: (typeof FOLDERS)[number]): string => join(parent, name);
+    [this.#keys, this.#use] = [inside("keys"), inside("use")];
+    this.runs = new RunFiles(inside("runs"), sealer);
+    this.audit = new AuditLogs(inside("audit"));
+    this.approvals = new OperationApprovals(inside("approvals"), sealer);
+    this.#sealer = sealer;
+  }
+
+  static async open(folder: DataFolder, sealer: Sealer): Promise<ShareVault> {
+    for (const name of FOLDERS) await folder.folder(CUSTODY_FOLDER, name);
+    return new ShareVault(folder.file(CUSTODY_FOLDER), sealer);
+  }
+
+  /** Runs work that reads and writes the files of a key, one at a time. */
+  async inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
+    const before = this.#turns.get(id) ?? Promise.resolve();
+    const own = before.then(work, work);
+    this.#turns.set(id, own);
+    try {
+      return await own;
+    } finally {
+      if (this.#turns.get(id) === own) this.#turns.delete(id);
+    }
+  }
+
+  /** Ids of all keys, in hexadecimal. */
+  async keys(): Promise<string[]> {
+    return sealedNames(this.#keys);
+  }
+
+  /** Reads the runs and all keys into the index, before any request is served. @param onDamaged called for each unreadable key */
+  async load(onDamaged: (id: string, error: unknown) => void): Promise<void> {
+    await this.runs.load();
+    for (const id of await this.keys()) {
+      try {
+        const stored = (await this.key(id)) as KeptKey;
+        // Release 566d5392 kept versions of former customers.
+        const kept = { ...stored, versions: withoutWithheld(stored.versions) };
+        if (kept.versions.length < stored.versions.length) await this.keep(id, kept);
+        else this.#note(id, kept);
+        const isUseless = ({ plan }: KnownRun): boolean =>
+          !kept.versions.some(({ record }) => equalBytes(record.plan.customer, plan.customer)) &&
+          (plan.previous === null || versionOf(kept, plan.previous) === undefined);
+        await this.runs.erase(id, isUseless);
+      } catch (error) {
+        onDamaged(id, error);
+      }
+    }
+  }
+
+  /** Callers outside the key's turn use `readKey`. */
+  async key(id: string): Promise<KeptKey | undefined> {
+    const sealed = await this.#sealer.readIfPresent(join(this.#keys, id + SEALED), keyPurpose(id));
+    if (sealed === undefined) return undefined;
+    const { versions, chosen, ...rest } = readKept(decodeCbor(sealed, "key", KEPT_LIMITS), "key");
+    const kept = { ...rest, versions: versions.map(decodeHeld), ...(chosen && { chosen: decodeRecord(chosen) }) };
+    sealed.fill(0);
+    return kept;
+  }
+
+  /** All keys that can be read, by id. */
+  get known(): ReadonlyMap<string, KnownKey> {
+    return this.#known;
+  }
+
+  has(id: string): boolean {
+    return this.#known.has(id);
+  }
+
+  /** Keys that this custodian has to care for, without secrets. */
+  get mandated(): ReadonlyMap<string, HeldVersion> {
+    return this.#mandated;
+  }
+
+  #note(id: string, kept: KeptKey): void {
+    const { versions, deletion, chosen } = kept;
+    const complete = newestComplete(kept);
+    const { record, stored = 0, receipts = [] } = complete ?? (versions[0] as HeldKey);
+    const held = { record, stored, receipts };
+    if (complete === undefined || record.plan.mandate === undefined || deletion !== 0) this.#mandated.delete(id);
+    else this.#mandated.set(id, held);
+    const isCreation = complete === undefined && versions.length === 1 && record.plan.previous === null;
+    const creation = isCreation ? held : undefined;
+    this.#known.set(id, { customer: hex(record.plan.customer), deletion, chosen, creation });
+  }
+
+  async keep(id: string, kept: KeptKey): Promise<void> {
+    const { versions, deletion, changes = [] } = kept;
+    const chosen = rivalsOf(kept).length === 0 ? undefined : kept.chosen;
+    const encoded = versions.map(encodeHeld);
+    const requests = changes.length === 0 && chosen === undefined ? [] : [changesValue(changes)];
+    const secret = encodeCbor([encoded, deletion, ...requests, ...(chosen ? [encodeRecord(chosen)] : [])]);
+    await replaceErasing(join(this.#keys, id + SEALED), this.#sealer.seal(keyPurpose(id), secret));
+    for (const one of [secret, ...encoded]) one.fill(0);
+    this.#note(id, { ...kept, chosen });
+  }
+
+  /** Erases the shares last, so that an interrupted erasure is repeated and leaves no file behind. */
+  async erase(id: string): Promise<void> {
+    // Not overwritten first: a process that is killed in between would leave a file that cannot be read.
+    await rm(join(this.#use, `${id}.cbor`), { force: true });
+    await this.runs.erase(id, () => true);
+    await this.approvals.erase(id);
+    await eraseFile(join(this.#keys, id + SEALED));
+    this.#mandated.delete(id);
+    this.#known.delete(id);
+    await this.audit.retire(id);
+  }
+
+  /**
+   * Operations of a day, counted in days since 1970, that count for one of `shares` shares. Their seats may have changed since the first
+   * one: so at least the average of all counts.
+   */
+  async used(id: string, seat: number, day: number, shares: number): Promise<number> {
+    const uses = await this.#uses(id, day);
+    const all = [...uses.values()].reduce((sum, count) => sum + count, 0);
+    return Math.max(uses.get(seat) ?? 0, Math.floor(all / shares));
+  }
+
+  async countUse(id: string, seat: number, day: number): Promise<void> {
+    const uses = await this.#uses(id, day);
+    uses.set(seat, (uses.get(seat) ?? 0) + 1);
+    const rows = [...uses].map(([share, count]) => [share, count]);
+    await writeAtomically(join(this.#use, `${id}.cbor`), encodeCbor([day, rows]));
+  }
+
+  async #uses(id: string, day: number): Promise<Map<number, number>> {
+    const content = await readIfPresent(join(this.#use, `${id}.cbor`), 4_096);
+    if (content === undefined) return new Map();
+    const counted = readUses(decodeCbor(content, "uses"), "uses");
+    // Setting the clock back does not reset the quota.
+    return new Map(counted.day >= day ? counted.uses.map(({ seat, count }) => [seat, count]) : []);
+  }
+
+  wipe(): void {
+    this.#sealer.wipe();
+    void this.audit.close();
+  }
+}
+
+function keyPurpose(id: string): string {
+  return `custody key ${id}`;
+}
+
+export function hex(content: Uint8Array): string {
+  return Buffer.from(content).toString("hex");
+}
+
+async function sealedNames(folder: string): Promise<string[]> {
+  const names = await readdir(folder);
+  return names.filter((name) => name.endsWith(SEALED)).map((name) => name.slice(0, -SEALED.length));
+}

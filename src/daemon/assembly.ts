@@ -1,0 +1,170 @@
+/** Opens the modules of a validator from its files, before the ledger is followed. */
+import { getBytes } from "ethers";
+
+import { ManifestNodes } from "../ca/core/manifest-nodes.js";
+import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
+import type { MeshHistory } from "../base/ledger/mesh-history.js";
+import { MeshReader } from "../base/ledger/mesh-reader.js";
+import { addressKey } from "../base/net/addresses.js";
+import { MemberServers } from "../committee/client/member-servers.js";
+import { expectToken } from "../base/net/server-errors.js";
+import type { ServerCredentials } from "../base/net/server.js";
+import { TokenBuckets } from "../base/net/token-buckets.js";
+import { seconds } from "../base/runtime/clock.js";
+import { nativeSignatures } from "../base/runtime/device-signatures.js";
+import { openAnonymousCredentials, openAttestation } from "../attestation/node/index.js";
+import { formerKeys } from "../committee/node/office/generations.js";
+import { type CommitteeModule, openCommittee, openMeasuring } from "../committee/node/index.js";
+import { Inheritance } from "../committee/node/office/inheritance.js";
+import { openCustody, openDirectorySigning } from "../custody/node/index.js";
+import { type CaModule, openCa } from "../ca/node/index.js";
+import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
+import { WordProver } from "../ca/node/issuing/word-prover.js";
+import type { DaemonHost, DaemonModule, MemberHost, ValidatorHost, ValidatorModule } from "../committee/node/module.js";
+import { routesWithCaller, waysOf } from "../committee/node/network/caller.js";
+import { ReachWatch } from "../committee/node/network/reach-watch.js";
+import type { ValidatorSettings } from "./settings.js";
+import { openValidatorShards } from "../shards/node/index.js";
+import { type Stores, openStores } from "../committee/node/stores.js";
+
+/** Modules of the parts that use the committee and the CA, in their order. */
+const MODULES: readonly ((host: ValidatorHost, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
+  openAttestation,
+  openAnonymousCredentials,
+  openValidatorShards,
+  openDirectorySigning,
+];
+
+/** Rate limit of certificate requests for one device. */
+const DEVICE_RATE = { perSecond: 1, burst: 16, maximumKeys: 200_000 } as const;
+/** Rate limit of requests that cost a transaction or a manual signature, for each address. */
+const COSTLY = { perSecond: 0.2, burst: 20 } as const;
+
+/** The connection to the ledger. */
+export interface Reached extends Pick<MemberHost, "context" | "source" | "sender"> {
+  readonly history: MeshHistory;
+}
+
+export interface AssemblyOptions extends Pick<MemberHost, "keys" | "signingStatus" | "bls" | "metrics"> {
+  readonly host: Omit<DaemonHost, "connect">;
+  readonly settings: ValidatorSettings;
+  /** Waits for the ledger; called once. */
+  readonly reachLedger: (onWait: () => void) => Promise<Reached>;
+  /** Called with the TLS credentials that this validator presents, whenever they change. */
+  readonly onShown: (credentials: ServerCredentials) => void;
+  /** Aborted when the validator stops. */
+  readonly signal: AbortSignal;
+}
+
+/** The committee and the CA, which every validator has, and which use each other. */
+interface Core extends MemberHost, Reached {
+  readonly stores: Stores;
+  readonly own: MemberCertificates;
+  readonly reach: ReachWatch;
+  readonly ca: CaModule;
+  readonly committee: CommitteeModule;
+  readonly measuring: DaemonModule;
+}
+
+export interface Parts extends Core {
+  readonly modules: readonly ValidatorModule[];
+}
+
+/** @throws SwarmkeepError naming the damaged file */
+export async function assemble(options: AssemblyOptions): Promise<Parts> {
+  const { settings, keys } = options;
+  const modules: ValidatorModule[] = [];
+  const isEligible = (account: string): boolean => modules.every((module) => module.isEligible?.(account) ?? true);
+  let opened: Promise<Core> | undefined;
+  const host: DaemonHost<Core> = {
+    ...options.host,
+    connect: (onWait = () => undefined) =>
+      (opened ??= options.reachLedger(onWait).then((reached) => openCore(host, reached, isEligible, options))),
+  };
+  modules.push(await openCustody(host, { ...settings, region: settings.scope.slice(0, 32) }, keys.sealer));
+  const core = await host.connect();
+  modules.push(core.committee, core.ca, core.measuring);
+  for (const open of MODULES) modules.push(await open(host, settings));
+  return { ...core, modules };
+}
+
+async function openCore(
+  host: DaemonHost,
+  reached: Reached,
+  isEligible: (account: string) => boolean,
+  { keys, settings, signingStatus, bls, metrics, onShown, signal }: AssemblyOptions,
+): Promise<Core> {
+  const { folder, identity, mesh, projection, clock, log, atEnd } = host;
+  const { context, source } = reached;
+  const account = keys.wallet.address;
+  const checks = { bls, device: nativeSignatures };
+  const nowSeconds = (): number => seconds(clock);
+  const stores = await openStores({ folder, sealer: keys.sealer, context, projection, atEnd });
+  const { issued } = stores;
+
+  const trust = (): X509Trust | undefined => {
+    const { committee } = signingStatus;
+    if (committee === undefined) return undefined;
+    return { meshId: mesh.meshId, ...committee, former: formerKeys(projection, committee.generation, nowSeconds()) };
+  };
+  const own = await MemberCertificates.open({
+    signingStatus,
+    trust,
+    account: getBytes(account),
+    meshId: mesh.meshId,
+    identity,
+    path: folder.file("validator.der"),
+    nowSeconds,
+    log,
+    onShown,
+  });
+  const servers = new MemberServers({ trust, nowSeconds, signatures: checks.device, bareAfterEnd: true });
+  const channel = { credentials: () => own.credentials, servers };
+
+  const inheritance = new Inheritance({
+    signingStatus,
+    issued,
+    channel,
+    account,
+    path: folder.file("inherited"),
+    clock,
+    log,
+  });
+  atEnd(() => inheritance.close());
+  const prover = new WordProver(new MeshReader(source, context.places), signingStatus, nowSeconds);
+  const [nodes, devices] = [new ManifestNodes(), new TokenBuckets(DEVICE_RATE)];
+  const calling = { context, ledger: signingStatus, signatures: checks.device, nowSeconds };
+  const calls = metrics.counter("swarmkeep_calls_total", "Requests, by the caller's credentials", ["by"]);
+  const reach = new ReachWatch({ projection, account, clock, log });
+  const costly = new TokenBuckets(COSTLY);
+  const member: MemberHost = {
+    ...reached,
+    keys,
+    account,
+    signingStatus,
+    channel,
+    bls,
+    metrics,
+    calling,
+    nowSeconds,
+    issuing: { context, signingStatus, issued, inheritance, prover, checks, nodes, devices, nowSeconds },
+    term: () => committee.term,
+    limited: ({ peer }) => expectToken(costly.take(addressKey(peer.address)), "of this kind from this address"),
+    withCaller: (routes) =>
+      routesWithCaller(routes, calling, (caller) => {
+        calls.inc({ by: waysOf(caller) });
+        reach.called(caller);
+      }),
+  };
+  const ca = await openCa(host, member, { stores, settings, own, inheritance, signal });
+  const postEvery = settings.postEvery ?? 1;
+  const committee = await openCommittee(host, member, {
+    stores,
+    inheritance,
+    topics: ca.topics,
+    isEligible,
+    postEvery,
+  });
+  const measuring = openMeasuring(host, member, { calls: committee.calls, isEligible });
+  return { ...reached, ...member, stores, own, reach, ca, committee, measuring };
+}

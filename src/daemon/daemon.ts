@@ -1,0 +1,361 @@
+/**
+ * The validator: one process that follows the ledger, takes part in ceremonies, signs due statements, and serves
+ * devices. Every commitment is in its data folder before it is sent, so that the process can be killed at any time and
+ * continues after a restart.
+ */
+import { hexlify } from "ethers";
+
+import type { Bls } from "../base/crypto/bls.js";
+import { contractsAt } from "../base/ledger/contracts.js";
+import type { LedgerEvent } from "../base/ledger/events.js";
+import { Follower, type FollowerHealth } from "../base/ledger/follower.js";
+import type { MeshHistory } from "../base/ledger/mesh-history.js";
+import type { Place } from "../base/ledger/places.js";
+import { Projection } from "../base/ledger/projection.js";
+import { TransactionSender } from "../base/ledger/sender.js";
+import type { LedgerSource } from "../base/ledger/source.js";
+import type { ServerLimits } from "../base/net/server.js";
+import type { Health } from "../base/net/side-server.js";
+import { blstBls } from "../base/runtime/blst.js";
+import { type Clock, systemClock } from "../base/runtime/clock.js";
+import type { DataFolder } from "../base/runtime/data-folder.js";
+import type { Logger } from "../base/runtime/log.js";
+import { MemoryRelease, YoungGeneration } from "../base/runtime/memory.js";
+import type { MeshFile } from "../base/runtime/mesh-file.js";
+import { type Metrics, createMetrics } from "../base/runtime/metrics.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
+import { type Parts, assemble } from "./assembly.js";
+import { HistoryMark } from "../committee/node/chain/history-mark.js";
+import { LedgerWatch } from "../committee/node/chain/ledger-watch.js";
+import { openEndpoints, openFollowedMesh } from "../committee/node/chain/mesh-source.js";
+import { EntryWatch, ensureRegistered } from "../committee/node/office/membership.js";
+import { MoveWatch } from "../committee/node/office/move-watch.js";
+import { meshContext } from "../committee/node/mesh-context.js";
+import { announceValidator } from "./announcing.js";
+import { validatorAt } from "../committee/node/network/caller.js";
+import { Listening } from "./listening.js";
+import type { ReachWatch } from "../committee/node/network/reach-watch.js";
+import type { HeadStore } from "../ca/node/revocation/head-store.js";
+import type { ValidatorSettings } from "./settings.js";
+import type { ValidatorKeys } from "../committee/node/validator-keys.js";
+import { type FinalisedBlock, SigningStatus } from "../committee/node/signing-status.js";
+
+export interface ValidatorOptions {
+  readonly folder: DataFolder;
+  readonly keys: ValidatorKeys;
+  readonly settings: ValidatorSettings;
+  readonly mesh: MeshFile;
+  readonly log: Logger;
+  readonly clock?: Clock;
+  readonly bls?: Bls;
+  readonly limits?: Partial<ServerLimits>;
+}
+
+export interface RunningValidator {
+  readonly account: string;
+  readonly listening: Listening;
+  /** Resolves when the validator stops; rejects with an error that it cannot recover from. */
+  readonly ended: Promise<void>;
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a validator. Its keys are erased when it ends, also if it fails to start. @throws SwarmkeepError, LedgerError
+ * with the reason why it cannot start
+ */
+export async function startValidator(options: ValidatorOptions): Promise<RunningValidator> {
+  const validator = new Validator(options);
+  try {
+    await validator.start();
+  } catch (error) {
+    // Otherwise started parts would keep the process alive.
+    await validator.stop();
+    throw error;
+  }
+  return validator;
+}
+
+class Validator implements RunningValidator {
+  readonly account: string;
+  readonly #options: ValidatorOptions;
+  readonly #clock: Clock;
+  readonly #signingStatus = new SigningStatus(new Projection());
+  readonly #watch: LedgerWatch;
+  readonly #stop = new AbortController();
+  #listening: Listening | undefined;
+  #ended: Promise<void> | undefined;
+  #stopped: Promise<void> | undefined;
+  #entry: EntryWatch | undefined;
+  #reach: ReachWatch | undefined;
+  /** Warnings of the ledger's watch that were already logged. */
+  #logged = new Set<string>();
+  #cleanUp: (() => Promise<void> | void)[] = [];
+
+  constructor(options: ValidatorOptions) {
+    this.#options = options;
+    this.#clock = options.clock ?? systemClock;
+    this.#watch = new LedgerWatch(this.#signingStatus.projection, this.#clock);
+    this.account = options.keys.wallet.address;
+  }
+
+  get listening(): Listening {
+    if (this.#listening === undefined) throw new RangeError("the validator was not started");
+    return this.#listening;
+  }
+
+  get ended(): Promise<void> {
+    return this.#ended ?? Promise.resolve();
+  }
+
+  async start(): Promise<void> {
+    const { folder, keys, settings, mesh, log, limits, bls = blstBls } = this.#options;
+    const clock = this.#clock;
+    const signingStatus = this.#signingStatus;
+    const atEnd = (step: () => Promise<void> | void): void => void this.#cleanUp.push(step);
+    atEnd(() => keys.sealer.wipe());
+
+    const { projection } = signingStatus;
+    const identity = keys.tls;
+    const endpoints = openEndpoints(mesh);
+    atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
+    const [endpoint] = endpoints;
+    const mark = new HistoryMark(folder.file("finalised.json"));
+    const { signal } = this.#stop;
+    const metrics = createMetrics();
+    const parts = await assemble({
+      host: { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd },
+      keys,
+      settings,
+      signingStatus,
+      bls,
+      metrics,
+      signal,
+      onShown: (credentials) => this.#listening?.renew(credentials),
+      async reachLedger(onWait) {
+        const followed = await openFollowedMesh(mesh, endpoints, mark, { signal, log, onWait });
+        const { maximumFeeGwei } = settings;
+        const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
+        const own = new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas });
+        atEnd(() => own.close());
+        const { places: all } = followed.history;
+        const domains = meshContext(mesh.meshId, mesh.chainId, all.first.addresses, all, mesh.attestationLog);
+        return { ...followed, sender: own, context: domains };
+      },
+    });
+    const { context, source, history, sender, modules, ca, calling } = parts;
+    const { places } = history;
+    const { instanceLease } = parts.committee;
+    const { psk, files, heads } = parts.stores;
+    for (const module of modules) await module.beforeListening?.();
+    this.#listening = new Listening(ca.est);
+    await this.#listening.open({
+      settings,
+      identity,
+      psk,
+      routes: modules.flatMap(({ routes }) => routes),
+      acme: ca.acme,
+      memberOf: (peer) => validatorAt(calling, peer),
+      credentials: parts.own.credentials,
+      files,
+      health: () => this.#health(heads),
+      attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
+      metrics,
+      log,
+      limits,
+    });
+    atEnd(await announceValidator(settings, { meshId: mesh.meshId, server: this.#listening.server, log }));
+
+    const registered = {
+      context,
+      projection,
+      get registry() {
+        return contractsAt(context.addresses, endpoint.provider).registry;
+      },
+      sender,
+      keys,
+      settings,
+      bls,
+      log,
+    };
+    this.#entry = new EntryWatch(registered);
+    this.#reach = parts.reach;
+    const move = new MoveWatch({ ...registered, provider: endpoint.provider });
+    const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move }, metrics);
+    this.#ended = this.#follow(this.#follower(source, history), step, {
+      place: () => places.current,
+      expectAlone: () => instanceLease.expectAlone(projection.member(this.account)),
+      register: () => ensureRegistered(registered),
+    }).catch(async (error: unknown) => {
+      await mark
+        .keepContradicted(error)
+        .catch((cause: unknown) => log.error({ error: cause }, "the contradicted block was not stored"));
+      throw error;
+    });
+    atEnd(() => mark.close());
+    this.#ended.catch(() => undefined);
+  }
+
+  /** Stops once, however often it is called: a signal may arrive during the shutdown. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stopOnce();
+    return this.#stopped;
+  }
+
+  async #stopOnce(): Promise<void> {
+    this.#stop.abort(new Error("the validator stops"));
+    await this.#listening?.close();
+    await this.#ended?.catch(() => undefined);
+    const failures: unknown[] = [];
+    for (const step of this.#cleanUp.reverse()) {
+      // A failing step must not prevent secrets from being erased.
+      await Promise.resolve()
+        .then(step)
+        .catch((error: unknown) => failures.push(error));
+    }
+    this.#cleanUp = [];
+    if (failures.length > 0) throw failures[0];
+  }
+
+  #follower(source: LedgerSource, history: MeshHistory): Follower<LedgerEvent> {
+    return new Follower<LedgerEvent>({
+      source,
+      logs: (from, to) => history.logs(from, to),
+      cursor: { number: Math.max(0, this.#options.mesh.deployedBlock - 1) },
+      decode: history.decode,
+      onHealth: (health) => this.#look(health),
+      signal: this.#stop.signal,
+    });
+  }
+
+  /** Returns the function that processes each finalised block, once its events are in the projection. */
+  #stepOf(
+    parts: Parts,
+    source: LedgerSource,
+    mark: HistoryMark,
+    { entry, move }: { readonly entry: EntryWatch; readonly move: MoveWatch },
+    metrics: Metrics,
+  ): (finalised: FinalisedBlock) => Promise<void> {
+    const { modules, reach } = parts;
+    const clockAhead = metrics.gauge(
+      "swarmkeep_clock_ahead_seconds",
+      "Seconds by which this machine's clock is ahead of the newest block's time; the age of the block if the clock is correct",
+    );
+    const finalisedBlock = metrics.gauge("swarmkeep_finalised_block_number", "The last finalised block that was read");
+    const memory = new MemoryRelease(this.#clock);
+    const youngGeneration = new YoungGeneration();
+    return async (finalised) => {
+      const { genesis } = this.#signingStatus.projection;
+      if (genesis === undefined) return;
+      source.finalityBlocks = Number(genesis.parameters.finalityBlocks);
+      finalisedBlock.set(finalised.number);
+      await this.#compareClock(source);
+      entry.advance();
+      reach.advance(this.#signingStatus.silence === undefined && this.#signingStatus.doubts() === undefined);
+      move.advance(finalised);
+      clockAhead.set(this.#watch.clockAhead ?? 0);
+      await mark.move(finalised);
+      for (const module of modules) await module.onFinalised?.(finalised);
+      // A ceremony and the start use most memory.
+      memory.advance(this.#signingStatus.office);
+      youngGeneration.advance();
+    };
+  }
+
+  async #follow(
+    follower: Follower<LedgerEvent>,
+    onBlock: (finalised: FinalisedBlock) => Promise<void>,
+    first: {
+      readonly expectAlone: () => Promise<void>;
+      readonly register: () => Promise<void>;
+      readonly place: () => Place;
+    },
+  ): Promise<void> {
+    const { log } = this.#options;
+    const signingStatus = this.#signingStatus;
+    let [isAlone, isRegistered] = [false, false];
+    let place = first.place();
+    try {
+      for await (const batch of follower) {
+        for (const event of batch.events) signingStatus.projection.apply(event);
+        signingStatus.finalised = batch.through;
+        if (!batch.upToDate) continue;
+        if (place !== first.place()) {
+          place = first.place();
+          // Registers at the current contracts, unless it did before the move.
+          isRegistered = false;
+          log.info({ anchor: place.addresses.anchor }, "the mesh has moved to other contracts");
+        }
+        signingStatus.silence = this.#watch.look(follower.health);
+        if (!isAlone) {
+          await first.expectAlone();
+          isAlone = true;
+        }
+        if (!isRegistered) {
+          isRegistered = true;
+          // Not awaited: the ledger is read further while the transaction is pending.
+          first.register().catch((error: unknown) => {
+            isRegistered = false;
+            log.error({ error }, "not registered");
+            if (error instanceof SwarmkeepError && error.code === "not-admitted") this.#stop.abort(error);
+          });
+        }
+        await onBlock(batch.through).catch((error: unknown) => {
+          log.warn({ error }, "a step failed; trying again with the next block");
+        });
+      }
+    } catch (error) {
+      signingStatus.silence = error instanceof Error ? error.message : String(error);
+      log.fatal({ error }, "this validator has stopped signing permanently: an operator has to resolve the error");
+      throw error;
+    }
+    const reason: unknown = this.#stop.signal.reason;
+    if (reason instanceof SwarmkeepError) throw reason;
+  }
+
+  /** Stops signing immediately, and resumes with a block whose events were read. */
+  #look(health: FollowerHealth): void {
+    const silence = this.#watch.look(health);
+    if (silence === undefined || silence === this.#signingStatus.silence) return;
+    this.#signingStatus.silence = silence;
+    this.#options.log.warn({ error: health.error, finalised: health.finalised?.number }, `signing nothing: ${silence}`);
+  }
+
+  /** Reads only the time of the newest block, which may be unavailable. */
+  async #compareClock(source: LedgerSource): Promise<void> {
+    if (this.#watch.isComparisonDue) this.#watch.compare(await source.newestTime().catch(() => undefined));
+    const { clockWarning, finalityWarning } = this.#watch;
+    for (const [name, warning] of Object.entries({ clockWarning, finalityWarning })) {
+      if (warning === undefined) this.#logged.delete(name);
+      else if (!this.#logged.has(name)) {
+        this.#logged.add(name);
+        this.#options.log.warn(warning);
+      }
+    }
+  }
+
+  #health(heads: HeadStore): Health {
+    const { finalised, committee, signer } = this.#signingStatus;
+    const silence = this.#signingStatus.silence ?? this.#signingStatus.doubts();
+    const { clockAhead, clockWarning, finalityWarning } = this.#watch;
+    return {
+      ok: silence === undefined,
+      account: this.account,
+      silence: silence ?? null,
+      copyWarning: this.#signingStatus.copyWarning ?? null,
+      clockAheadSeconds: clockAhead === undefined ? null : Math.round(clockAhead),
+      clockWarning: clockWarning ?? null,
+      finalityWarning: finalityWarning ?? null,
+      entryWarning: this.#entry?.warning ?? null,
+      reachable: this.#reach?.isReached ?? null,
+      reachWarning: this.#reach?.warning ?? null,
+      finalisedBlock: finalised?.number ?? null,
+      finalisedTime: finalised?.timestamp ?? null,
+      generation: committee?.generation ?? null,
+      epoch: committee?.epoch ?? null,
+      groupKey: committee === undefined ? null : hexlify(committee.keys.bls),
+      seat: signer?.seat ?? null,
+      head: heads.newest?.head.number ?? null,
+      headSignedByBoth: heads.newest !== undefined && heads.newest.ed25519 !== null,
+    };
+  }
+}

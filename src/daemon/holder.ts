@@ -1,0 +1,166 @@
+/**
+ * A gateway-class device as a shard holder: the part of a validator that stores shards (docs/protocol.md, section
+ * 20.8), without the rest. It reads the ledger like a validator, stores shards of the fleets to which their registrars
+ * added it, and signs nothing.
+ */
+import { getBytes } from "ethers";
+
+import { equalBytes } from "../base/crypto/bytes.js";
+import { g1FromEip2537, packG1 } from "../base/crypto/points.js";
+import type { LedgerEvent } from "../base/ledger/events.js";
+import { Follower } from "../base/ledger/follower.js";
+import type { MeshHistory } from "../base/ledger/mesh-history.js";
+import { MeshReader } from "../base/ledger/mesh-reader.js";
+import { Projection } from "../base/ledger/projection.js";
+import { parseListen } from "../base/net/endpoint.js";
+import { type Route, type RunningServer, startServer } from "../base/net/server.js";
+import { PATH, encodeStatus } from "../committee/core/api.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
+import type { DataFolder } from "../base/runtime/data-folder.js";
+import { nativeSignatures } from "../base/runtime/device-signatures.js";
+import type { Logger } from "../base/runtime/log.js";
+import type { MeshFile } from "../base/runtime/mesh-file.js";
+import { HistoryMark } from "../committee/node/chain/history-mark.js";
+import { openEndpoints, openFollowedMesh } from "../committee/node/chain/mesh-source.js";
+import { openCustody } from "../custody/node/index.js";
+import { knownAuthority } from "../ca/node/issuing/authority.js";
+import { meshContext } from "../committee/node/mesh-context.js";
+import type { LedgerHost } from "../committee/node/module.js";
+import { type CalledRoute, type ObservedLedger, routesWithCaller } from "../committee/node/network/caller.js";
+import type { FinalisedBlock } from "../committee/node/signing-status.js";
+import type { OpenedHolder } from "./holder-folder.js";
+import { openHolderShards } from "../shards/node/index.js";
+
+export interface HolderOptions extends OpenedHolder {
+  readonly folder: DataFolder;
+  readonly mesh: MeshFile;
+  readonly log: Logger;
+  readonly clock?: Clock;
+}
+
+export interface RunningHolder {
+  readonly server: RunningServer;
+  /** Resolves when it stops; rejects with an error that it cannot recover from. */
+  readonly ended: Promise<void>;
+  stop(): Promise<void>;
+}
+
+/** @throws SwarmkeepError, LedgerError with the reason why it cannot start */
+export async function startHolder(options: HolderOptions): Promise<RunningHolder> {
+  const { folder, settings, identity, ipfsKeys, custodySealer, mesh, log, clock = systemClock } = options;
+  const cleanUp: (() => Promise<void> | void)[] = [];
+  const abort = new AbortController();
+  let ended: Promise<void> = Promise.resolve();
+  const end = async (): Promise<void> => {
+    abort.abort(new Error("the holder stops"));
+    await ended.catch(() => undefined);
+    for (const step of cleanUp.splice(0).reverse()) await step();
+  };
+  if (custodySealer !== undefined) cleanUp.push(() => custodySealer.wipe());
+  let stopped: Promise<void> | undefined;
+  // Repeated calls wait for the same shutdown.
+  const stop = (): Promise<void> => (stopped ??= end());
+  try {
+    const projection = new Projection();
+    const ledger: ObservedLedger & { finalised: FinalisedBlock | undefined } = {
+      projection,
+      finalised: undefined,
+      committee: undefined,
+    };
+    const nowSeconds = (): number => seconds(clock);
+    const atEnd = (step: () => Promise<void> | void): void => void cleanUp.push(step);
+    const mark = new HistoryMark(folder.file("finalised.json"));
+    const reach = async (onWait: () => void): Promise<LedgerHost & { readonly history: MeshHistory }> => {
+      const endpoints = openEndpoints(mesh);
+      atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
+      const { source, history } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log, onWait });
+      const context = meshContext(mesh.meshId, mesh.chainId, history.places.first.addresses, history.places);
+      const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
+      const withCaller = (routes: readonly CalledRoute[]): Route[] => routesWithCaller(routes, calling);
+      return { context, source, history, calling, nowSeconds, withCaller };
+    };
+    let reached: ReturnType<typeof reach> | undefined;
+    const connect = (onWait = (): void => undefined): ReturnType<typeof reach> => (reached ??= reach(onWait));
+    const host = { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd, connect };
+    const ipfs = settings.ipfs && ipfsKeys && { settings: settings.ipfs, keys: ipfsKeys };
+    let hasCaughtUp = false;
+    const modules = [
+      await openCustody(host, settings, custodySealer),
+      await openHolderShards(host, { quota: settings.quotaBytes, ipfs }, () => hasCaughtUp),
+    ];
+
+    const { source, history, withCaller } = await connect();
+    const status: CalledRoute = {
+      method: "GET",
+      path: PATH.status,
+      handle: () => ({
+        body: encodeStatus({
+          time: nowSeconds(),
+          finalisedBlock: ledger.finalised?.number ?? 0,
+          blockTime: ledger.finalised?.timestamp ?? 0,
+          certificatePeriodSeconds: Number(projection.genesis?.parameters.certificatePeriodSeconds ?? 0n),
+          generation: ledger.committee?.generation ?? 0,
+          epoch: 0,
+          seat: 0,
+          headNumber: 0,
+        }),
+      }),
+    };
+    for (const module of modules) await module.beforeListening?.();
+    const server = await startServer({
+      ...parseListen(settings.listen),
+      identity,
+      routes: [...withCaller([status]), ...modules.flatMap(({ routes }) => routes)],
+      log,
+    });
+    cleanUp.push(() => server.close());
+
+    const reader = new MeshReader(source, history.places);
+    let asked: Uint8Array | undefined;
+    /** The authority of device certificates: the mesh certificate under the group keys in office. */
+    const follow = async (finalised: FinalisedBlock): Promise<void> => {
+      const generation = Number(projection.office?.generation ?? 0n);
+      if (generation > 0 && ledger.committee?.generation !== generation) {
+        const { blsKey, edKey } = await reader.groupKeys(finalised);
+        const keys = { bls: packG1(g1FromEip2537(getBytes(blsKey))), ed25519: getBytes(edKey) };
+        ledger.committee = { generation, keys };
+      }
+      const authority = knownAuthority(projection, generation)?.crossCertificate;
+      if (authority !== undefined && !(asked !== undefined && equalBytes(asked, authority))) {
+        asked = authority;
+        server.renew({ key: identity.key, chain: [identity.certificate], clientAuthorities: [authority] });
+      }
+    };
+    const follower = new Follower<LedgerEvent>({
+      source,
+      logs: (from, to) => history.logs(from, to),
+      cursor: { number: Math.max(0, mesh.deployedBlock - 1) },
+      decode: history.decode,
+      signal: abort.signal,
+    });
+    const run = async (): Promise<void> => {
+      for await (const batch of follower) {
+        for (const event of batch.events) projection.apply(event);
+        ledger.finalised = batch.through;
+        if (!batch.upToDate) continue;
+        hasCaughtUp = true;
+        source.finalityBlocks = Number(projection.genesis?.parameters.finalityBlocks ?? source.finalityBlocks);
+        try {
+          await follow(batch.through);
+          await mark.move(batch.through);
+          for (const module of modules) await module.onFinalised?.(batch.through);
+        } catch (error) {
+          log.warn({ error }, "a step failed; trying again with the next block");
+        }
+      }
+    };
+    ended = run();
+    ended.catch((error: unknown) =>
+      log.fatal({ error }, "this holder has stopped reading the ledger: an operator has to resolve the error"),
+    );
+    return { server, ended, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}

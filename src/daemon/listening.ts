@@ -1,0 +1,135 @@
+/**
+ * The ports of a validator: its API and, if configured, EST, revocation lists over plain HTTP, and health and metrics.
+ */
+import { CryptoError } from "../base/crypto/errors.js";
+import { formatEndpoint, parseListen } from "../base/net/endpoint.js";
+import type { HttpListener } from "../base/net/http-listener.js";
+import { startPlainServer } from "../base/net/plain-server.js";
+import {
+  type Peer,
+  type Route,
+  type RunningServer,
+  type ServerCredentials,
+  type ServerLimits,
+  startServer,
+} from "../base/net/server.js";
+import { type Health, startSideServer } from "../base/net/side-server.js";
+import type { TlsIdentity } from "../base/net/tls-identity.js";
+import type { Logger } from "../base/runtime/log.js";
+import type { Metrics } from "../base/runtime/metrics.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
+import type { AcmeService } from "../ca/node/acme/service.js";
+import type { EstService } from "../ca/node/est/service.js";
+import type { PskStore } from "../ca/node/issuing/psk-store.js";
+import type { ValidatorSettings } from "./settings.js";
+import type { X509Files } from "../ca/node/revocation/x509-files.js";
+import { fileRoutes } from "../ca/node/revocation/x509-routes.js";
+
+export interface ListeningOptions {
+  readonly settings: ValidatorSettings;
+  readonly identity: TlsIdentity;
+  readonly psk: PskStore;
+  readonly routes: readonly Route[];
+  readonly acme: AcmeService;
+  /** Returns the account of a client that is a validator. */
+  readonly memberOf: (peer: Peer) => string | undefined;
+  /** Credentials for handshakes from the start; `renew` replaces them. */
+  readonly credentials: ServerCredentials;
+  readonly files: X509Files;
+  readonly health: () => Health;
+  /** Returns the records of a batch, for explorers; undefined if the mesh has no log of them. */
+  readonly attestations: ((batch: number) => Promise<Uint8Array | undefined>) | undefined;
+  readonly metrics: Metrics;
+  readonly log: Logger;
+  readonly limits: Partial<ServerLimits> | undefined;
+}
+
+export class Listening {
+  readonly #est: EstService;
+  #server: RunningServer | undefined;
+  #side: HttpListener | undefined;
+  #plain: HttpListener | undefined;
+
+  constructor(est: EstService) {
+    this.#est = est;
+  }
+
+  /** Server for members and devices. */
+  get server(): RunningServer {
+    if (this.#server === undefined) throw new RangeError("the validator was not started");
+    return this.#server;
+  }
+
+  /** Server of health and metrics. */
+  get side(): HttpListener | undefined {
+    return this.#side;
+  }
+
+  /** Server of certificate revocation lists over plain HTTP. */
+  get plain(): HttpListener | undefined {
+    return this.#plain;
+  }
+
+  /** Server of EST. */
+  get est(): RunningServer | undefined {
+    return this.#est.server;
+  }
+
+  /**
+   * Opens the ports. After an error, some may be open: `close` closes them. @throws SwarmkeepError `port-in-use`,
+   * `port-forbidden`, `address-unknown`
+   */
+  async open(options: ListeningOptions): Promise<void> {
+    const { settings, identity, psk, routes, acme, memberOf, credentials, files, health, metrics, log, limits } =
+      options;
+    const { attestations } = options;
+    const shared = { identity, log, metrics, explain: explained };
+    this.#server = await startServer({
+      ...parseListen(settings.listen),
+      ...shared,
+      preSharedKey: (name) => psk.find(name),
+      routes,
+      memberOf,
+      ...(limits && { limits }),
+    });
+    this.#server.renew(credentials);
+    if (settings.estListen !== undefined) {
+      const { host } = parseListen(settings.endpoint);
+      const base = (): string => `https://${formatEndpoint({ host, port: this.#est.server?.port ?? 0 })}`;
+      const more = acme.routes(base, explained);
+      await this.#est.listen({ ...shared, listen: settings.estListen, limits, routes: more });
+      this.#est.renew(credentials);
+    }
+    if (settings.sidePort !== undefined) {
+      this.#side = await startSideServer({ port: settings.sidePort, metrics, health, attestations });
+    }
+    if (settings.crlListen !== undefined) {
+      this.#plain = await startPlainServer({ ...parseListen(settings.crlListen), routes: fileRoutes(files), log });
+    }
+  }
+
+  /** Replaces the credentials for new handshakes. */
+  renew(credentials: ServerCredentials): void {
+    this.#server?.renew(credentials);
+    this.#est.renew(credentials);
+  }
+
+  /** Closes all ports except that of EST, which its service closes. */
+  async close(): Promise<void> {
+    await this.#server?.close();
+    await this.#side?.close();
+    await this.#plain?.close();
+  }
+}
+
+/** Converts errors of lower layers for clients. */
+function explained(error: unknown): SwarmkeepError | undefined {
+  if (!(error instanceof CryptoError)) return undefined;
+  return new SwarmkeepError(error.message, {
+    kind: "refused",
+    code: `crypto-${error.code}`,
+    advice: "Compare the request with docs/protocol.md.",
+    details: { culprits: error.culprits.join(", ") },
+    cause: error,
+  });
+}

@@ -1,0 +1,230 @@
+/** A validator's data folder: created by `validator init` and opened by `validator run`. */
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+
+import { Wallet, id } from "ethers";
+
+import { blstBls } from "../base/runtime/blst.js";
+import {
+  type AccountKeystoreContent,
+  readAccountKeystore,
+  writeAccountKeystore,
+} from "../base/runtime/account-keystore.js";
+import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
+import { readBlsKeystore, writeBlsKeystore } from "../base/runtime/bls-keystore.js";
+import type { DataFolder } from "../base/runtime/data-folder.js";
+import { type KdfCost, type Sealer, STRONG_KDF, openSealer } from "../base/runtime/sealed-file.js";
+import { parseEndpoint, parseListen } from "../base/net/endpoint.js";
+import { checkInterfaces } from "../ca/nearby/mdns/links.js";
+import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
+import { encodeScalar, g1, randomScalar } from "../base/crypto/group.js";
+import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.js";
+import { type CustodySettings, checkCustody } from "../custody/node/settings.js";
+import { type IpfsSettings, checkIpfsSettings, initialiseIpfs } from "../shards/node/shard-store.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
+import { parseJsonObject, withNumbers } from "../base/statements/json.js";
+import { isScope } from "../base/statements/scope.js";
+import { decodeText } from "../base/statements/text.js";
+import type { ValidatorKeys } from "../committee/node/validator-keys.js";
+import type { EntrySettings } from "../committee/node/office/membership.js";
+
+/** Settings of one validator, chosen by its operator. */
+export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeSettings {
+  /** `host:port` to listen on. */
+  readonly listen: string;
+  /** Loopback port of health and metrics; 0 for any free one; none by default. */
+  readonly sidePort?: number;
+  /** `host:port` of the certificate revocation lists over plain HTTP; none by default. */
+  readonly crlListen?: string;
+  /** `host:port` of EST and ACME, a separate port because their clients use TLS 1.2; none by default. */
+  readonly estListen?: string;
+  /** Names or addresses of the interfaces on which it answers multicast DNS; none by default. */
+  readonly announce?: readonly string[];
+  /** Maximum bytes of shards for devices; 1 GiB by default. */
+  readonly shardQuotaBytes?: number;
+  /** Node in a private IPFS network for its shards; none by default. */
+  readonly ipfs?: IpfsSettings;
+  /** Interval at which scheduled heads are posted to the ledger; 0 for none, 1 (default) for all. */
+  readonly postEvery?: number;
+  /** Maximum fee of its transactions in gwei for each unit of gas; 500 by default. */
+  readonly maximumFeeGwei?: number;
+}
+
+/** Data of a validator for the genesis document. */
+export interface MemberFile {
+  readonly account: string;
+  /** keccak256 of the operator's name, which has one candidate. 32 bytes in hex. */
+  readonly operator: string;
+}
+
+export const SETTINGS_FILE = "validator.json";
+export const MEMBER_FILE = "member.json";
+const ACCOUNT_FILE = "account.json";
+const IDENTITY_FILE = "identity.json";
+const TLS_FILE = "tls.sealed";
+const KDF_FILE = "kdf.json";
+const TLS_PURPOSE = "TLS key";
+
+export interface InitialiseOptions {
+  readonly settings: ValidatorSettings;
+  readonly cost?: KdfCost;
+  /** The file with the key of the private IPFS network, if the settings have a node; see `initialiseIpfs`. */
+  readonly ipfsNetwork?: string | undefined;
+}
+
+/**
+ * Creates keys and settings in an opened data folder. Existing keys are kept: a second run changes only the settings.
+ * @returns its account
+ */
+export async function initialiseValidator(
+  folder: DataFolder,
+  passphrase: string,
+  { settings, cost = STRONG_KDF, ipfsNetwork }: InitialiseOptions,
+): Promise<string> {
+  checkSettings(settings);
+  const sealer = await openSealer(folder.file(KDF_FILE), passphrase, cost);
+  if ((await readIfPresent(folder.file(TLS_FILE))) === undefined) {
+    const key = await generateTlsKey();
+    await sealer.write(folder.file(TLS_FILE), TLS_PURPOSE, key);
+    key.fill(0);
+  }
+  try {
+    if (settings.ipfs !== undefined) await initialiseIpfs(folder, sealer, ipfsNetwork);
+  } finally {
+    sealer.wipe();
+  }
+  if ((await readIfPresent(folder.file(IDENTITY_FILE))) === undefined) {
+    const secretKey = encodeScalar(randomScalar(g1, (length) => randomBytes(length)));
+    const publicKey = blstBls.publicKey(secretKey);
+    await writeBlsKeystore(
+      folder.file(IDENTITY_FILE),
+      passphrase,
+      { secretKey, publicKey },
+      "Swarmkeep validator",
+      cost,
+    );
+    secretKey.fill(0);
+  }
+  if ((await readIfPresent(folder.file(ACCOUNT_FILE))) === undefined) {
+    const { address, privateKey } = Wallet.createRandom();
+    await writeAccountKeystore(folder.file(ACCOUNT_FILE), passphrase, { address, privateKey }, cost);
+  }
+  const { address } = await readAccountKeystore(folder.file(ACCOUNT_FILE), passphrase);
+  await writeAtomically(folder.file(SETTINGS_FILE), `${JSON.stringify(settings, null, 2)}\n`);
+  return address;
+}
+
+/**
+ * Writes the data of a validator for a genesis document or an admission. Not needed for a gateway that applies with its
+ * certificate, and a candidate of an open mesh.
+ * @param operator name of the operator, which distinguishes operators in a mesh
+ */
+export async function writeMemberFile(folder: DataFolder, account: string, operator: string): Promise<MemberFile> {
+  const member: MemberFile = { account, operator: id(operator) };
+  await writeAtomically(folder.file(MEMBER_FILE), `${JSON.stringify(member, null, 2)}\n`);
+  return member;
+}
+
+/**
+ * Returns the account without the folder's lock, which a running validator holds. @throws SwarmkeepError of the
+ * keystore
+ */
+export function readAccount(path: string, passphrase: string): Promise<AccountKeystoreContent> {
+  return readAccountKeystore(join(path, ACCOUNT_FILE), passphrase);
+}
+
+/** The pin of its TLS key, 32 bytes: custody clients need it. @throws SwarmkeepError `wrong-passphrase` and those of files */
+export async function readTlsPin(folder: DataFolder, passphrase: string): Promise<Uint8Array> {
+  const sealer = await openSealer(folder.file(KDF_FILE), passphrase);
+  try {
+    return (await unsealTls(folder, sealer)).pin;
+  } finally {
+    sealer.wipe();
+  }
+}
+
+async function unsealTls(folder: DataFolder, sealer: Sealer): Promise<TlsIdentity> {
+  const pkcs8 = await sealer.read(folder.file(TLS_FILE), TLS_PURPOSE);
+  return tlsIdentity(pkcs8).finally(() => pkcs8.fill(0));
+}
+
+/** Unlocks the keys. @throws SwarmkeepError `wrong-passphrase`, `file-missing` and others of the keystores */
+export async function openKeys(folder: DataFolder, passphrase: string): Promise<ValidatorKeys> {
+  const sealer = await openSealer(folder.file(KDF_FILE), passphrase);
+  const tls = await unsealTls(folder, sealer);
+  const { privateKey } = await readAccountKeystore(folder.file(ACCOUNT_FILE), passphrase);
+  const { secretKey } = await readBlsKeystore(folder.file(IDENTITY_FILE), passphrase);
+  return { wallet: new Wallet(privateKey), blsSecret: secretKey, tls, sealer };
+}
+
+/** @throws SwarmkeepError `no-validator`, `settings-damaged`, `bad-endpoint`, `bad-scope`, and those of files */
+export async function readSettings(path: string): Promise<ValidatorSettings> {
+  const file = join(path, SETTINGS_FILE);
+  const content = await readIfPresent(file, 65_536);
+  if (content === undefined) {
+    throw new SwarmkeepError(`there is no validator in ${path}`, {
+      kind: "usage",
+      code: "no-validator",
+      advice: "Run `swarmkeep validator init` first, or select its folder with --data.",
+      details: { path },
+    });
+  }
+  const { fields } = parseJsonObject(
+    decodeText(content),
+    (problem) =>
+      new SwarmkeepError(`${file} cannot be read: ${problem}`, {
+        kind: "environment",
+        code: "settings-damaged",
+        advice: "Correct this field, or run `swarmkeep validator init` on this folder again, which keeps the keys.",
+        details: { file },
+      }),
+  );
+  const settings = withNumbers(
+    fields,
+    "sidePort",
+    "postEvery",
+    "shardQuotaBytes",
+    "maximumFeeGwei",
+  ) as unknown as ValidatorSettings;
+  checkSettings(settings);
+  return settings;
+}
+
+/** @throws SwarmkeepError `settings-damaged`, `bad-endpoint`, `bad-scope`, `bad-customer`, and those of IPFS and ACME */
+export function checkSettings(settings: ValidatorSettings): void {
+  const { listen, endpoint, scope, stakeWei, sidePort, crlListen, estListen } = settings;
+  const { postEvery, shardQuotaBytes, maximumFeeGwei } = settings;
+  parseEndpoint(String(endpoint));
+  if (settings.ipfs !== undefined) checkIpfsSettings(settings.ipfs);
+  checkInterfaces(settings.announce ?? []);
+  checkCustody(settings);
+  parseAcmeSettings(settings);
+  for (const address of [crlListen, estListen]) if (address !== undefined) parseListen(String(address));
+  const { port } = parseListen(String(listen));
+  const isNumber = (value: unknown, maximum: number): boolean =>
+    value === undefined || (Number.isInteger(value) && (value as number) >= 0 && (value as number) <= maximum);
+  if (typeof scope !== "string" || !isScope(scope)) {
+    throw new SwarmkeepError(`${JSON.stringify(scope)} is not a valid scope`, {
+      kind: "usage",
+      code: "bad-scope",
+      advice: "Use geo: and a geohash, or grp: and a path such as grp:city/north.",
+    });
+  }
+  const numbers = [
+    [port, 65_535],
+    [sidePort, 65_535],
+    [postEvery, 1_000_000],
+    [shardQuotaBytes, Number.MAX_SAFE_INTEGER],
+  ] as const;
+  const isFee = maximumFeeGwei === undefined || (isNumber(maximumFeeGwei, 1_000_000) && maximumFeeGwei > 0);
+  const isStake = stakeWei === undefined || /^[0-9]{1,29}$/.test(stakeWei);
+  if (!isStake || !isFee || !numbers.every(([value, maximum]) => isNumber(value, maximum))) {
+    throw new SwarmkeepError(`the settings of the validator have a number that is out of range`, {
+      kind: "usage",
+      code: "settings-damaged",
+      advice:
+        "Ports are at most 65535; postEvery is 0 or a number of heads; the stake is in wei; the maximum fee is in gwei and at least 1.",
+      details: { listen, sidePort, postEvery, stakeWei, maximumFeeGwei },
+    });
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * Demonstrates attestation: a kiosk has its certificate and its shards because the committee judges what its machine boots. When it
+ * boots something else, it loses both by itself, and gets them back after a repair.
+ */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { Agent } from "../device/agent.js";
+import { readDelivery, readShardRoot } from "../ca/client/device/keystore.js";
+import { initDevice, openDevice } from "../device/open.js";
+import { readProvisioning } from "../ca/client/device/store.js";
+import { setAppraisalPolicy } from "../attestation/client/attestation-log.js";
+import { provisionBatch, range, writeProvisioning } from "../ca/client/registrar/factory.js";
+import { nextBase, registerFleet } from "../ca/client/registrar/registrar.js";
+import { batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { withSender } from "../committee/client/ledger.js";
+import { openMaster } from "../shards/client/registrar/shard-master.js";
+import { generateShards } from "../shards/client/registrar/shard-runs.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../base/statements/cose.js";
+import type { Progress } from "../cli/shared/progress.js";
+import { type DemoMachine, createDemoMachine } from "./demo-machine.js";
+import { DEVICE_SCOPE, FLEET_POLICY, type Fleet } from "./fleet-story.js";
+import { type LocalMesh, type Running, until } from "../local/local-mesh.js";
+import { ORDER } from "./shard-story.js";
+import type { Workspace } from "../local/workspace.js";
+
+const NAME = "kiosk";
+
+/** Creates the kiosk's machine, which takes a few seconds for the keys of a TPM. */
+export function createKiosk({ folder }: Workspace, { closers }: Running): Promise<DemoMachine> {
+  const machine = createDemoMachine(folder.file(`${NAME}-machine`));
+  // The story reports an error.
+  closers.push(async () => (await machine.catch(() => undefined))?.off());
+  return machine;
+}
+
+export async function tellAttestationStory(
+  local: LocalMesh,
+  { registrar }: Fleet,
+  creating: Promise<DemoMachine>,
+  progress: Progress,
+): Promise<void> {
+  const { running } = local;
+  const machine = await creating;
+  await machine.boot("good");
+  const agent = await progress.step("policy", async () => {
+    const value = await registerKiosk(local, registrar, machine);
+    return { detail: "the tenant registers a kiosk, and on the ledger what its machine has to boot", value };
+  });
+  const shards = await agent.shards();
+  const rebuild = (): Promise<void> => shards.withSeed(() => undefined);
+
+  await progress.step("attested", async () => {
+    await untilDone(running, "the kiosk is certified", () => agent.enrol());
+    await untilDone(running, "the kiosk gets its shards", rebuild);
+    return {
+      detail: `the kiosk gets certificate and shards because of evidence by ${machine.shownBy}`,
+      value: undefined,
+    };
+  });
+  await progress.step("changed", async () => {
+    await machine.boot("changed");
+    await untilDone(running, "the changed kiosk is refused", () => agent.renew(), ["not-attested"]);
+    await untilDone(running, "a revocation head lists the kiosk", () => agent.drlProof(), ["revoked"]);
+    // Without the stored copy it has to ask the holders.
+    await rm(local.workspace.folder.file("devices", NAME, "shards.cbor"), { force: true });
+    await untilDone(running, "holders refuse the kiosk", rebuild, ["on-hold", "too-few-shards"]);
+    return {
+      detail: "it boots another boot loader: the ledger puts it on hold, without certificate and shards",
+      value: undefined,
+    };
+  });
+  await progress.step("repaired", async () => {
+    await machine.boot("good");
+    await untilDone(running, "the repaired kiosk is certified", () => agent.renew());
+    await untilDone(running, "the repaired kiosk gets its shards", rebuild);
+    return { detail: "it boots the approved one again, and has both back", value: undefined };
+  });
+}
+
+/** Returns the code of the refusal; empty if there is none. */
+async function codeOf(work: Promise<unknown>): Promise<string> {
+  try {
+    await work;
+    return "";
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return error.code;
+    throw error;
+  }
+}
+
+/** Repeats work, since members may not have read the newest blocks, or hand over, until it ends with one of these codes. */
+async function untilDone(
+  running: Running,
+  what: string,
+  work: () => Promise<unknown>,
+  codes: readonly string[] = [""],
+): Promise<void> {
+  let code = "";
+  const isDone = async (): Promise<boolean> => codes.includes((code = await codeOf(work())));
+  await until(running, what, 120, isDone, async () => code);
+}
+
+/** Registers a fleet of one device with policy and shards, and opens the device. */
+async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], machine: DemoMachine): Promise<Agent> {
+  const { workspace, ledger, mesh, running } = local;
+  const { passphrase } = workspace;
+  const { wallet, sealer, folder } = registrar;
+  const { certificatePeriodSeconds } = await ledger.contracts.anchor.parameters();
+  const validators = (await local.validators()).members.map(({ endpoint }) => endpoint);
+  const context = { mesh, periodSeconds: Number(certificatePeriodSeconds), validators };
+  const base = await nextBase(ledger);
+  const master = await openMaster(registrar);
+  try {
+    const made = await provisionBatch(join(batchesFolder(registrar), `${NAME}-${base}`), {
+      ...context,
+      lots: [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }],
+      base,
+      deviceClass: 0,
+      scope: DEVICE_SCOPE,
+      lifetimeSeconds: FLEET_POLICY.maximumLifetime,
+      accounts: [],
+      devicePassphrase: passphrase,
+      sealer,
+      deviceCost: LIGHT_KDF,
+      deliveries: 1,
+      master,
+    });
+    await withSender(ledger.endpoint, wallet, async (sender) => {
+      const { batch, fleetId } = await registerFleet(ledger, sender, made, { policy: FLEET_POLICY });
+      await writeProvisioning(batch.file, await batch.records(), batch.facts, context, range(1));
+      await setAppraisalPolicy(ledger, sender, fleetId, machine.policy);
+      const nowSeconds = (): number => Math.floor(Date.now() / 1_000);
+      const shardFolder = await folder.folder("shards");
+      const places = { folder: shardFolder, batches: batchesFolder(registrar) };
+      const generator = { ledger, sender, wallet, sealer, ...places, source: master, nowSeconds };
+      await generateShards(generator, { ...ORDER, fleetId });
+    });
+    const delivered = (name: string): string => made.file("devices", "0", name);
+    const secret = await readDelivery(delivered, passphrase);
+    const shardRoot = await readShardRoot(delivered, passphrase);
+    const path = workspace.folder.file("devices", NAME);
+    // A continued mesh has the kiosk of the last start, whose TPM is gone.
+    await rm(path, { recursive: true, force: true });
+    await initDevice(path, passphrase, await readProvisioning(delivered("provisioning.json")), secret, {
+      cost: LIGHT_KDF,
+      shardRoot,
+    });
+    const { agent } = await openDevice(path, passphrase, { evidence: machine.settings });
+    running.closers.push(() => agent.close());
+    return agent;
+  } finally {
+    await master.close();
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Demonstrates custody: validators hold a customer's keys in shares, sign and decrypt with them although none of them has a key, and replace
+ * a custodian that signs a wrong part. The ledger lists the key that signs.
+ */
+import { equalBytes } from "../base/crypto/bytes.js";
+import { SILENCE } from "../custody/core/mandate.js";
+import type { Custodian } from "../custody/core/plan.js";
+import type { KeyRecord } from "../custody/core/record.js";
+import { createKey, keepUp, usableRecord } from "../custody/client/custody-keys.js";
+import { contactsOf } from "../committee/client/swarm-signature.js";
+import { systemClock } from "../base/runtime/clock.js";
+import { nativeSignatures } from "../base/runtime/device-signatures.js";
+import { type OpenAccess, openAccess } from "../custody/client/access.js";
+import type { Progress } from "../cli/shared/progress.js";
+import { decryptByAge, signBySsh } from "./custody-tools.js";
+import { type DamagedCustodian, startDamagedCustodian } from "./damaged-custodian.js";
+import { createCustomer, customerFolder } from "../local/local-custody.js";
+import { type LocalMesh, together } from "../local/local-mesh.js";
+
+const [SIGNING, DECRYPTING] = ["deploy", "backup"];
+const [CUSTODIANS, THRESHOLD] = [5, 3];
+const LOOK = 100;
+const RELEASE = new TextEncoder().encode("release 7 of the lamp's firmware");
+
+/** Founding validators in the committee; the gateway's keeps no keys. */
+async function custodiansOf({ workspace, ledger }: LocalMesh): Promise<Custodian[]> {
+  const founding = workspace.validatorPorts.map((port) => `127.0.0.1:${port}`);
+  const contacts = (await contactsOf(ledger)).filter(({ endpoint }) => founding.includes(endpoint));
+  return contacts.slice(0, CUSTODIANS).map(({ tlsPin, endpoint }) => ({ pin: tlsPin, endpoint, shares: 1 }));
+}
+
+/** Creates the keys, uses them with stock programs, and has the custodians replace one of them that signs wrong parts. */
+export async function tellCustodyStory(local: LocalMesh, progress: Progress): Promise<void> {
+  const { workspace, mesh } = local;
+  // An earlier version founded the mesh without a directory.
+  if (mesh.keyDirectory !== undefined) await createCustomer(workspace, mesh);
+  const access = await openAccess(customerFolder(workspace), workspace.passphrase);
+  const stops: (() => void | Promise<void>)[] = [() => access.close()];
+  try {
+    const damaged = await progress.step("custody", async () => {
+      const started = await createKeys(local, access, stops);
+      const { folder, custodians } = access;
+      const [signing, decrypting] = await Promise.all([
+        usableRecord(folder, SIGNING),
+        usableRecord(folder, DECRYPTING),
+      ]);
+      const isSigned = await signBySsh(custodians, SIGNING, signing);
+      if (!isSigned) await expectSigns(access, signing);
+      const isDecrypted = await decryptByAge(folder.path, workspace.passphrase, decrypting);
+      const uses = [isSigned ? "sign for ssh-keygen" : "sign", ...(isDecrypted ? ["decrypt a file of age"] : [])];
+      const detail = `${THRESHOLD} of ${CUSTODIANS} custodians ${uses.join(" and ")}, with keys that none of them has`;
+      return { detail, value: started };
+    });
+    if (damaged !== undefined) await tellRepair(access, damaged, progress);
+  } finally {
+    for (const stop of stops.reverse()) await stop();
+  }
+}
+
+/** Returns the custodian that is to be replaced, undefined if an earlier start has created the keys. */
+async function createKeys(
+  local: LocalMesh,
+  access: OpenAccess,
+  stops: (() => void | Promise<void>)[],
+): Promise<DamagedCustodian | undefined> {
+  const { workspace } = local;
+  const { folder } = access;
+  if ((await folder.find(DECRYPTING))?.record !== undefined) return undefined;
+  const customer = Buffer.from(folder.identity.pin).toString("hex");
+  const damaged = await startDamagedCustodian(workspace.folder.file("custodian"), workspace.passphrase, customer);
+  stops.push(() => damaged.stop());
+  const validators = await custodiansOf(local);
+  const [standby, ...others] = validators as [Custodian, ...Custodian[]];
+  const policy = {
+    users: [folder.identity.pin],
+    operations: [1],
+    dailyLimit: 0,
+    expires: 0,
+    deletionDelay: 3_600,
+  } as const;
+  const mandate = {
+    standby: [{ pin: standby.pin, endpoint: standby.endpoint }],
+    silence: SILENCE.standard,
+    refresh: 0,
+  };
+  const common = { threshold: THRESHOLD, policy };
+  const signing = { ...common, kind: "ed25519", custodians: [damaged.target, ...others], mandate } as const;
+  const isNew = (await folder.find(SIGNING))?.record === undefined;
+  await together(
+    isNew ? createKey(access, SIGNING, signing) : undefined,
+    // Without the ledger, which takes some blocks for each version.
+    createKey({ folder, custodians: access.custodians }, DECRYPTING, {
+      ...common,
+      kind: "x25519",
+      custodians: validators,
+    }),
+  );
+  return damaged;
+}
+
+function tellRepair(access: OpenAccess, damaged: DamagedCustodian, progress: Progress): Promise<void> {
+  return progress.step("repair", async () => {
+    const { folder, custodians } = access;
+    const before = await usableRecord(folder, SIGNING);
+    await damaged.damage(before.plan.keyId);
+    // Until the damaged custodian is among those that sign, and the others have replaced it.
+    while ((await custodians.successor(before)) === undefined) {
+      await expectSigns(access, before);
+      await systemClock.sleep(LOOK);
+    }
+    await keepUp(access);
+    const after = await usableRecord(folder, SIGNING);
+    if (!equalBytes(after.keys.ed25519, before.keys.ed25519)) throw new Error("the public key has changed");
+    await expectSigns(access, after);
+    return {
+      detail: "a custodian signed a wrong part: the others have dealt its share to another one; same public key",
+      value: undefined,
+    };
+  });
+}
+
+async function expectSigns({ custodians }: OpenAccess, record: KeyRecord): Promise<void> {
+  const signature = await custodians.sign(record, RELEASE);
+  if (nativeSignatures.verifyEd25519(record.keys.ed25519, RELEASE, signature)) return;
+  throw new Error("a signature by a key in custody does not verify");
+}

@@ -1,0 +1,57 @@
+/** A custodian in this process whose shares can be damaged, so that it signs wrong parts. */
+import { custodyRoutes } from "../custody/node/custody-routes.js";
+import { openCustodian } from "../custody/node/open-custodian.js";
+import { ShareVault, hex } from "../custody/node/share-vault.js";
+import type { Custodian } from "../custody/core/plan.js";
+import { startServer } from "../base/net/server.js";
+import { generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
+import { systemClock } from "../base/runtime/clock.js";
+import { openDataFolder } from "../base/runtime/data-folder.js";
+import { silentLogger } from "../base/runtime/log.js";
+import { LIGHT_KDF, openSealer } from "../base/runtime/sealed-file.js";
+
+export interface DamagedCustodian {
+  readonly target: Custodian;
+  /** Replaces its shares of a key by others. */
+  damage(keyId: Uint8Array): Promise<void>;
+  stop(): Promise<void>;
+}
+
+/** @param customer pin of the client that may create keys there, in hexadecimal */
+export async function startDamagedCustodian(
+  path: string,
+  passphrase: string,
+  customer: string,
+): Promise<DamagedCustodian> {
+  const folder = await openDataFolder(path, "holder");
+  const sealer = await openSealer(folder.file("kdf.json"), passphrase, LIGHT_KDF);
+  const ends: (() => Promise<void> | void)[] = [() => folder.close(), () => sealer.wipe()];
+  const identity = await tlsIdentity(await generateTlsKey());
+  const custodian = await openCustodian({
+    folder,
+    sealer,
+    identity,
+    settings: { customers: [customer] },
+    clock: systemClock,
+    log: silentLogger,
+    atEnd: (step) => void ends.push(step),
+  });
+  const server = await startServer({ port: 0, identity, routes: custodyRoutes(custodian), log: silentLogger });
+  ends.push(() => server.close());
+  return {
+    target: { pin: identity.pin, endpoint: `127.0.0.1:${server.port}`, shares: 1 },
+    async damage(keyId) {
+      const vault = await ShareVault.open(folder, sealer);
+      const kept = await vault.key(hex(keyId));
+      if (kept === undefined) throw new Error("the custodian has no share of the key");
+      for (const { shares } of kept.versions) {
+        // The last byte, so that they stay scalars of the field.
+        for (const { ed25519 } of shares.values()) ed25519.set([(ed25519.at(-1) as number) ^ 1], ed25519.length - 1);
+      }
+      await vault.keep(hex(keyId), kept);
+    },
+    async stop() {
+      for (const end of ends.splice(0).reverse()) await end();
+    },
+  };
+}

@@ -1,0 +1,166 @@
+/** `swarmkeep explorer`: a web interface to a mesh, from any node that serves its chain. */
+import type { Command } from "commander";
+
+import { readAlerts } from "./alerts/file.js";
+import { startExplorer } from "./explorer.js";
+import { readLabels } from "./labels.js";
+import type { IndexStatus } from "./status.js";
+import { parseAddress } from "../base/ledger/address.js";
+import { addressesOf } from "../base/ledger/places.js";
+import { Endpoint } from "../base/ledger/endpoint.js";
+import { parseEndpoint } from "../base/net/endpoint.js";
+import { type DataFolder, openDataFolder } from "../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { type CompanionAddresses, companionsOf, readMeshFile } from "../base/runtime/mesh-file.js";
+import { type CommandContext, action } from "../cli/shared/command.js";
+import { checkedRpc } from "../cli/shared/options.js";
+
+interface ExplorerCommandOptions {
+  readonly rpc?: string;
+  readonly ws?: string;
+  readonly anchor?: string;
+  readonly keyDirectory?: string;
+  readonly attestationLog?: string;
+  readonly mesh?: string;
+  readonly fromBlock?: string;
+  readonly listen: string;
+  readonly memory?: boolean;
+  readonly labels?: string;
+  readonly alerts?: string;
+  readonly metrics?: readonly string[];
+}
+
+const ROLE = "explorer";
+export const DEFAULT_LISTEN = "127.0.0.1:8480";
+
+export function register(group: Command): void {
+  group
+    .description("show a mesh in a browser: health, committees, transactions, revocations, costs")
+    .option("--rpc <url>", "a node of the mesh's chain, http(s) or ws(s)")
+    .option("--anchor <address>", "the mesh's TrustAnchor")
+    .option("--key-directory <address>", "the mesh's directory of custody keys (default: that of the mesh file)")
+    .option("--attestation-log <address>", "the mesh's log of attestation records (default: that of the mesh file)")
+    .option("--mesh <file>", "the mesh file (mesh.json), instead of --rpc and --anchor")
+    .option("--ws <url>", "WebSocket that announces new blocks (default: the address of --rpc as WebSocket)")
+    .option("--from-block <n>", "first block to index (default: the mesh file's, else 0)")
+    .option("--listen <host:port>", "address to listen on", DEFAULT_LISTEN)
+    .option("--memory", "keep the index in memory only")
+    .option("--labels <file>", "JSON with your names for validators, tenants and fleets")
+    .option("--metrics <url...>", "metrics of validators, for trends of certificate requests")
+    .option("--alerts <file>", "JSON with rules of alerts, and the Alertmanager or webhook that receives them")
+    .action(action(explore));
+}
+
+interface Target extends CompanionAddresses {
+  readonly rpc: string;
+  readonly anchor: string;
+  readonly chainId: bigint;
+  readonly firstBlock: number;
+}
+
+async function targetOf(options: ExplorerCommandOptions): Promise<Target> {
+  const { mesh: file, fromBlock } = options;
+  if (fromBlock !== undefined && !/^\d{1,12}$/.test(fromBlock)) {
+    throw usage(
+      `--from-block must be a block number, not ${JSON.stringify(fromBlock)}`,
+      "bad-block",
+      "Give a whole number.",
+    );
+  }
+  const first = fromBlock === undefined ? undefined : Number(fromBlock);
+  const { keyDirectory, attestationLog } = options;
+  const given = {
+    ...(keyDirectory === undefined ? {} : { keyDirectory: parseAddress(keyDirectory, "--key-directory") }),
+    ...(attestationLog === undefined ? {} : { attestationLog: parseAddress(attestationLog, "--attestation-log") }),
+  };
+  if (file !== undefined) {
+    const mesh = await readMeshFile(file);
+    const { rpc, anchor, chainId, deployedBlock } = mesh;
+    return {
+      rpc: options.rpc ?? (rpc[0] as string),
+      anchor,
+      chainId,
+      firstBlock: first ?? deployedBlock,
+      ...companionsOf(mesh),
+      ...given,
+    };
+  }
+  const { rpc } = options;
+  if (rpc === undefined || options.anchor === undefined) {
+    throw usage("no mesh was given", "option-missing", "Give --rpc and --anchor, or --mesh.");
+  }
+  const anchor = parseAddress(options.anchor, "--anchor");
+  checkedRpc(rpc, ["http", "https", "ws", "wss"]);
+  return { rpc, anchor, chainId: await expectMesh(rpc, anchor), firstBlock: first ?? 0, ...given };
+}
+
+/** Returns the chain's id if the mesh is on it. @throws LedgerError those of an endpoint, and `no-mesh` */
+async function expectMesh(rpc: string, anchor: string): Promise<bigint> {
+  const chainId = await Endpoint.chainIdAt(rpc);
+  const endpoint = new Endpoint({ url: rpc, chainId });
+  try {
+    await addressesOf(anchor, endpoint.provider);
+    return chainId;
+  } finally {
+    endpoint.close();
+  }
+}
+
+async function explore(context: CommandContext, options: ExplorerCommandOptions): Promise<void> {
+  const { host, port } = parseEndpoint(options.listen);
+  const labels = options.labels === undefined ? undefined : await readLabels(options.labels);
+  const alerts = options.alerts === undefined ? undefined : await readAlerts(options.alerts);
+  const metrics = (options.metrics ?? []).map(checkedMetrics);
+  const target = await targetOf(options);
+  let folder: DataFolder | undefined;
+  if (options.memory !== true) folder = await openDataFolder(context.dataFolder(ROLE), ROLE);
+  let told = "";
+  const tell = ({ phase, problem }: IndexStatus): void => {
+    if (phase === told) return;
+    told = phase;
+    if (problem !== undefined) process.stderr.write(`${problem.message}. ${problem.advice}\n`);
+  };
+  try {
+    const explorer = await startExplorer({
+      ...target,
+      host,
+      port,
+      onStatus: tell,
+      ...(options.ws === undefined ? {} : { webSocket: options.ws }),
+      ...(folder === undefined ? {} : { folder }),
+      ...(labels === undefined ? {} : { labels }),
+      ...(alerts === undefined ? {} : { alerts }),
+      metrics,
+      onProblem: (message) => void process.stderr.write(`${message}\n`),
+    });
+    const { url } = explorer;
+    context.print({ ready: true, url }, `The explorer of the mesh at ${target.anchor} is at ${url}`);
+    await new Promise<void>((resolve) => {
+      for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => resolve());
+    });
+    await explorer.close();
+  } finally {
+    await folder?.close();
+  }
+}
+
+/** Enough for two committees, which have at most 32 members each. */
+const MOST_METRICS = 64;
+
+function checkedMetrics(url: string, index: number): string {
+  if (index >= MOST_METRICS)
+    throw usage(`--metrics has more than ${MOST_METRICS} addresses`, "too-many-addresses", "Give fewer.");
+  const { protocol = "", username = "", password = "" } = URL.parse(url) ?? {};
+  if (/^https?:$/.test(protocol) && username === "" && password === "") return url;
+  // Messages end up in logs, where credentials must not be.
+  const shown = url.replace(/\/\/.*@/, "//").slice(0, 80);
+  throw usage(
+    `--metrics must be a URL of http or https without user name and password, not ${JSON.stringify(shown)}`,
+    "bad-url",
+    "Give the address of a validator's metrics, such as http://127.0.0.1:9464/metrics.",
+  );
+}
+
+function usage(message: string, code: string, advice: string): SwarmkeepError {
+  return new SwarmkeepError(message, { kind: "usage", code, advice });
+}

@@ -1,0 +1,131 @@
+/** Runs a long-running command as a separate process, with its log in a file. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { closeSync, openSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+
+import { readLimited } from "../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { OWNED_ENVIRONMENT } from "../cli/launcher.js";
+
+export interface DaemonOptions {
+  readonly name: string;
+  /** Arguments after `swarmkeep`. */
+  readonly words: readonly string[];
+  readonly logFile: string;
+  /** Code of the error for an unexpected exit. */
+  readonly endCode: string;
+  /**
+   * Stops the process if it is aborted before the process is ready: a validator without a ledger waits for it
+   * indefinitely.
+   */
+  readonly signal: AbortSignal;
+}
+
+export interface DaemonProcess {
+  readonly name: string;
+  readonly pid: number;
+  /** Arguments of the command that starts it again. */
+  readonly words: readonly string[];
+  /** Its output when it was ready, as printed by `--json`. */
+  readonly ready: Readonly<Record<string, unknown>>;
+  /** Resolves when the process exits: with undefined after `stop`, otherwise with the reason. */
+  readonly ended: Promise<SwarmkeepError | undefined>;
+  /** Stops the process, and resolves after its exit. */
+  stop(): Promise<void>;
+}
+
+export interface ExplorerProcess extends DaemonProcess {
+  /** Address for a browser. */
+  readonly url: string;
+}
+
+/** Milliseconds for an orderly shutdown before the process is killed. */
+const PATIENCE_MILLISECONDS = 8_000;
+/** As in deploy/systemd/swarmkeep-validator.service. */
+const ONE_ARENA = { MALLOC_ARENA_MAX: "1" } as const;
+const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
+
+/** Starts the process and resolves once it reports that it is ready. @throws SwarmkeepError with the code `endCode` */
+export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess> {
+  const { name, words, logFile, signal } = options;
+  const log = openSync(logFile, "a", 0o600);
+  // In its own process group, so that ^C at a terminal reaches only this process, which stops the others in order. It
+  // exits by itself if this process is killed.
+  const child = spawn(process.execPath, [MAIN, ...words, "--json"], {
+    stdio: ["ignore", "pipe", log, "ipc"],
+    env: { ...ONE_ARENA, ...process.env, ...OWNED_ENVIRONMENT },
+    detached: true,
+  });
+  closeSync(log);
+  let stopping = false;
+  const ended = new Promise<SwarmkeepError | undefined>((resolve) => {
+    child.once("error", (cause) => resolve(endedError(options, "cannot be started", cause)));
+    child.once("exit", (code, signal) => {
+      if (stopping) return resolve(undefined);
+      void lastError(logFile).then((line) =>
+        resolve(endedError(options, `ended with ${signal ?? `exit code ${code}`}${line}`)),
+      );
+    });
+  });
+  const killAtExit = (): void => void child.kill("SIGKILL");
+  process.once("exit", killAtExit);
+  void ended.then(() => process.off("exit", killAtExit));
+
+  const stop = async (): Promise<void> => {
+    stopping = true;
+    child.kill("SIGCONT");
+    child.kill("SIGTERM");
+    const timer = setTimeout(() => child.kill("SIGKILL"), PATIENCE_MILLISECONDS);
+    await ended;
+    clearTimeout(timer);
+  };
+  const stopEarly = (): void => void stop();
+  signal.addEventListener("abort", stopEarly);
+  if (signal.aborted) stopEarly();
+  const ready = await Promise.race([readiness(child), ended]);
+  signal.removeEventListener("abort", stopEarly);
+  if (ready === undefined || ready instanceof SwarmkeepError) throw ready ?? endedError(options, "was stopped");
+  return {
+    name,
+    pid: child.pid as number,
+    words,
+    ready,
+    ended,
+    stop,
+  };
+}
+
+function readiness(child: ChildProcess): Promise<Readonly<Record<string, unknown>>> {
+  return new Promise((resolve) => {
+    if (child.stdout === null) return;
+    createInterface({ input: child.stdout }).on("line", (line) => {
+      if (line.includes('"ready":true')) resolve(JSON.parse(line) as Record<string, unknown>);
+    });
+  });
+}
+
+function endedError({ name, logFile, endCode }: DaemonOptions, how: string, cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError(`${name} ${how}`, {
+    kind: "environment",
+    code: endCode,
+    advice: `Its log is ${logFile}.`,
+    details: { name, logFile },
+    cause,
+  });
+}
+
+/** Returns the command's last message, in the format of `--json`; lines of the log begin differently. */
+async function lastError(logFile: string): Promise<string> {
+  const text = await readLimited(logFile, 1 << 26).then(
+    (content) => Buffer.from(content).toString("utf8"),
+    () => "",
+  );
+  const line = text.split("\n").findLast((candidate) => candidate.startsWith('{"error":{'));
+  if (line === undefined) return "";
+  try {
+    return `: ${(JSON.parse(line) as { error: { message: string } }).error.message}`;
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,52 @@
+/** Runs the explorer of the demonstration's mesh: `swarmkeep explorer` as a separate process. */
+import { portOrFree } from "../base/net/free-ports.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import type { Progress } from "../cli/shared/progress.js";
+import { type ExplorerProcess, startDaemon } from "./daemon-process.js";
+import { type Running, until } from "./local-mesh.js";
+import type { Workspace } from "./workspace.js";
+
+/** Its port, unless another program uses it. */
+const PREFERRED_PORT = 8480;
+
+/** Starts the explorer for the operator's mesh, and waits until it shows the newest block. */
+export async function startExplorerProcess(
+  workspace: Workspace,
+  running: Running,
+  progress: Progress,
+): Promise<ExplorerProcess> {
+  const { folder } = workspace;
+  return progress.step("explorer", async () => {
+    const port = await portOrFree(PREFERRED_PORT);
+    const words = ["explorer", "--mesh", folder.file("operator", "mesh.json"), "--listen", `127.0.0.1:${port}`];
+    // Validators of a mesh that an earlier version created have no side port.
+    const sides = running.validators.flatMap(({ ready }) => ready["side"] ?? []);
+    if (sides.length > 0) words.push("--metrics", ...sides.map((side) => `http://${String(side)}/metrics`));
+    const daemon = await startDaemon({
+      name: "the explorer",
+      words: [...words, "--data", folder.file("explorer")],
+      logFile: folder.file("logs", "explorer.log"),
+      endCode: "explorer-ended",
+      signal: running.stop.signal,
+    });
+    const url = String(daemon.ready["url"]);
+    const explorer = { ...daemon, url };
+    running.explorer = explorer;
+    await until(running, "the explorer shows the mesh", 60, () => isLive(url));
+    return { detail: `shows the mesh in a browser: ${url}`, value: explorer };
+  });
+}
+
+async function isLive(url: string): Promise<boolean> {
+  try {
+    const answer = (await (await fetch(`${url}/api/status`)).json()) as { status: { phase: string } };
+    return answer.status.phase === "live";
+  } catch (cause) {
+    throw new SwarmkeepError(`the explorer at ${url} does not respond`, {
+      kind: "environment",
+      code: "explorer-ended",
+      advice: "See its log in the data folder.",
+      cause,
+    });
+  }
+}

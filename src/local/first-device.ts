@@ -1,0 +1,43 @@
+/** Commands for a shell that enrol a first device in a local mesh and prove its identity. */
+import { randomBytes } from "node:crypto";
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+
+import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { shellWord } from "../base/statements/shell.js";
+import type { LocalMesh } from "./local-mesh.js";
+import { programWords } from "./program-words.js";
+
+const AUDIENCE = "front door";
+
+/** Returns commands for another device each time, since batches are never overwritten. */
+export async function firstDeviceSteps(
+  { workspace, mesh, running }: LocalMesh,
+  registrar: RegistrarFolder,
+  [scope = ""]: readonly string[],
+): Promise<readonly string[]> {
+  const { folder, passphraseFile } = workspace;
+  const batches = batchesFolder(registrar);
+  // There are none at the first start.
+  const earlier = await readdir(batches).catch(() => []);
+  const name = `device-${earlier.length + 1}`;
+  const device = folder.file("devices", name);
+  const answer = join(device, "answer.bin");
+  // A verifier draws a new challenge for each presentation.
+  const challenge = randomBytes(32).toString("hex");
+  const program = programWords();
+  const command = (...words: readonly string[]): string => `${program} ${words.map(shellWord).join(" ")}`;
+  const forRegistrar = ["--data", registrar.folder.path, "--passphrase-file", passphraseFile];
+  const forDevice = ["--data", device, "--passphrase-file", passphraseFile];
+  const proof = ["--challenge", challenge, "--audience", AUDIENCE, "--scope", scope];
+  const trust = ["--root", Buffer.from(mesh.rootFingerprint).toString("hex")];
+  const validator = ["--validator", String(running.validators[0]?.ready["listening"])];
+  return [
+    command("fleet", "provision", name, "--identity-keys", "1", "--scope", scope, ...forRegistrar),
+    command("fleet", "register", name, ...forRegistrar),
+    command("device", "init", join(batches, name, "devices", "0"), ...forDevice),
+    command("device", "enroll", ...forDevice),
+    command("device", "prove", challenge, "--audience", AUDIENCE, "--out", answer, ...forDevice),
+    command("cert", "verify", answer, ...proof, ...trust, ...validator, "--data", folder.file("verifier")),
+  ];
+}

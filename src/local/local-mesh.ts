@@ -1,0 +1,409 @@
+/** A complete mesh on this machine: a chain, a root CA, contracts and validators. Completed steps are skipped. */
+import { join } from "node:path";
+
+import { certifyGroupKeys } from "../committee/client/mesh/certification.js";
+import { fundFromNode } from "../committee/client/dev-account.js";
+import { foundMesh } from "../committee/client/mesh/founding.js";
+import { type GenesisMember, parseMember } from "../committee/client/mesh/genesis.js";
+import {
+  type MeshLedger,
+  VALIDATOR_STATES,
+  firstEndpoint,
+  openMeshLedger,
+  withSender,
+} from "../committee/client/ledger.js";
+import {
+  type OperatorFolder,
+  createOperatorFolder,
+  openOperatorFolder,
+} from "../committee/client/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS, type MeshParameters } from "../committee/client/mesh/parameters.js";
+import { type Validators, openValidators } from "../committee/client/swarm-signature.js";
+import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../base/ledger/local-node.js";
+import { newestCeremony } from "../base/ledger/newest-ceremony.js";
+import { makeFolder, readIfPresent } from "../base/runtime/atomic-file.js";
+import { hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { type MeshFile, fingerprintOf } from "../base/runtime/mesh-file.js";
+import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { retry } from "../base/runtime/retry.js";
+import { quorumOf } from "../base/statements/quorum.js";
+import {
+  SETTINGS_FILE,
+  type ValidatorSettings,
+  initialiseValidator,
+  readAccount,
+  readSettings,
+  writeMemberFile,
+} from "../daemon/settings.js";
+import type { AcmeSettings } from "../ca/node/acme/settings.js";
+import type { CustodySettings } from "../custody/node/settings.js";
+import type { Progress } from "../cli/shared/progress.js";
+import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
+import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
+import type { Workspace } from "./workspace.js";
+
+const ETHER = 10n ** 18n;
+/** Location of the demonstration's validators. */
+export const SCOPE = "geo:u33";
+/** Parameters with a committee term that is short enough to show two handovers. */
+export const ROTATING: Partial<MeshParameters> = { epochSeconds: 20, probationHeads: 1 };
+const PHASES = ["waiting", "collecting receiving keys", "dealing", "complaining", "acknowledging", "done"] as const;
+
+/** Running parts, so that they can be stopped in order in any case. */
+export interface Running {
+  node: LocalNode | undefined;
+  validators: ValidatorProcess[];
+  explorer?: ExplorerProcess | undefined;
+  /** A validator on a gateway of the fleet, in addition to the founding ones. */
+  gateway?: ValidatorProcess | undefined;
+  /** A custodian in addition to the validators. */
+  custodian?: DaemonProcess | undefined;
+  closers: (() => Promise<void> | void)[];
+  /** Aborted for a shutdown: nothing more is started, and processes that are not ready yet are stopped. */
+  readonly stop: AbortController;
+}
+
+export interface LocalMesh {
+  readonly workspace: Workspace;
+  readonly operator: OperatorFolder;
+  readonly mesh: MeshFile;
+  readonly ledger: MeshLedger;
+  /**
+   * Clients of the committee in office; opened when first needed, since its list is signed shortly after it took
+   * office.
+   */
+  validators(): Promise<Validators>;
+  readonly running: Running;
+}
+
+/** Data folder of validator `number`, from 1. */
+export function validatorFolder({ folder }: Workspace, number: number): string {
+  return folder.file("validators", String(number));
+}
+
+/** Data folder of the gateway's validator. */
+export function gatewayFolder({ folder }: Workspace): string {
+  return folder.file("validators", "gateway");
+}
+
+export async function startGateway(workspace: Workspace, running: Running): Promise<void> {
+  running.gateway = await startValidatorProcess({
+    name: "the gateway's validator",
+    dataFolder: gatewayFolder(workspace),
+    meshFile: workspace.folder.file("operator", "mesh.json"),
+    passphraseFile: workspace.passphraseFile,
+    logFile: workspace.folder.file("logs", "gateway.log"),
+    signal: running.stop.signal,
+  });
+}
+
+/**
+ * Returns whether an earlier start set up the gateway's validator: it may be in the committee, which needs it like any
+ * other member.
+ */
+async function hasGateway(workspace: Workspace, { contracts }: MeshLedger): Promise<boolean> {
+  const path = gatewayFolder(workspace);
+  // The last file that is written.
+  if ((await readIfPresent(join(path, SETTINGS_FILE))) === undefined) return false;
+  const { address } = await readAccount(path, workspace.passphrase);
+  return (await contracts.registry.validator(address)).state > 0n;
+}
+
+export interface LocalMeshOptions {
+  /** Differences from the parameters of local chains. */
+  readonly parameters?: Partial<MeshParameters>;
+  /** Called when the validators run, while they generate the group keys. */
+  readonly afterStart?: () => Promise<unknown>;
+  /** Pins of clients whose keys the validators take into custody. */
+  readonly customers?: readonly string[];
+  /** Settings of new validators for ACME. */
+  readonly acme?: AcmeSettings;
+}
+
+export async function bringUp(
+  workspace: Workspace,
+  running: Running,
+  progress: Progress,
+  { parameters, afterStart = async () => undefined, customers, acme }: LocalMeshOptions = {},
+): Promise<LocalMesh> {
+  const { folder } = workspace;
+  await makeFolder(folder.file("logs"));
+
+  const node = await progress.step("chain", async () => {
+    const started = await startLocalNode({
+      port: workspace.chainPort,
+      eager: true,
+      ...(workspace.persist ? { kind: "anvil", stateFile: folder.file("chain.json") } : {}),
+    });
+    running.node = started;
+    const kept = workspace.persist ? "state is kept" : "state is lost on exit";
+    return { detail: `${started.kind} on ${started.url}, a block a second; ${kept}`, value: started };
+  });
+
+  const operator = await progress.step("root CA", async () => {
+    const path = folder.file("operator");
+    const exists = await hasDataFolder(path);
+    const opened = exists
+      ? await openOperatorFolder(path, workspace.passphrase)
+      : await createOperatorFolder(path, workspace.passphrase, {
+          rootName: "Local root CA",
+          parameters: { ...LOCAL_PARAMETERS, ...parameters, committeeSize: workspace.validatorPorts.length },
+          now: Math.floor(Date.now() / 1000),
+          cost: LIGHT_KDF,
+        });
+    running.closers.push(() => opened.close());
+    const fingerprint = Buffer.from(fingerprintOf(opened.root.certificate)).toString("hex").slice(0, 16);
+    const what = exists ? "as before" : "P-256, self-signed X.509";
+    return { detail: `${what}, SHA-256 ${fingerprint}...`, value: opened };
+  });
+
+  const members = await initialiseAll(workspace, { ...acme, ...(customers && { customers }) }, progress);
+  const mesh = await found(node, operator, members, progress);
+  const ledger = await openMeshLedger(mesh);
+  running.closers.push(() => ledger.close());
+
+  await startAll(workspace, running, ledger, members, progress);
+  await together(afterStart(), generateKeys(running, ledger, progress));
+  const clients = new Map<bigint, Promise<Validators>>();
+  const validators = async (): Promise<Validators> => {
+    const epoch = await ledger.contracts.groupKeys.epoch();
+    const known = clients.get(epoch) ?? openWhenReady(running, ledger, epoch);
+    clients.set(epoch, known);
+    return known;
+  };
+  running.closers.push(async () => {
+    for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
+  });
+  await certify({ operator, ledger, validators }, progress);
+  return { workspace, operator, mesh, ledger, validators, running };
+}
+
+async function initialiseAll(
+  workspace: Workspace,
+  given: CustodySettings & AcmeSettings,
+  progress: Progress,
+): Promise<GenesisMember[]> {
+  return progress.step("validators", async () => {
+    const members: GenesisMember[] = [];
+    for (const [i, port] of workspace.validatorPorts.entries()) {
+      const path = validatorFolder(workspace, i + 1);
+      const folder = await openDataFolder(path, "validator");
+      try {
+        const listen = `127.0.0.1:${port}`;
+        // Free ports are chosen when the validator starts, and passed to EST clients and the explorer.
+        const local = { estListen: "127.0.0.1:0", sidePort: 0, announce: ["127.0.0.1"] };
+        const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...given };
+        const initialise = (before?: ValidatorSettings): Promise<string> =>
+          initialiseValidator(folder, workspace.passphrase, {
+            settings: { ...settings, ...before, ...given, ...allCustomers(before, given) },
+            cost: LIGHT_KDF,
+          });
+        const existing = await readIfPresent(folder.file("member.json"));
+        if (existing !== undefined && given.customers !== undefined) {
+          const before = await readSettings(path);
+          // An earlier version created the mesh.
+          if (given.customers.some((pin) => !before.customers?.includes(pin))) await initialise(before);
+        }
+        const member =
+          existing === undefined
+            ? await writeMemberFile(folder, await initialise(), `operator ${i + 1}`)
+            : parseMember(Buffer.from(existing).toString("utf8"), folder.file("member.json"));
+        members.push(member);
+      } finally {
+        await folder.close();
+      }
+    }
+    const { n, t, f } = quorumOf(members.length);
+    return { detail: `keys for ${n}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
+  });
+}
+
+/** Keeps the customers that a user has added to a validator. */
+function allCustomers(before: CustodySettings | undefined, { customers }: CustodySettings): CustodySettings {
+  return customers === undefined ? {} : { customers: [...new Set([...(before?.customers ?? []), ...customers])] };
+}
+
+async function found(
+  node: LocalNode,
+  operator: OperatorFolder,
+  members: readonly GenesisMember[],
+  progress: Progress,
+): Promise<MeshFile> {
+  return progress.step("contracts", async () => {
+    if ((await readIfPresent(operator.folder.file("mesh.json"))) !== undefined) {
+      const mesh = await operator.meshFile();
+      return { detail: `as before, trust anchor ${mesh.anchor}`, value: mesh };
+    }
+    const endpoint = await firstEndpoint([node.url], LOCAL_CHAIN_ID);
+    try {
+      await fundFromNode(endpoint, [operator.address, ...members.map(({ account }) => account)], 100n * ETHER);
+    } finally {
+      endpoint.close();
+    }
+    const { mesh } = await foundMesh(operator, {
+      rpc: [node.url],
+      chainId: LOCAL_CHAIN_ID,
+      ownNode: true,
+      members,
+      registrars: [],
+      confirmations: 1,
+    });
+    const id = Buffer.from(mesh.meshId).toString("hex").slice(0, 8);
+    return { detail: `deployed; genesis of mesh ${id} signed by the root and accepted`, value: mesh };
+  });
+}
+
+async function startAll(
+  workspace: Workspace,
+  running: Running,
+  ledger: MeshLedger,
+  members: readonly GenesisMember[],
+  progress: Progress,
+): Promise<void> {
+  const { contracts } = ledger;
+  await progress.step("processes", async () => {
+    const gateway = (await hasGateway(workspace, ledger)) ? [startGateway(workspace, running)] : [];
+    // Wait for all starts, so that every running process is known and can be stopped.
+    const starts = await Promise.allSettled([
+      ...gateway,
+      ...members.map(async (_, i) => {
+        const started = await startValidatorProcess({
+          name: `validator ${i + 1}`,
+          dataFolder: validatorFolder(workspace, i + 1),
+          meshFile: workspace.folder.file("operator", "mesh.json"),
+          passphraseFile: workspace.passphraseFile,
+          logFile: workspace.folder.file("logs", `validator-${i + 1}.log`),
+          signal: running.stop.signal,
+        });
+        running.validators.push(started);
+      }),
+    ]);
+    const failed = starts.find((start) => start.status === "rejected");
+    if (failed !== undefined) throw failed.reason;
+    let leaving = 0;
+    await until(running, "all validators are in the registry", 60, async () => {
+      const entries = await Promise.all(members.map(({ account }) => contracts.registry.validator(account)));
+      const states = entries.map(({ state }) => VALIDATOR_STATES[Number(state)]);
+      leaving = states.filter((state) => state === "exiting" || state === "exited").length;
+      return states.filter((state) => state === "active").length + leaving === members.length;
+    });
+    const left = leaving === 0 ? "" : `; ${leaving} of them ${leaving === 1 ? "leaves" : "leave"} the mesh`;
+    return {
+      detail: `${members.length} validators run as separate processes, with a stake on the chain${left}`,
+      value: undefined,
+    };
+  });
+}
+
+async function generateKeys(running: Running, { contracts }: MeshLedger, progress: Progress): Promise<void> {
+  await progress.step("group keys", async () => {
+    const before = await contracts.groupKeys.generation();
+    await until(
+      running,
+      "the validators generated the group keys",
+      180,
+      async () => (await contracts.groupKeys.generation()) > 0n,
+      async () => {
+        const newest = await newestCeremony(contracts.ceremony);
+        if (newest === undefined) return "no ceremony has begun";
+        const { phase, attempt } = newest.status;
+        return `ceremony ${newest.number}, attempt ${attempt}: ${PHASES[Number(phase)] ?? "unknown"}`;
+      },
+    );
+    const { generation, epoch } = await contracts.groupKeys.office();
+    const place = before > 0n ? ` (generation ${generation}, epoch ${epoch})` : "";
+    const how = before > 0n ? "as before" : "generated jointly; no machine has a complete key";
+    return { detail: `BLS12-381 and Ed25519, ${how}${place}`, value: undefined };
+  });
+}
+
+async function certify(
+  { operator, ledger, validators }: Pick<LocalMesh, "operator" | "ledger" | "validators">,
+  progress: Progress,
+): Promise<void> {
+  await progress.step("certified", async () => {
+    const { certificate, receipt } = await withSender(ledger.endpoint, operator.privateKey, (sender) =>
+      certifyGroupKeys(ledger, operator.root, sender),
+    );
+    await validators();
+    const what = receipt === undefined ? "as before" : "the root certifies the group keys";
+    return { detail: `${what}: X.509, ${certificate.length} bytes, on the ledger`, value: undefined };
+  });
+}
+
+/** Validators serve a bundle once they have read the certificate, and their list once they have signed it. */
+async function openWhenReady(running: Running, ledger: MeshLedger, epoch: bigint): Promise<Validators> {
+  let found: Validators | undefined;
+  let last: unknown;
+  await until(
+    running,
+    "the committee signed its list",
+    60,
+    async () => {
+      found = await openValidators(ledger).catch((error: unknown) => {
+        last = error;
+        return undefined;
+      });
+      return (found?.trust.committee?.epoch ?? -1) >= Number(epoch);
+    },
+    async () => (last instanceof Error ? last.message : "no response yet"),
+  );
+  return found as Validators;
+}
+
+/** Waits for both, also if one fails: a process that the other starts has to be known before everything is stopped. */
+export async function together<A, B>(first: Promise<A> | A, second: Promise<B>): Promise<[A, B]> {
+  const outcomes = await Promise.allSettled([first, second]);
+  const failed = outcomes.find(({ status }) => status === "rejected");
+  if (failed?.status === "rejected") throw failed.reason;
+  return Promise.all([first, second]);
+}
+
+/**
+ * Repeats `check` until it returns true, while all processes run.
+ * @param state returns the progress for the message of a timeout
+ * @throws SwarmkeepError `too-slow`, or the reason why a process exited
+ */
+export async function until(
+  running: Running,
+  what: string,
+  maximumSeconds: number,
+  check: () => Promise<boolean>,
+  state?: () => Promise<string>,
+): Promise<void> {
+  const { node, validators, gateway } = running;
+  const processes = [node?.ended, gateway?.ended, ...validators.map(({ ended }) => ended)].filter(
+    (ended) => ended !== undefined,
+  );
+  const ended = Promise.race(processes).then((failure) => {
+    throw failure ?? stopped();
+  });
+  ended.catch(() => undefined);
+  const deadline = performance.now() + maximumSeconds * 1000;
+  for (;;) {
+    if (running.stop.signal.aborted) throw stopped();
+    if (await Promise.race([check(), ended])) return;
+    if (performance.now() > deadline) {
+      const found = state === undefined ? "" : ` (${await state()})`;
+      throw new SwarmkeepError(`timeout after ${maximumSeconds} s; expected: ${what}${found}`, {
+        kind: "environment",
+        code: "too-slow",
+        advice: "See the validators' logs in the data folder; under high load, try again.",
+      });
+    }
+    await Promise.race([new Promise((resolve) => setTimeout(resolve, 200)), ended]);
+  }
+}
+
+/**
+ * Repeats `work`, since members see a new block at slightly different times and may refuse a request that they accept a
+ * second later.
+ */
+export function patiently<T>(work: () => Promise<T>): Promise<T> {
+  return retry(work, { attempts: 6, delayAfter: (error) => (error instanceof SwarmkeepError ? 1_000 : undefined) });
+}
+
+function stopped(): SwarmkeepError {
+  return new SwarmkeepError("the command was stopped", { kind: "usage", code: "stopped", advice: "Start it again." });
+}

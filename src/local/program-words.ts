@@ -1,0 +1,21 @@
+/** Determines how this program is called from another terminal, so that printed commands work when they are pasted. */
+import { basename, delimiter, dirname } from "node:path";
+
+import { shellWord } from "../base/statements/shell.js";
+
+const PACKAGE = "swarmkeep";
+
+/**
+ * Returns the command with which this process was called: a script of the checkout, npx, a command of the PATH, or its
+ * file.
+ */
+export function programWords(
+  environment: Readonly<NodeJS.ProcessEnv> = process.env,
+  script: string = process.argv[1] ?? "",
+): string {
+  // Set by npm for its scripts (docs.npmjs.com/cli/using-npm/scripts), and inherited by their child processes.
+  const { npm_command: command, npm_package_name: name, PATH = "" } = environment;
+  if (command) return command !== "exec" && name === PACKAGE ? `npm run --silent ${PACKAGE} --` : `npx ${PACKAGE}`;
+  const isCommand = basename(script) === PACKAGE && PATH.split(delimiter).includes(dirname(script));
+  return isCommand ? PACKAGE : `node ${shellWord(script)}`;
+}

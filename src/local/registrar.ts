@@ -1,0 +1,77 @@
+/**
+ * A registrar of the local mesh with a grant signed by the swarm. All operators are the same person, who approves it
+ * for each.
+ */
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+
+import { getAddress, hexlify } from "ethers";
+
+import { fundFromNode } from "../committee/client/dev-account.js";
+import {
+  type RegistrarFolder,
+  createRegistrarFolder,
+  openRegistrarFolder,
+} from "../ca/client/registrar/registrar-folder.js";
+import { overPlaces, withSender } from "../committee/client/ledger.js";
+import { GRANT, type GrantProposal } from "../committee/client/proposals/kinds/grant.js";
+import { createMaster } from "../shards/client/registrar/shard-master.js";
+import { makeFolder } from "../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
+import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { approve } from "../committee/node/signing/approvals.js";
+import type { Progress } from "../cli/shared/progress.js";
+import { type LocalMesh, patiently, validatorFolder } from "./local-mesh.js";
+
+const ETHER = 10n ** 18n;
+const YEAR = 365 * 86_400;
+
+/** Returns the registrar's data folder, which the session closes. */
+export async function grantRegistrar(
+  local: LocalMesh,
+  scopes: readonly string[],
+  progress: Progress,
+): Promise<RegistrarFolder> {
+  const { workspace, operator, ledger, mesh, running } = local;
+  const { addresses, endpoint } = ledger;
+  return progress.step("grant", async () => {
+    const path = workspace.folder.file("registrar");
+    const exists = await hasDataFolder(path);
+    const registrar = exists
+      ? await openRegistrarFolder(path, workspace.passphrase)
+      : await createRegistrarFolder(path, workspace.passphrase, mesh, LIGHT_KDF);
+    running.closers.push(() => registrar.close());
+    if (!exists) await createMaster(registrar);
+    const given = await overPlaces(ledger, ({ fleets }) =>
+      fleets.queryFilter(fleets.filters.GrantGiven(undefined, registrar.address), mesh.deployedBlock),
+    );
+    if (given.length > 0) return { detail: "as before", value: registrar };
+
+    await fundFromNode(endpoint, [registrar.address], ETHER);
+    const grant: GrantProposal = {
+      meshId: hexlify(mesh.meshId),
+      chainId: mesh.chainId,
+      fleets: getAddress(addresses.fleets),
+      registrar: registrar.address,
+      scopes,
+      indexes: 1_000_000n,
+      candidates: 2n,
+      expiry: BigInt(Math.floor(Date.now() / 1000) + YEAR),
+      salt: hexlify(randomBytes(32)),
+    };
+    for (const [i] of running.validators.entries()) {
+      const approvals = join(validatorFolder(workspace, i + 1), "approvals");
+      await makeFolder(approvals);
+      await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);
+    }
+    // The committee may change during the request.
+    await patiently(async () => {
+      const validators = await local.validators();
+      return withSender(endpoint, operator.privateKey, (sender) => GRANT.submit(ledger, validators, sender, grant));
+    });
+    return {
+      detail: `the swarm permits a tenant to register a million devices within ${scopes.join(", ")}`,
+      value: registrar,
+    };
+  });
+}

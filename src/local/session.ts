@@ -1,0 +1,147 @@
+/**
+ * Runs a mesh on this machine for the duration of a command: stops it in order after ^C, or when a required part exits.
+ */
+import { connect } from "node:net";
+
+import { parseEndpoint } from "../base/net/endpoint.js";
+import type { MeshFile } from "../base/runtime/mesh-file.js";
+import { quorumOf } from "../base/statements/quorum.js";
+import { shellWord } from "../base/statements/shell.js";
+import { withLedger } from "../committee/client/ledger.js";
+import type { Progress } from "../cli/shared/progress.js";
+import type { LocalMesh, Running } from "./local-mesh.js";
+import { programWords } from "./program-words.js";
+import type { Workspace } from "./workspace.js";
+
+/** The last signal is sent when the terminal is closed: processes in separate groups would otherwise keep running. */
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const ECHO_MILLISECONDS = 500;
+
+export interface Session {
+  readonly workspace: Workspace;
+  readonly progress: Progress;
+  /** Ends the session when everything is running, instead of waiting for an interruption. */
+  readonly once?: boolean;
+  /** Starts the mesh, and registers in `running` what has to be stopped. */
+  begin(running: Running): Promise<LocalMesh>;
+  /** Called when everything is running. */
+  begun(local: LocalMesh): void;
+}
+
+/**
+ * Runs the session to its end, and closes the workspace. Resolves with false if it was stopped before everything was
+ * running.
+ */
+export async function runSession({ workspace, progress, once = false, begin, begun }: Session): Promise<boolean> {
+  const running: Running = { node: undefined, validators: [], closers: [], stop: new AbortController() };
+  const interrupted = interruption();
+  const beginning = begin(running);
+  try {
+    const local = await Promise.race([beginning, interrupted.happened]);
+    if (local === undefined) {
+      progress.giveUp();
+      return false;
+    }
+    begun(local);
+    if (once) return true;
+    reportEndedValidators(local, progress);
+    const failure = await Promise.race([interrupted.happened, running.node?.ended]);
+    if (failure !== undefined) throw failure;
+    return true;
+  } finally {
+    if (!once) progress.say("\nStopping ...");
+    await stopAll(running);
+    // By now, processes that were starting at the interruption are registered.
+    await beginning.catch(() => undefined);
+    await stopAll(running);
+    await workspace.folder.close();
+    // Last, since an unhandled second signal would end this process and leave the others running.
+    interrupted.stop();
+  }
+}
+
+/** Closes folders and connections of the session, so that other commands can use them. */
+export async function closeAll({ closers }: Running): Promise<void> {
+  for (const close of closers.splice(0).reverse()) await Promise.resolve(close()).catch(() => undefined);
+}
+
+/** Stops validators and explorer before the chain that they follow, and continues after errors. */
+export async function stopAll(running: Running): Promise<void> {
+  running.stop.abort();
+  await closeAll(running);
+  const { node, explorer, gateway, custodian } = running;
+  await Promise.all([...running.validators.splice(0), gateway, custodian].map((daemon) => daemon?.stop()));
+  running.node = undefined;
+  running.explorer = undefined;
+  running.gateway = undefined;
+  running.custodian = undefined;
+  await explorer?.stop();
+  await node?.stop();
+}
+
+/** Reports the exit of a validator. The session continues, since the user may have killed it for a test. */
+function reportEndedValidators({ running, mesh }: LocalMesh, progress: Progress): void {
+  const { validators, gateway } = running;
+  for (const { ended, words, ready } of gateway === undefined ? validators : [...validators, gateway]) {
+    void ended.then(async (failure) => {
+      if (failure === undefined) return;
+      const unknown = "the effect on the committee is unknown";
+      const consequence = await consequenceOf(String(ready["account"]), mesh).catch(() => unknown);
+      if (running.stop.signal.aborted) return;
+      const again = `Start it again with:\n\n  ${programWords()} ${words.map(shellWord).join(" ")}`;
+      progress.say(`\n${failure.message}; ${consequence}. ${again}`);
+    });
+  }
+}
+
+/**
+ * Describes the effect of a validator's exit on the committee in office, from the members that still listen, also if
+ * started manually.
+ */
+async function consequenceOf(account: string, mesh: MeshFile): Promise<string> {
+  const { members, endpoints } = await withLedger(mesh, async ({ contracts }) => {
+    const committee = [...(await contracts.groupKeys.committee())];
+    const entries = await Promise.all(committee.map((member) => contracts.registry.validator(member)));
+    return { members: committee.map((one) => one.toLowerCase()), endpoints: entries.map(({ endpoint }) => endpoint) };
+  });
+  const { n, t } = quorumOf(members.length);
+  if (!members.includes(account.toLowerCase())) return `it is not one of the ${n} in office, which continue`;
+  const left = (await Promise.all(endpoints.map(isListening))).filter((isUp) => isUp).length;
+  return left < t
+    ? `only ${left} of the ${n} in office are left, but a signature needs ${t}`
+    : `the other ${left} of the ${n} in office continue`;
+}
+
+/** Returns whether the endpoint accepts connections. */
+function isListening(endpoint: string): Promise<boolean> {
+  const { host, port } = parseEndpoint(endpoint);
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: 1_000 });
+    const done = (isUp: boolean) => (): void => {
+      socket.destroy();
+      resolve(isUp);
+    };
+    socket.once("connect", done(true)).once("error", done(false)).once("timeout", done(false));
+  });
+}
+
+/**
+ * Handles signals: the first ^C or SIGTERM stops in order; a second one immediately, and remaining processes are killed
+ * on exit. A signal within ECHO_MILLISECONDS is a copy of the first: npm forwards signals that the terminal has already
+ * sent to this process.
+ */
+function interruption(): { readonly happened: Promise<undefined>; stop(): void } {
+  let resolve: (value: undefined) => void = () => undefined;
+  const happened = new Promise<undefined>((done) => (resolve = done));
+  let first: number | undefined;
+  const onSignal = (): void => {
+    first ??= performance.now();
+    if (performance.now() - first > ECHO_MILLISECONDS) process.exit(130);
+    resolve(undefined);
+  };
+  for (const signal of SIGNALS) process.on(signal, onSignal);
+  return {
+    happened,
+    stop: () => SIGNALS.forEach((signal) => process.off(signal, onSignal)),
+  };
+}

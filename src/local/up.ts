@@ -1,0 +1,174 @@
+/** `swarmkeep up`: runs your own mesh on this machine with one command, and continues it at the next start. */
+import type { Command } from "commander";
+
+import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
+import { parseCount, checkedScope } from "../base/runtime/option-values.js";
+import { type CommandContext, action } from "../cli/shared/command.js";
+import { progressOf } from "../cli/shared/progress.js";
+import { startExplorerProcess } from "./explorer-process.js";
+import { firstDeviceSteps } from "./first-device.js";
+import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
+import { type LocalMesh, bringUp, together } from "./local-mesh.js";
+import { grantRegistrar } from "./registrar.js";
+import { closeAll, runSession } from "./session.js";
+import { type Workspace, openWorkspace } from "./workspace.js";
+
+const ROLE = "own-mesh";
+const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
+/** Limit of a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
+const MAXIMUM_SCOPES = 8;
+/** Lower ports are reserved for system services. */
+const LOWEST_PORT = 1_024;
+const HIGHEST_PORT = 65_000;
+
+interface UpOptions {
+  readonly validators?: string;
+  readonly port?: string;
+  readonly scope?: readonly string[];
+  readonly fresh?: boolean;
+}
+
+/** Settings of the first start, which the mesh keeps; undefined if not given. */
+interface GivenSettings {
+  readonly validators: number | undefined;
+  readonly port: number | undefined;
+  readonly scopes: readonly string[] | undefined;
+}
+
+export function register(group: Command): void {
+  group
+    .description(
+      "run your own mesh on this machine until Ctrl-C: a chain, a root CA, validators, a registrar and the explorer; the next start continues it",
+    )
+    .option("--validators <number>", `members of the committee (default: ${DEFAULTS.validators})`)
+    .option("--port <number>", "port of the chain on 127.0.0.1; validators use the following ones (default: free ones)")
+    .option(
+      "--scope <scope...>",
+      `scopes for which devices can get certificates (default: ${DEFAULTS.scopes.join(", ")})`,
+    )
+    .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
+    .action(action(up));
+}
+
+async function up(context: CommandContext, options: UpOptions): Promise<void> {
+  const given = givenSettings(options);
+  const progress = progressOf(context.globals);
+  const workspace = await openWorkspace(context.dataFolder(ROLE), {
+    role: ROLE,
+    persist: true,
+    fresh: options.fresh === true,
+    validators: given.validators ?? DEFAULTS.validators,
+    port: given.port,
+    scopes: given.scopes ?? DEFAULTS.scopes,
+  });
+  await expectAsKept(workspace, given);
+  const { folder, validatorPorts, continues, setAside, scopes = DEFAULTS.scopes } = workspace;
+  progress.say(`Swarmkeep: a mesh of ${validatorPorts.length} validators on this machine, in ${folder.path}`);
+  if (continues) progress.say("Continuing the mesh of the last start.");
+  if (setAside !== undefined) progress.say(`The earlier data is in ${setAside}.`);
+  progress.say("");
+  let next: readonly string[] = [];
+  let custody: FirstKey;
+  await runSession({
+    workspace,
+    progress,
+    async begin(running) {
+      const customer = await localCustomer(workspace);
+      const local = await bringUp(workspace, running, progress, {
+        customers: [customer.pin],
+        afterStart: () =>
+          together(
+            startExplorerProcess(workspace, running, progress),
+            startCustodian(workspace, running, customer, progress),
+          ),
+      });
+      const registrar = await grantRegistrar(local, scopes, progress);
+      next = await firstDeviceSteps(local, registrar, scopes);
+      custody = await firstKeySteps(local, customer);
+      // The printed commands open the same folders.
+      await closeAll(running);
+      return local;
+    },
+    begun: (local) => reportReady(context, local, next, custody),
+  });
+}
+
+function reportReady(
+  context: CommandContext,
+  { workspace, mesh, running }: LocalMesh,
+  next: readonly string[],
+  custody: FirstKey,
+): void {
+  const rpc = mesh.rpc[0];
+  const meshFile = workspace.folder.file("operator", "mesh.json");
+  const explorer = running.explorer?.url;
+  const validators = running.validators.map(({ ready }) => String(ready["listening"]));
+  const est = running.validators.map(({ ready }) => String(ready["est"]));
+  context.print(
+    {
+      ready: true,
+      rpc,
+      chainId: LOCAL_CHAIN_ID,
+      explorer,
+      meshFile,
+      passphraseFile: workspace.passphraseFile,
+      validators,
+      est,
+      next,
+      custody: { ...custody },
+    },
+    [
+      "",
+      `explorer     ${explorer}`,
+      `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
+      `mesh file    ${meshFile}`,
+      `validators   ${validators.join(", ")}`,
+      `EST          ${est.join(", ")}`,
+      "",
+      "A first key in custody, in another terminal:",
+      "",
+      `  ${custody.next.join(" &&\n    ")}`,
+      "",
+      "The mesh runs until Ctrl-C. A first device, in another terminal:",
+      "",
+      ...next.map((line) => `  ${line}`),
+    ].join("\n"),
+  );
+}
+
+function givenSettings({ validators, port, scope }: UpOptions): GivenSettings {
+  const count = validators && parseCount(validators, "--validators", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
+  if (scope !== undefined && scope.length > MAXIMUM_SCOPES) {
+    throw new SwarmkeepError(`--scope accepts up to ${MAXIMUM_SCOPES} scopes, not ${scope.length}`, {
+      kind: "usage",
+      code: "bad-scope",
+      advice: "Use a scope that covers several of them, such as grp:plant for grp:plant/line-2.",
+    });
+  }
+  return {
+    validators: count || undefined,
+    port: port === undefined ? undefined : parseCount(port, "--port", HIGHEST_PORT, LOWEST_PORT),
+    scopes: scope?.map(checkedScope),
+  };
+}
+
+/** @throws SwarmkeepError `mesh-differs` if the settings differ from those of the existing mesh */
+async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: GivenSettings): Promise<void> {
+  const settings = [
+    ["--validators", kept.validatorPorts.length, given.validators],
+    ["--port", chainPort, given.port],
+    ["--scope", kept.scopes?.join(" "), given.scopes?.join(" ")],
+  ] as const;
+  const differing = settings.find(([, found, wanted]) => wanted !== undefined && wanted !== found);
+  if (differing === undefined) return;
+  await folder.close();
+  const [option, found, wanted] = differing;
+  throw new SwarmkeepError(`the mesh in ${folder.path} was created with ${option} ${found}, not ${wanted}`, {
+    kind: "usage",
+    code: "mesh-differs",
+    advice: `Omit ${option} to continue it; --fresh creates a new mesh, as does another folder with --data.`,
+    details: { option, found, wanted },
+  });
+}

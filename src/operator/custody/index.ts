@@ -1,8 +1,0 @@
-/**
- * Keys in custody for programs: the package export `swarmkeep/keys`.
- *
- * In the examples, `client` is the folder of a client with its `passphrase`, `custodians` has three custodians as `pin@host:port`, `keys` is
- * a result of `openCustodyKeys`, `payer` is a signer of ethers with funds, and `message` has bytes.
- */
-export * from "./library.js";
-export * from "./account-signer.js";

@@ -1,0 +1,154 @@
+/** `shards` commands with which a fleet's owner opens the sealed data of its devices. */
+import type { Command } from "commander";
+
+import { type Delegation, type SealingMaster, openSealingMaster } from "../client/shard-opening.js";
+import type { RetentionEnding } from "../client/shard-retention.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { wipe } from "../../shards/keys/bytes.js";
+import { type FleetKey, MAXIMUM_KEY_BYTES, decodeFleetKey, openWithFleetKey, wipeFleetKey } from "../keys/fleet-key.js";
+import { MAXIMUM_RETAIN_SECONDS, WHILE_IN_FORCE } from "../../shards/keys/retention.js";
+import type { Origin } from "../keys/sealed-data.js";
+import { when } from "../../base/statements/time.js";
+import { type CommandContext, action, readInput } from "../../cli/shared/command.js";
+import { type ContextOptions, contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
+
+interface OpenOptions extends ContextOptions {
+  readonly out: string;
+  readonly key?: string;
+  readonly device?: string;
+}
+
+interface DelegateOptions {
+  readonly fleet: string;
+  readonly out: string;
+  readonly device?: string;
+  readonly replace?: boolean;
+}
+
+export function registerOpeningCommands(group: Command): void {
+  contextOptions(
+    group
+      .command("open")
+      .description("decrypt a file that a device sealed, with the registrar's master or a delegated key, offline")
+      .argument("<file>", "file to decrypt")
+      .requiredOption("--out <file>", "file for the content; written only if all of it is authentic")
+      .option("--key <file>", "key from `shards delegate`, in place of the registrar's folder")
+      .option("--device <index>", "accept only data of this device"),
+  ).action(action(open));
+  group
+    .command("delegate")
+    .description("write a key that opens the sealed data of one fleet, and can neither sign nor derive shards")
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--out <file>", "file for the key, which is secret")
+    .option("--replace", "keys that were delegated before do not open versions generated from now on")
+    .option("--device <index>", "write only this device's retained keys, encrypted for its `device restore-keys`")
+    .action(action(delegate));
+}
+
+/** Parses `--retain`, which unlike other durations may be zero. */
+export function parseRetention(text: string): number {
+  if (/^0+[smhd]?$/.test(text)) return 0;
+  return parseDuration(text, "--retain", { minimum: 0, maximum: MAXIMUM_RETAIN_SECONDS });
+}
+
+/** Writes to the standard error, as one line of JSON with `--json`. */
+export function warnOfEnding({ globals }: CommandContext, ending: RetentionEnding): void {
+  const { fleetId, erasedNow, erasedNext } = ending;
+  const named = (versions: readonly number[]): string =>
+    `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of fleet ${fleetId}`;
+  const lines = [
+    ...(erasedNow.length === 0
+      ? []
+      : [`this rotation destroys the last way to open data sealed under ${named(erasedNow)}`]),
+    ...(erasedNext.length === 0
+      ? []
+      : [`the next rotation may destroy the last way to open data sealed under ${named(erasedNext)}`]),
+  ];
+  const advice = `To keep it, run \`swarmkeep shards delegate --fleet ${fleetId}\` before, or \`device reseal\` on the devices.`;
+  process.stderr.write(
+    globals.json === true
+      ? `${JSON.stringify({ warning: { code: "retention-ending", ...ending } })}\n`
+      : `${lines.map((line) => `warning: ${line}\n`).join("")}  ${advice}\n`,
+  );
+}
+
+async function withMaster<T>(context: CommandContext, work: (master: SealingMaster) => Promise<T>): Promise<T> {
+  const folder = context.dataFolder("registrar");
+  const master = await openSealingMaster(folder, await context.passphrase(folder));
+  try {
+    return await work(master);
+  } finally {
+    await master.close();
+  }
+}
+
+async function open(context: CommandContext, options: OpenOptions, file = ""): Promise<void> {
+  const { out } = options;
+  const device = options.device === undefined ? undefined : parseCount(options.device, "--device");
+  const given = { ...dataContextOf(options), device };
+  let origin: Origin;
+  if (options.key === undefined) {
+    origin = await withMaster(context, (master) => writeOpened(file, out, (sealed) => master.open(sealed, given)));
+  } else {
+    const key = await readFleetKey(options.key);
+    origin = await writeOpened(file, out, (sealed) => openWithFleetKey(key, sealed, given)).finally(() =>
+      wipeFleetKey(key),
+    );
+  }
+  context.print(
+    { file: out, ...origin },
+    `opened in ${out}: sealed by device ${origin.device} of fleet ${origin.fleetId} under version ${origin.version}`,
+  );
+}
+
+async function readFleetKey(path: string): Promise<FleetKey> {
+  const content = await readInput(path, MAXIMUM_KEY_BYTES);
+  try {
+    return decodeFleetKey(content);
+  } catch (cause) {
+    throw new SwarmkeepError(`${path} is not a key delegated for a fleet`, {
+      kind: "usage",
+      code: "bad-fleet-key",
+      advice: "Give the file that `swarmkeep shards delegate` wrote without --device.",
+      details: { path },
+      cause,
+    });
+  } finally {
+    wipe(content);
+  }
+}
+
+async function delegate(context: CommandContext, options: DelegateOptions): Promise<void> {
+  const { out, replace = false } = options;
+  const fleetId = parseCount(options.fleet, "--fleet");
+  const device = options.device === undefined ? undefined : parseCount(options.device, "--device");
+  if (replace && device !== undefined) {
+    throw new SwarmkeepError("--replace applies to the key of a fleet, not to --device", {
+      kind: "usage",
+      code: "option-conflict",
+      advice: "Give one of them.",
+    });
+  }
+  const { content, versions } = await withMaster(context, (master) =>
+    device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device),
+  );
+  await writeOutput(out, content).finally(() => wipe(content));
+  const use =
+    device === undefined
+      ? `${out} opens these and all later versions of fleet ${fleetId}, also after their retention: keep it secret`
+      : `${out} has these versions for \`swarmkeep device restore-keys\` on device ${device}`;
+  context.print(
+    { file: out, fleetId, device, versions: versions.map(describeVersion) },
+    [...versions.map(describeVersion).map(lineOf), use].join("\n"),
+  );
+}
+
+function describeVersion({ version, until }: Delegation["versions"][number]) {
+  return { version, retainedUntil: until === WHILE_IN_FORCE ? null : when(until) };
+}
+
+function lineOf({ version, retainedUntil }: ReturnType<typeof describeVersion>): string {
+  return `version ${version}  retained until ${retainedUntil ?? "the next version"}`;
+}

@@ -1,0 +1,67 @@
+/** Shared parts of the commands that open sealed data, on a device and on a backend. */
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+
+import type { Command } from "commander";
+
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { writeCheckedOutput } from "../../base/runtime/output.js";
+import { DEFAULT_DOMAIN, type DataContext, type OpenedData, type Origin } from "../keys/sealed-data.js";
+import { parseHex } from "../../cli/shared/command.js";
+
+export interface ContextOptions {
+  readonly domain: string;
+  readonly associatedData?: string;
+}
+
+export function contextOptions(command: Command): Command {
+  return command
+    .option("--domain <text>", "domain separation for the application", DEFAULT_DOMAIN)
+    .option("--associated-data <hex>", "data to authenticate that is not part of the output");
+}
+
+export function dataContextOf({ domain, associatedData = "" }: ContextOptions): DataContext {
+  return { domain, associatedData: parseHex(associatedData, "--associated-data") };
+}
+
+/** Reads a file of any size. @throws SwarmkeepError those of files */
+export async function* readPieces(path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* createReadStream(path, { highWaterMark: 1 << 20 }) as AsyncIterable<Uint8Array>;
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}
+
+/**
+ * Writes the content of a sealed file to `out` if all of it is authentic.
+ * @param open called twice if `out` is not a file
+ * @throws SwarmkeepError `not-a-file` if `file` then cannot be read again; those of files and of `open`
+ */
+export async function writeOpened(
+  file: string,
+  out: string,
+  open: (sealed: AsyncIterable<Uint8Array>) => Promise<OpenedData>,
+): Promise<Origin> {
+  let unread: OpenedData | undefined = await open(readPieces(file));
+  const { fleetId, device, version } = unread;
+  await writeCheckedOutput(out, async function* () {
+    if (unread === undefined) await expectRereadable(file);
+    const { pieces } = unread ?? (await open(readPieces(file)));
+    unread = undefined;
+    yield* pieces;
+  });
+  return { fleetId, device, version };
+}
+
+/** Opening a pipe again would wait for another writer, or find no data. */
+async function expectRereadable(path: string): Promise<void> {
+  const found = await stat(path).catch((error: unknown) => Promise.reject(fileError(path, error)));
+  if (found.isFile() || found.isBlockDevice()) return;
+  throw new SwarmkeepError(`${path} can be read only once, but has to be verified before a stream gets any of it`, {
+    kind: "usage",
+    code: "not-a-file",
+    advice: "Store the sealed data in a file first, or give a file as --out.",
+    details: { path },
+  });
+}

@@ -1,0 +1,69 @@
+/**
+ * The keys with which a device opens data that it sealed under earlier versions (docs/protocol.md, section 20.10). The
+ * file has no seed and no shard, so the one-time keys of those versions cannot be rebuilt from it.
+ */
+import { readIfPresent, replaceErasing } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type VersionKeys, openDeviceKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
+import { ShardError } from "../../shards/core/errors.js";
+import { MAXIMUM_KEY_BYTES } from "../keys/fleet-key.js";
+
+export const RETAINED_FILE = "retained-keys.sealed";
+
+type Versions = readonly VersionKeys[];
+
+export interface RetainedKeys {
+  /** The caller erases the result. @throws SwarmkeepError `retained-keys-damaged` */
+  read(root: Uint8Array): Promise<Versions>;
+  /**
+   * Stores the result of `change` unless it is its argument. Changes run one after another.
+   * @param options `repair`: replaces a damaged file
+   */
+  change(
+    root: Uint8Array,
+    change: (versions: Versions) => Promise<Versions> | Versions,
+    options?: { readonly repair?: boolean },
+  ): Promise<void>;
+}
+
+export function isDamage(error: unknown): boolean {
+  return error instanceof SwarmkeepError && error.code === "retained-keys-damaged";
+}
+
+export function retainedKeys(path: string): RetainedKeys {
+  let turn: Promise<unknown> = Promise.resolve();
+  const read = async (root: Uint8Array): Promise<Versions> => {
+    const content = await readIfPresent(path, MAXIMUM_KEY_BYTES);
+    if (content === undefined) return [];
+    return openDeviceKeys(root, content).catch((cause: unknown) => {
+      if (!(cause instanceof ShardError)) throw cause;
+      throw new SwarmkeepError(`${path} is damaged, or belongs to another device`, {
+        kind: "environment",
+        code: "retained-keys-damaged",
+        advice:
+          "Get the keys from the registrar (`swarmkeep shards delegate --device`), and run `device restore-keys`.",
+        details: { path },
+        cause,
+      });
+    });
+  };
+  return {
+    read,
+    change(root, change, { repair = false } = {}) {
+      const changed = turn.then(async () => {
+        const before = await read(root).catch((error: unknown) => {
+          if (repair && isDamage(error)) return [];
+          throw error;
+        });
+        try {
+          const after = await change(before);
+          if (after !== before) await replaceErasing(path, await sealDeviceKeys(root, after));
+        } finally {
+          wipeDeviceKeys(before);
+        }
+      });
+      turn = changed.catch(() => undefined);
+      return changed;
+    },
+  };
+}

@@ -1,0 +1,331 @@
+/** Seals data on a device, and opens it for as long as its version is retained (docs/sealing.md). */
+import type { ShardMapTerms } from "../../shards/core/shard-map.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { GatherError } from "../../committee/core/gather.js";
+import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { wipe } from "../../shards/keys/bytes.js";
+import { type ShardContext, deviceShardKeys, shardId } from "../../shards/keys/derivation.js";
+import { type MessageBudget, type Source, messageKeys } from "../keys/deterministic-aead.js";
+import { type VersionKeys, isSameVersion, openDeviceKeys, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";
+import type { ShardEntry } from "../../shards/keys/entry.js";
+import { ShardError } from "../../shards/core/errors.js";
+import { firstGood } from "../../shards/keys/first-good.js";
+import type { Pieces } from "../keys/pieces.js";
+import { holdersOf } from "../../shards/keys/placement.js";
+import { type FetchShard, type FetchedShards, withSeed } from "../../shards/keys/reconstruct.js";
+import { OPENING_INDEX, WHILE_IN_FORCE, retainedUntil, retentionOf } from "../../shards/keys/retention.js";
+import {
+  type Candidate,
+  type DataContext,
+  type Label,
+  type OpenedData,
+  type SealedData,
+  joinKeys,
+  notRetained,
+  openSealed,
+  openWith,
+  otherOrigin,
+  sealLabelled,
+  splitKeys,
+  unwrapKeys,
+  wrapKeys,
+} from "../keys/sealed-data.js";
+import { openShard } from "../../shards/keys/shard.js";
+import { when } from "../../base/statements/time.js";
+import { type RetainedKeys, isDamage } from "./retained-keys.js";
+
+export interface UseOptions {
+  /** Uses only stored data, without a connection. */
+  readonly offline?: boolean;
+  readonly signal?: AbortSignal;
+}
+
+export type SealOptions = UseOptions & DataContext;
+
+export interface SealedVersion {
+  readonly version: number;
+  /** Seconds since 1970 until which the data opens. */
+  readonly retainedUntil: number;
+  /** Whether the next version ends that time at once: the registrar has set a retention of zero. */
+  readonly endsWithVersion: boolean;
+}
+
+/** Receives sealed data; the keys are erased when it returns. */
+export type WriteSealed = (pieces: AsyncIterable<Uint8Array>) => Promise<void>;
+
+export interface DeviceSealing {
+  /** Seals data under the version in force. @throws ShardError `budget-spent`, and the errors of `withSeed` */
+  seal(source: Source, write: WriteSealed, options?: SealOptions): Promise<SealedVersion>;
+  /**
+   * Opens data of any retained version, also the output of `seal` in `swarmkeep/shards`. Needs no valid map.
+   * @throws ShardError `not-sealed`, `not-retained`, `other-origin`; SwarmkeepError `revoked`, `on-hold`, `map-limited`
+   */
+  open(sealed: Pieces, options?: SealOptions): Promise<OpenedData>;
+  /**
+   * Seals data again under the version in force, without storing its content.
+   * @param sealed is read three times
+   * @returns also the previous version, as `from`
+   */
+  reseal(sealed: () => Pieces, write: WriteSealed, options?: SealOptions): Promise<SealedVersion & { from: number }>;
+  /**
+   * Adds the keys that the registrar wrote for this device, and returns their versions.
+   * @throws SwarmkeepError `not-own-keys`
+   */
+  restoreKeys(content: Uint8Array, options?: UseOptions): Promise<readonly number[]>;
+}
+
+/** The version in force, while its seed is rebuilt. */
+export interface InForce {
+  readonly root: Uint8Array;
+  readonly seed: Uint8Array;
+  readonly terms: ShardMapTerms;
+  readonly entry: ShardEntry;
+  /** Prepares requests to holders; missing offline. */
+  readonly connect: (() => Promise<FetchShard>) | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface SealingOptions {
+  readonly own: Omit<ShardContext, "version"> & { readonly fleetId: number };
+  readonly clock: Clock;
+  readonly retained: RetainedKeys;
+  readonly budget: MessageBudget;
+  /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
+  root(): Promise<Uint8Array>;
+  /** Rebuilds the seed, and calls `retain` before `use`. */
+  rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: UseOptions): Promise<T>;
+  /** Returns the stored shards of any version, unverified. */
+  storedShards(): Promise<Pick<FetchedShards, "entry" | "sealed"> | undefined>;
+  /** @throws SwarmkeepError while members exclude the device */
+  expectGood(): Promise<void>;
+}
+
+/** Steps of every use of shards. A damaged file of retained keys does not fail them: signing does not depend on it. */
+export interface Retaining {
+  /** Retains the keys of the version in force, and erases those whose time is over. */
+  retain(inForce: InForce): Promise<void>;
+  /**
+   * Retains the keys of the stored shards before these are replaced: earlier releases kept nothing else. The caller has
+   * checked the clock against a map.
+   */
+  retainStored(root: Uint8Array): Promise<void>;
+}
+
+export function createSealing(options: SealingOptions): DeviceSealing & Retaining {
+  const { own, clock, retained, budget } = options;
+  const { meshId, device, fleetId } = own;
+
+  /** Adds the keys of the stored shards, if they are missing. */
+  const withStored = async (root: Uint8Array, versions: readonly VersionKeys[]): Promise<readonly VersionKeys[]> => {
+    const stored = await options.storedShards();
+    if (stored === undefined) return versions;
+    const { version, salt } = stored.entry;
+    if (versions.some((one) => one.version === version && one.message !== null)) return versions;
+    const message = await withSeed(root, { meshId, device, version }, stored, keysOfSeed).catch(ifShardError);
+    const until = retainedUntil(seconds(clock), retentionOf(salt));
+    return message === undefined ? versions : withVersion(versions, { version, until, message, opening: null });
+  };
+
+  const retain = async (inForce: InForce): Promise<void> => {
+    const { root, terms } = inForce;
+    const current = versionKeysOf(inForce);
+    let opening: Uint8Array | null = null;
+    try {
+      await retained.change(root, async (before) => {
+        const hasOpening = before.some((one) => isSameVersion(one, current) && one.opening !== null);
+        if (!hasOpening) opening = await fetchOpeningKey({ meshId, device, version: terms.version }, inForce);
+        const versions = withVersion(before, { ...current, opening });
+        // The swarm has signed this time: a wrong clock erases nothing.
+        const kept = versions.filter((one) => isSameVersion(one, current) || one.until > terms.validFrom);
+        return kept.length === versions.length ? versions : kept;
+      });
+    } finally {
+      wipeDeviceKeys([{ ...current, opening }]);
+    }
+  };
+
+  const seal: DeviceSealing["seal"] = (source, write, given = {}) =>
+    options.rebuild(async (inForce) => {
+      const { root, seed, terms, entry } = inForce;
+      const { version } = terms;
+      const versions = await retained.read(root);
+      const keys = messageKeys(seed);
+      const both = joinKeys(keys);
+      try {
+        const stored = versions.find(({ message }) => message !== null && equalBytes(message, both));
+        if (stored === undefined || (stored.opening === null && retentionOf(entry.salt) !== undefined)) {
+          throw noOpeningKey(version);
+        }
+        const hasEnvelope = stored.opening !== null && retentionOf(entry.salt) !== undefined;
+        const envelope = hasEnvelope ? wrapKeys(stored.opening, keys) : undefined;
+        await write(sealLabelled(keys, { fleetId, device, version, envelope }, given, source, budget));
+        const endsWithVersion = stored.until === WHILE_IN_FORCE;
+        return { version, retainedUntil: endsWithVersion ? endOf(terms) : stored.until, endsWithVersion };
+      } finally {
+        keys.wipe();
+        wipe(both);
+        wipeDeviceKeys(versions);
+      }
+    }, given);
+
+  /** Returns the version in force if it can be rebuilt. The attempt also learns of a revocation. */
+  const refresh = async (given: UseOptions): Promise<number | undefined> => {
+    try {
+      return await options.rebuild(({ terms }) => terms.version, given);
+    } catch (error) {
+      given.signal?.throwIfAborted();
+      if (!(error instanceof SwarmkeepError) || EXCLUDED.has(error.code)) throw error;
+      await options.expectGood();
+      return undefined;
+    }
+  };
+
+  const open: DeviceSealing["open"] = (sealed, given = {}) => openSealed(sealed, (data) => openData(data, given));
+
+  const openData = async (data: SealedData, given: SealOptions): Promise<OpenedData> => {
+    const inForce = await refresh(given);
+    const root = await options.root();
+    let versions: readonly VersionKeys[] = [];
+    try {
+      versions = await retained.read(root);
+      // Not stored: no map has confirmed the clock, and a date from a wrong one would have the keys erased.
+      if (inForce === undefined) versions = await withStored(root, versions);
+      const { label } = data;
+      const usable = versions.filter(({ version, until }) => version === inForce || seconds(clock) < until);
+      if (label !== undefined) expectRetained(label, versions, usable);
+      return openWith(data, given, candidates(usable, label));
+    } finally {
+      wipe(root);
+      wipeDeviceKeys(versions);
+    }
+  };
+
+  function expectRetained(label: Label, versions: readonly VersionKeys[], usable: readonly VersionKeys[]): void {
+    if (label.fleetId !== fleetId || label.device !== device) {
+      throw otherOrigin(label, `device ${device} of fleet ${fleetId}`);
+    }
+    const isNamed = ({ version }: VersionKeys): boolean => version === label.version;
+    if (usable.some(isNamed)) return;
+    const until = versions.find(isNamed)?.until;
+    if (until === undefined) throw notRetained(label, "is not retained on this device");
+    const time = until === WHILE_IN_FORCE ? "only while in force" : `until ${when(until)}`;
+    throw notRetained(label, `was retained ${time}`);
+  }
+
+  function* candidates(versions: readonly VersionKeys[], label: Label | undefined): Generator<Candidate> {
+    for (const { version, message, opening } of versions) {
+      if (version !== (label?.version ?? version)) continue;
+      // With the opening key a modified envelope is detected here, and not first by the owner.
+      const keys = label?.envelope && opening ? unwrapKeys(opening, label.envelope) : message && splitKeys(message);
+      if (keys) yield { fleetId, device, version, keys };
+    }
+  }
+
+  return {
+    retain: (inForce) => retain(inForce).catch(unlessDamage),
+    retainStored: (root) => retained.change(root, (versions) => withStored(root, versions)).catch(unlessDamage),
+    seal,
+    open,
+    async reseal(sealed, write, given = {}) {
+      const { version: from, pieces } = await open(sealed(), given);
+      let length = 0;
+      for await (const piece of pieces) length += piece.length;
+      const offline = { ...given, offline: true };
+      async function* chunks(): AsyncGenerator<Uint8Array> {
+        yield* (await open(sealed(), offline)).pieces;
+      }
+      return { ...(await seal({ length, chunks }, write, given)), from };
+    },
+    async restoreKeys(content, given = {}) {
+      // A device without a root from the factory gets it with its shards.
+      await refresh(given);
+      const root = await options.root();
+      let added: readonly VersionKeys[] = [];
+      try {
+        added = await openDeviceKeys(root, content).catch((cause: unknown) => {
+          throw cause instanceof ShardError ? notOwnKeys(device, cause) : cause;
+        });
+        await retained.change(root, (versions) => added.reduce(withVersion, versions), { repair: true });
+        return added.map(({ version }) => version);
+      } finally {
+        wipe(root);
+        wipeDeviceKeys(added);
+      }
+    },
+  };
+}
+
+/** Refusals by holders, which members of earlier releases do not give. */
+const EXCLUDED: ReadonlySet<string> = new Set(["revoked", "map-limited"]);
+
+const endOf = ({ validUntil, graceSeconds }: ShardMapTerms): number => validUntil + graceSeconds;
+
+function keysOfSeed(seed: Uint8Array): Uint8Array {
+  const keys = messageKeys(seed);
+  try {
+    return joinKeys(keys);
+  } finally {
+    keys.wipe();
+  }
+}
+
+function versionKeysOf({ seed, terms, entry }: InForce): VersionKeys {
+  const until = retainedUntil(endOf(terms), retentionOf(entry.salt));
+  return { version: terms.version, until, message: keysOfSeed(seed), opening: null };
+}
+
+/** Returns null if the version has none, or no holder has it now: only sealing needs it, and reports that. */
+async function fetchOpeningKey(
+  context: ShardContext,
+  { root, terms, entry, connect, signal }: InForce,
+): Promise<Uint8Array | null> {
+  if (connect === undefined || retentionOf(entry.salt) === undefined) return null;
+  const keys = deviceShardKeys(root);
+  try {
+    const fetch = await connect();
+    const id = shardId(keys.naming, context.version, OPENING_INDEX);
+    const holders = holdersOf(id, terms.holders, terms.replicas);
+    return await firstGood(holders, signal ?? new AbortController().signal, async (holder) => {
+      const sealed = await fetch(holder, id);
+      return sealed && openShard(keys.sealing, context, entry.salt, OPENING_INDEX, sealed);
+    });
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (error instanceof GatherError || error instanceof SwarmkeepError) return null;
+    throw error;
+  } finally {
+    keys.wipe();
+  }
+}
+
+function ifShardError(error: unknown): undefined {
+  if (error instanceof ShardError) return undefined;
+  throw error;
+}
+
+function unlessDamage(error: unknown): void {
+  if (!isDamage(error)) throw error;
+}
+
+function noOpeningKey(version: number): SwarmkeepError {
+  return new SwarmkeepError(
+    `this device has no opening key of version ${version}, so its owner could not open the data`,
+    {
+      kind: "network",
+      code: "no-opening-key",
+      advice: "Run the command while a holder is reachable, or ask the registrar for the next version.",
+      details: { version },
+    },
+  );
+}
+
+function notOwnKeys(device: number, cause: unknown): SwarmkeepError {
+  return new SwarmkeepError(`these keys were not written for device ${device}, or were modified`, {
+    kind: "refused",
+    code: "not-own-keys",
+    advice: `Ask the registrar to run \`swarmkeep shards delegate --device ${device}\`.`,
+    details: { device },
+    cause,
+  });
+}

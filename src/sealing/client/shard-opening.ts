@@ -1,0 +1,197 @@
+/** Opens devices' sealed data with a registrar's master, and delegates that (docs/sealing.md). Needs no connection. */
+import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { wipe } from "../../shards/keys/bytes.js";
+import { deviceRoot } from "../../shards/keys/derivation.js";
+import { type VersionKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
+import {
+  type FleetKey,
+  type OpenOptions,
+  encodeFleetKey,
+  listed,
+  newChain,
+  openWithKeys,
+  openingKey,
+  wipeFleetKey,
+} from "../keys/fleet-key.js";
+import type { Pieces } from "../keys/pieces.js";
+import { type OpenedData, type SealedData, joinKeys, openSealed } from "../keys/sealed-data.js";
+import { openSharedRegistrar } from "../../ca/client/registrar/registrar-folder.js";
+import { withFleetLock } from "../../shards/client/registrar/fleet-lock.js";
+import { openMaster } from "../../shards/client/registrar/shard-master.js";
+import {
+  type Retention,
+  type RetentionAccess,
+  fleetsIn,
+  readRetention,
+  saveRetention,
+  withRows,
+} from "./shard-retention.js";
+
+/** The content of a file with keys, and the versions in it. */
+export interface Delegation {
+  readonly content: Uint8Array;
+  /** `until` is in seconds since 1970, or 0 for a version that is retained only while it is in force. */
+  readonly versions: readonly { readonly version: number; readonly until: number }[];
+}
+
+export interface SealingMaster {
+  /** Opens data of any device of the registrar. @throws ShardError `not-sealed`, `not-retained`, `other-origin` */
+  open(sealed: Pieces, options?: OpenOptions): Promise<OpenedData>;
+  /**
+   * Returns a key for `decodeFleetKey`, which opens the fleet's retained and later versions.
+   * @param options `replace`: keys that were delegated before do not open versions generated from now on
+   * @throws SwarmkeepError `no-shard-version`, `version-unfinished`, `folder-locked`
+   */
+  delegate(fleetId: number, options?: { readonly replace?: boolean }): Promise<Delegation>;
+  /**
+   * Returns the retained keys of one device, encrypted for it, for `DeviceShards.restoreKeys`.
+   * @throws SwarmkeepError `no-shard-version`, `unknown-device`
+   */
+  keysOfDevice(fleetId: number, device: number): Promise<Delegation>;
+  /** Erases the master in memory, or ends the session with its token. */
+  close(): Promise<void>;
+}
+
+export interface SealingMasterOptions {
+  /** Called if the master or the account is in a token; by default the PIN is taken from the environment. */
+  readonly pin?: () => Promise<string>;
+  readonly clock?: Clock;
+}
+
+/**
+ * Opens the master in a registrar's folder, also while `shards serve` runs there.
+ * @throws SwarmkeepError `no-registrar`, `wrong-passphrase`, `no-shard-master`, and those of the token
+ * @example
+ * ```ts
+ * const master = await openSealingMaster(registrar, passphrase);
+ * const { pieces } = await master.open([sealedByDevice]);
+ * Buffer.concat(await Array.fromAsync(pieces)).toString(); // => "23.5 degrees"
+ * await master.close();
+ * ```
+ */
+export async function openSealingMaster(
+  path: string,
+  passphrase: string,
+  { pin, clock = systemClock }: SealingMasterOptions = {},
+): Promise<SealingMaster> {
+  const registrar = await openSharedRegistrar(path, passphrase, pin);
+  const source = await openMaster(registrar, pin).catch(async (error: unknown) => {
+    await registrar.close();
+    throw error;
+  });
+  const folder = registrar.folder.file("shards");
+  const access: RetentionAccess = { sealer: registrar.sealer, folder, source, meshId: registrar.mesh.meshId };
+
+  const withRetention = async <T>(fleetId: number, use: (retention: Retention) => Promise<T>): Promise<T> => {
+    const retention = await readRetention(access, fleetId, seconds(clock));
+    try {
+      if (retention.runs.length === 0) throw noVersion(fleetId);
+      return await use(retention);
+    } finally {
+      wipeFleetKey(retention.key);
+    }
+  };
+
+  const openData = async (data: SealedData, options: OpenOptions): Promise<OpenedData> => {
+    const { label } = data;
+    const fleets = await fleetsIn(folder);
+    const keys: FleetKey[] = [];
+    try {
+      for (const fleetId of fleets.filter((one) => one === (label?.fleetId ?? one))) {
+        const { key, runs } = await readRetention(access, fleetId, seconds(clock));
+        const isNamed = ({ version }: { readonly version: number }): boolean => version === (label?.version ?? version);
+        const named = { ...key, versions: key.versions.filter(isNamed) };
+        const device = label?.device ?? options.device;
+        keys.push(label?.envelope === undefined ? await withRows(access, named, runs, device) : named);
+        for (const { secret } of key.versions.filter((one) => !isNamed(one))) wipe(secret);
+      }
+      return openWithKeys(keys, data, options);
+    } finally {
+      for (const key of keys) wipeFleetKey(key);
+    }
+  };
+
+  return {
+    open: (sealed, options = {}) => openSealed(sealed, (data) => openData(data, options)),
+    delegate: (fleetId, { replace = false } = {}) =>
+      withFleetLock(folder, fleetId, () =>
+        withRetention(fleetId, async (retention) => {
+          if (replace) expectFinished(retention);
+          const key = replace ? { ...retention.key, chain: newChain() } : retention.key;
+          await saveRetention(access, { ...retention, key });
+          return { content: encodeFleetKey(await withRows(access, key, [])), versions: datesOf(key.versions) };
+        }),
+      ),
+    keysOfDevice: (fleetId, device) =>
+      withRetention(fleetId, async ({ key, runs }) => {
+        const isMember = runs.some((run) =>
+          run.devices.some(([first, count]) => device >= first && device < first + count),
+        );
+        if (!isMember) throw unknownDevice(fleetId, device);
+        const versions = versionKeys(await withRows(access, key, runs, device), device);
+        const root = await deviceRoot(source, access.meshId, device);
+        try {
+          return { content: await sealDeviceKeys(root, versions), versions: datesOf(versions) };
+        } finally {
+          wipe(root);
+          wipeDeviceKeys(versions);
+        }
+      }),
+    async close() {
+      await source.close();
+      await registrar.close();
+    },
+  };
+}
+
+/**
+ * The secret of a version that was begun follows from the chain that is to be replaced. It cannot be drawn again: the
+ * version may have reached the ledger.
+ */
+function expectFinished({ key: { fleetId, next }, runs }: Retention): void {
+  const version = next - 1;
+  if (runs.some((run) => run.version >= version)) return;
+  throw new SwarmkeepError(`version ${version} of fleet ${fleetId} is unfinished, and earlier keys would open it`, {
+    kind: "usage",
+    code: "version-unfinished",
+    advice: `Finish it with \`swarmkeep shards generate --fleet ${fleetId}\`, and then replace the key.`,
+    details: { fleetId, version },
+  });
+}
+
+function versionKeys(key: FleetKey, device: number): VersionKeys[] {
+  return key.versions.map((retained) => {
+    const [row] = listed([{ ...key, versions: [retained] }], device);
+    const message = row === undefined ? null : joinKeys(row.keys);
+    row?.keys.wipe();
+    return {
+      version: retained.version,
+      until: retained.until,
+      message,
+      opening: openingKey(key.key, retained, device),
+    };
+  });
+}
+
+function datesOf(versions: Delegation["versions"]): Delegation["versions"] {
+  return versions.map(({ version, until }) => ({ version, until }));
+}
+
+export function noVersion(fleetId: number): SwarmkeepError {
+  return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
+    kind: "usage",
+    code: "no-shard-version",
+    advice: "Run `swarmkeep shards generate` first, with this data folder.",
+    details: { fleetId },
+  });
+}
+
+function unknownDevice(fleetId: number, device: number): SwarmkeepError {
+  return new SwarmkeepError(`device ${device} has no shards in fleet ${fleetId}`, {
+    kind: "usage",
+    code: "unknown-device",
+    advice: "Give the index and the fleet that `swarmkeep device status` prints on the device.",
+    details: { fleetId, device },
+  });
+}

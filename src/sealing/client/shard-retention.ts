@@ -1,0 +1,257 @@
+/**
+ * The registrar's secrets for opening sealed data (docs/protocol.md, section 20.10), in its folder `shards`:
+ *
+ * ```
+ * retained-FLEET.sealed        the chain, and the secret and end of each retained version
+ * envelopes-FLEET-VERSION.bin  message keys of each device, for a version whose data has no envelopes
+ * ```
+ */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
+import type { Sealer } from "../../base/runtime/sealed-file.js";
+import { u64, wipe } from "../../shards/keys/bytes.js";
+import { KEY_LENGTH, type KeySource, keyStream, nextChain } from "../../shards/keys/derivation.js";
+import { messageKeys } from "../keys/deterministic-aead.js";
+import { decodeEntry } from "../../shards/keys/entry.js";
+import {
+  type FleetKey,
+  MAXIMUM_KEY_BYTES,
+  type Retained,
+  type RetainedVersion,
+  decodeRetained,
+  encodeRetained,
+  masterPart,
+  newChain,
+  openingKey,
+  stepChain,
+} from "../keys/fleet-key.js";
+import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
+import { wrapKeys } from "../keys/sealed-data.js";
+import { joinPieces, splitStream, streamLength } from "../../shards/keys/splitting.js";
+import {
+  type Run,
+  keptRuns,
+  readEntries,
+  removeRun,
+  runFolder,
+  storedChain,
+} from "../../shards/client/registrar/shard-folder.js";
+
+const NO_ROWS = new Uint8Array();
+
+export interface RetentionAccess {
+  readonly sealer: Sealer;
+  /** The registrar's folder `shards`. */
+  readonly folder: string;
+  readonly source: KeySource;
+  readonly meshId: Uint8Array;
+}
+
+/** A fleet's key, and the versions whose entries are still in the folder. */
+export interface Retention {
+  readonly key: FleetKey;
+  readonly runs: readonly Run[];
+}
+
+/** Versions for which a rotation, or the one after it, erases the registrar's only means of opening. */
+export interface RetentionEnding {
+  readonly fleetId: number;
+  readonly erasedNow: readonly number[];
+  readonly erasedNext: readonly number[];
+}
+
+const retainedPath = (folder: string, fleetId: number): string => join(folder, `retained-${fleetId}.sealed`);
+const purposeOf = (fleetId: number): string => `retained versions of fleet ${fleetId}`;
+const rowsPath = (folder: string, fleetId: number, version: number): string =>
+  join(folder, `envelopes-${fleetId}-${version}.bin`);
+const endOf = (run: Run): number => run.validFrom + run.validSeconds + run.graceSeconds;
+
+/** Returns the fleets of which the folder has a version. */
+export async function fleetsIn(folder: string): Promise<readonly number[]> {
+  const names = await readdir(folder);
+  const fleets = names.flatMap((name) => /^(?:retained-(\d+)\.sealed|(\d+)-0-\d+)$/.exec(name)?.slice(1) ?? []);
+  return [...new Set(fleets.filter((fleet) => fleet !== undefined).map(Number))];
+}
+
+/**
+ * Reads a fleet's key, completed in memory with the versions in the folder that it lacks: those generated without
+ * opening keys, and those generated after its backup. The caller erases it.
+ * @param now seconds since 1970
+ * @throws SwarmkeepError `sealed-file-damaged`
+ */
+export async function readRetention(access: RetentionAccess, fleetId: number, now: number): Promise<Retention> {
+  const { sealer, folder, source, meshId } = access;
+  const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
+  const next = (runs.at(-1)?.version ?? 0) + 1;
+  const stored = (await readStored(sealer, folder, fleetId)) ?? { next, chain: newChain(), versions: [] };
+  // The settings of versions that a restored folder has missed are unknown: the longest known retention applies.
+  const longest = Math.max(0, ...runs.map((run) => run.retainSeconds ?? DEFAULT_RETAIN_SECONDS));
+  const retained = advanced(stored, next, retainedUntil(Math.max(now, ...runs.map(endOf)), longest));
+  const versions = new Map(retained.versions.map((one) => [one.version, one]));
+  for (const run of runs) {
+    const { version, retainSeconds } = run;
+    const known = versions.get(version);
+    // The secret of its opening keys was lost with another folder.
+    if (known === undefined && retainSeconds !== undefined) continue;
+    // The registrar set no time for a version without opening keys, so the default starts when it is first retained.
+    const until =
+      retainSeconds === undefined
+        ? (known?.until ?? retainedUntil(Math.max(now, endOf(run))))
+        : retainedUntil(endOf(run), retainSeconds);
+    versions.set(version, { version, until, secret: known?.secret ?? randomBytes(KEY_LENGTH), envelopes: NO_ROWS });
+  }
+  const sorted = [...versions.values()].sort((a, b) => a.version - b.version);
+  const key = { ...retained, versions: sorted, fleetId, key: await masterPart(source, meshId, fleetId) };
+  return { key, runs };
+}
+
+async function readStored(sealer: Sealer, folder: string, fleetId: number): Promise<Retained | undefined> {
+  const path = retainedPath(folder, fleetId);
+  const content = await readIfPresent(path, MAXIMUM_KEY_BYTES);
+  if (content === undefined) return undefined;
+  const encoded = sealer.unseal(purposeOf(fleetId), content, path);
+  try {
+    return decodeRetained(encoded);
+  } finally {
+    wipe(encoded);
+  }
+}
+
+/** Moves the chain to version `next`, and retains the secrets of the versions before it. */
+function advanced<T extends Retained>(retained: T, next: number, until: number): T {
+  const versions = [...retained.versions];
+  let { chain } = retained;
+  for (let version = retained.next; version < next; version++) {
+    const step = stepChain(chain);
+    versions.push({ version, until, secret: step.secret, envelopes: NO_ROWS });
+    wipe(chain);
+    chain = step.chain;
+  }
+  return { ...retained, next: Math.max(next, retained.next), chain, versions };
+}
+
+/** Stores a key, and the rows that it needs once the entries are removed. The caller holds the fleet's lock. */
+export async function saveRetention(access: RetentionAccess, { key, runs }: Retention): Promise<void> {
+  const { sealer, folder } = access;
+  const stored = await readStored(sealer, folder, key.fleetId);
+  // Rows come first: a version that is in the sealed file has them, and rows without it are written again.
+  for (const run of runs.filter(({ retainSeconds }) => retainSeconds === undefined)) {
+    const path = rowsPath(folder, key.fleetId, run.version);
+    const isStored = existsSync(path) && stored?.versions.some(({ version }) => version === run.version) === true;
+    if (!isStored) await writeAtomically(path, await rowsOf(access, key, run));
+  }
+  const encoded = encodeRetained(key);
+  try {
+    await replaceErasing(retainedPath(folder, key.fleetId), sealer.seal(purposeOf(key.fleetId), encoded));
+  } finally {
+    wipe(encoded);
+  }
+}
+
+/**
+ * Returns the key with its stored rows, and with those of `runs` computed from their entries.
+ * @param only the device, if no other's rows are needed
+ */
+export async function withRows(
+  access: RetentionAccess,
+  key: FleetKey,
+  runs: readonly Run[],
+  only?: number,
+): Promise<FleetKey> {
+  const versions: RetainedVersion[] = [];
+  for (const retained of key.versions) {
+    const run = runs.find(({ version }) => version === retained.version);
+    const envelopes =
+      run === undefined
+        ? await readIfPresent(rowsPath(access.folder, key.fleetId, retained.version), MAXIMUM_KEY_BYTES)
+        : await rowsOf(access, key, run, only);
+    versions.push({ ...retained, envelopes: envelopes ?? NO_ROWS });
+  }
+  return { ...key, versions };
+}
+
+/** Rebuilds each device's seed from the master and the salt in its entry, and keeps only the message keys. */
+async function rowsOf(access: RetentionAccess, key: FleetKey, run: Run, only?: number): Promise<Uint8Array> {
+  const { folder, source, meshId } = access;
+  const { version } = run;
+  const retained = secretOf(key, version);
+  const chain = await chainOf(access, run);
+  if (chain === undefined) return NO_ROWS;
+  const rows: Uint8Array[] = [];
+  for await (const encoded of readEntries(runFolder(folder, run), run)) {
+    const { device, salt, sharing } = decodeEntry(encoded);
+    if (device !== (only ?? device)) continue;
+    const context = { meshId, device, version };
+    const stream = await keyStream(source, context, chain, salt, streamLength(sharing));
+    const pieces = await splitStream(stream, sharing);
+    const seed = await joinPieces(new Map(pieces.entries()), sharing, context);
+    const [keys, opening] = [messageKeys(seed), openingKey(key.key, retained, device)];
+    rows.push(u64(device), wrapKeys(opening, keys));
+    keys.wipe();
+    wipe(stream, seed, opening, ...pieces);
+  }
+  wipe(chain);
+  return Buffer.concat(rows);
+}
+
+/** Returns undefined if the ratchet has overwritten it. */
+async function chainOf({ sealer, folder, source, meshId }: RetentionAccess, run: Run): Promise<Uint8Array | undefined> {
+  const stored = await storedChain(sealer, folder, run);
+  if (stored.version === run.version) return stored.chain;
+  wipe(stored.chain);
+  if (run.retainSeconds !== undefined) return undefined;
+  // The chains of versions without opening keys have no random part.
+  let chain: Uint8Array = new Uint8Array(KEY_LENGTH);
+  for (let period = 1; period <= run.version; period++) chain = await nextChain(source, meshId, period, chain);
+  return chain;
+}
+
+export function secretOf({ versions }: Retained, version: number): RetainedVersion {
+  const found = versions.find((one) => one.version === version);
+  if (found === undefined) throw new RangeError(`version ${version} has no secret`);
+  return found;
+}
+
+/**
+ * Stores the secret of a version that is about to be generated, before any device depends on it.
+ * @returns the key, which the caller erases, and the versions whose retention ends
+ */
+export async function beginVersion(
+  access: RetentionAccess,
+  run: Run,
+  now: number,
+): Promise<{ readonly key: FleetKey; readonly ending: RetentionEnding }> {
+  const { fleetId, version, validSeconds, graceSeconds, retainSeconds } = run;
+  const retention = await readRetention(access, fleetId, now);
+  const end = now + validSeconds + graceSeconds;
+  const until = retainedUntil(end, retainSeconds);
+  const reached = advanced(
+    retention.key,
+    version,
+    retainedUntil(end, Math.max(retainSeconds ?? 0, DEFAULT_RETAIN_SECONDS)),
+  );
+  const moved = advanced(reached, version + 1, until);
+  // An interrupted attempt has stored the secret already, perhaps with other settings.
+  const key = { ...moved, versions: moved.versions.map((one) => (one.version === version ? { ...one, until } : one)) };
+  await saveRetention(access, { ...retention, key });
+  const endedBy = (time: number): number[] => key.versions.filter((one) => one.until <= time).map((one) => one.version);
+  const erasedNow = endedBy(now).filter((ended) => ended < version);
+  const erasedNext = endedBy(end).filter((ended) => !erasedNow.includes(ended));
+  return { key, ending: { fleetId, erasedNow, erasedNext } };
+}
+
+/** Erases versions with their entries and rows. The secrets go last, so that the next rotation repeats an interrupted call. */
+export async function eraseVersions(access: RetentionAccess, key: FleetKey, erased: readonly number[]): Promise<void> {
+  if (erased.length === 0) return;
+  const { fleetId } = key;
+  for (const version of erased) {
+    await removeRun(access.folder, { fleetId, subject: 0, version });
+    await rm(rowsPath(access.folder, fleetId, version), { force: true });
+  }
+  const versions = key.versions.filter(({ version }) => !erased.includes(version));
+  await saveRetention(access, { key: { ...key, versions }, runs: [] });
+}

@@ -1,0 +1,216 @@
+/**
+ * Keys with which a fleet's owner opens sealed data (docs/protocol.md, section 20.10). An opening key depends on the
+ * master and on a secret of its version, so erasing that secret ends the version also for the master. The secrets come
+ * from a hash chain: a copy of it opens later versions, and no earlier ones. No seed follows from any of them.
+ */
+import { randomBytes } from "node:crypto";
+
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, list, oneOf, tuple, uint } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { TAG } from "../../base/statements/tags.js";
+import { hmac, plainView, u64, wipe } from "../../shards/keys/bytes.js";
+import { KEY_LENGTH, type KeySource } from "../../shards/keys/derivation.js";
+import type { Pieces } from "./pieces.js";
+import {
+  type Candidate,
+  type DataContext,
+  ENVELOPE_LENGTH,
+  type Label,
+  type OpenedData,
+  type SealedData,
+  notRetained,
+  openSealed,
+  openWith,
+  otherOrigin,
+  unwrapKeys,
+} from "./sealed-data.js";
+
+export const MAXIMUM_KEY_BYTES = 1 << 28;
+export const MAXIMUM_RETAINED = 1 << 20;
+/** Steps of the chain for one message, whose label anybody can write: 216 years of rotations every 19 hours. */
+const MAXIMUM_STEPS = 100_000;
+/** A row of `envelopes`: u64 device | envelope. */
+export const ROW_LENGTH = 8 + ENVELOPE_LENGTH;
+const FORMAT = 1;
+
+export interface RetainedVersion {
+  readonly version: number;
+  /** Seconds since 1970, or `WHILE_IN_FORCE`. */
+  readonly until: number;
+  readonly secret: Uint8Array;
+  /** Rows for data without an envelope of its own; usually empty. */
+  readonly envelopes: Uint8Array;
+}
+
+export interface Retained {
+  /** The first version whose secret follows from `chain`. */
+  readonly next: number;
+  readonly chain: Uint8Array;
+  readonly versions: readonly RetainedVersion[];
+}
+
+/** Opens the data of one fleet: of its retained versions, and of all later ones. */
+export interface FleetKey extends Retained {
+  readonly fleetId: number;
+  /** The master's part, 32 bytes. */
+  readonly key: Uint8Array;
+}
+
+export interface OpenOptions extends DataContext {
+  /** Accepts only data of this device, and tries no other for data that does not name its device. */
+  readonly device?: number | undefined;
+}
+
+/** Returns the master's part of a fleet's key, which the caller erases. */
+export async function masterPart(source: KeySource, meshId: Uint8Array, fleetId: number): Promise<Uint8Array> {
+  return source.mac(Buffer.concat([Buffer.from(TAG.openingKey), meshId, u64(fleetId)]));
+}
+
+/** Returns the key of one device's envelopes, which the caller erases. */
+export function openingKey(
+  key: Uint8Array,
+  { version, secret }: Pick<RetainedVersion, "version" | "secret">,
+  device: number,
+): Uint8Array {
+  return hmac(key, TAG.openingKey, u64(device), u64(version), secret);
+}
+
+export function newChain(): Uint8Array {
+  return randomBytes(KEY_LENGTH);
+}
+
+/** Returns the secret of the chain's version, and the chain of the next one. */
+export function stepChain(chain: Uint8Array): { readonly secret: Uint8Array; readonly chain: Uint8Array } {
+  const step = (purpose: number): Uint8Array => hmac(chain, TAG.openingChain, Uint8Array.of(purpose));
+  return { secret: step(0), chain: step(1) };
+}
+
+export function encodeRetained({ next, chain, versions }: Retained): Uint8Array {
+  const rows = versions.map(({ version, until, secret, envelopes }) => [version, until, secret, envelopes]);
+  return encodeCbor([next, chain, rows]);
+}
+
+const LIMITS = { maximumLength: MAXIMUM_KEY_BYTES, maximumDepth: 3 };
+const readRetained = tuple<Retained>({
+  next: uint(2 ** 32),
+  chain: bytes(KEY_LENGTH),
+  versions: list(
+    tuple<RetainedVersion>({
+      version: uint(0xffff_ffff),
+      until: uint(),
+      secret: bytes(KEY_LENGTH),
+      envelopes: bytes(0, MAXIMUM_KEY_BYTES),
+    }),
+    0,
+    MAXIMUM_RETAINED,
+  ),
+});
+const readFleetKey = tuple({
+  format: oneOf(FORMAT),
+  fleetId: uint(),
+  key: bytes(KEY_LENGTH),
+  retained: bytes(1, MAXIMUM_KEY_BYTES),
+});
+
+/** @throws Refusal `malformed` */
+export function decodeRetained(encoded: Uint8Array): Retained {
+  const retained = readRetained(decodeCbor(plainView(encoded), "retained", LIMITS), "retained");
+  if (retained.versions.every(({ envelopes }) => envelopes.length % ROW_LENGTH === 0)) return retained;
+  throw malformed("retained.envelopes", `must have ${ROW_LENGTH} bytes for each device`);
+}
+
+export function encodeFleetKey(key: FleetKey): Uint8Array {
+  return encodeCbor([FORMAT, key.fleetId, key.key, encodeRetained(key)]);
+}
+
+/**
+ * Reads the file that `swarmkeep shards delegate` writes.
+ * @throws Refusal `malformed`
+ * @example
+ * ```ts
+ * decodeFleetKey(delegated).fleetId; // => 1
+ * ```
+ */
+export function decodeFleetKey(encoded: Uint8Array): FleetKey {
+  const { fleetId, key, retained } = readFleetKey(decodeCbor(plainView(encoded), "fleetKey", LIMITS), "fleetKey");
+  try {
+    return { fleetId, key, ...decodeRetained(retained) };
+  } finally {
+    wipe(retained);
+  }
+}
+
+export function wipeFleetKey({ key, chain, versions }: FleetKey): void {
+  wipe(key, chain);
+  for (const { secret } of versions) wipe(secret);
+}
+
+/**
+ * Opens data that a device of the fleet sealed, without the device or a connection.
+ * @throws ShardError `not-sealed`, `not-retained`, `other-origin`
+ * @example
+ * ```ts
+ * const { device, pieces } = await openWithFleetKey(decodeFleetKey(delegated), [sealedByDevice]);
+ * device; // => context.device
+ * Buffer.concat(await Array.fromAsync(pieces)).toString(); // => "23.5 degrees"
+ * ```
+ */
+export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: OpenOptions = {}): Promise<OpenedData> {
+  return openSealed(sealed, (data) => openWithKeys([key], data, options));
+}
+
+/** Opens data with the key of its fleet, or with any key if it names none. @throws as `openWithFleetKey` */
+export function openWithKeys(keys: readonly FleetKey[], data: SealedData, options: OpenOptions): OpenedData {
+  const { label } = data;
+  if (label === undefined) return openWith(data, options, listed(keys, options.device));
+  const key = keys.find(({ fleetId }) => fleetId === label.fleetId);
+  if (key === undefined) throw otherOrigin(label, keys.map(({ fleetId }) => `fleet ${fleetId}`).join(", ") || "others");
+  if (label.device !== (options.device ?? label.device)) throw otherOrigin(label, `device ${options.device}`);
+  const retained = key.versions.find(({ version }) => version === label.version) ?? ahead(key, label);
+  const { fleetId, device, version, envelope } = label;
+  if (envelope === undefined) {
+    if (retained.envelopes.length === 0) throw notRetained(label, "these keys do not cover");
+    return openWith(data, options, listed([{ ...key, versions: [retained] }], device));
+  }
+  const found = unwrapFor(key, retained, device, envelope);
+  return openWith(data, options, found === undefined ? [] : [{ fleetId, device, version, keys: found }]);
+}
+
+function ahead({ next, chain: first }: Retained, label: Label): RetainedVersion {
+  if (label.version < next) throw notRetained(label, "is not retained with these keys");
+  if (label.version - next >= MAXIMUM_STEPS) throw notRetained(label, `is ${MAXIMUM_STEPS} or more after these keys`);
+  let step = stepChain(first);
+  for (let version = next; version < label.version; version++) step = stepChain(step.chain);
+  return { version: label.version, until: 0, secret: step.secret, envelopes: new Uint8Array() };
+}
+
+/** Returns the message keys in the rows of all retained versions, of one device or of all. */
+export function* listed(keys: readonly FleetKey[], only: number | undefined): Generator<Candidate> {
+  for (const key of keys) {
+    for (const retained of key.versions) {
+      const { buffer, byteOffset, length } = retained.envelopes;
+      const rows = Buffer.from(buffer, byteOffset, length);
+      for (let at = 0; at + ROW_LENGTH <= length; at += ROW_LENGTH) {
+        const device = Number(rows.readBigUInt64BE(at));
+        if (!Number.isSafeInteger(device) || device !== (only ?? device)) continue;
+        const found = unwrapFor(key, retained, device, rows.subarray(at + 8, at + ROW_LENGTH));
+        if (found !== undefined) yield { fleetId: key.fleetId, device, version: retained.version, keys: found };
+      }
+    }
+  }
+}
+
+function unwrapFor(
+  { key }: FleetKey,
+  retained: RetainedVersion,
+  device: number,
+  envelope: Uint8Array,
+): Candidate["keys"] | undefined {
+  const opening = openingKey(key, retained, device);
+  try {
+    return unwrapKeys(opening, envelope);
+  } finally {
+    wipe(opening);
+  }
+}

@@ -1,0 +1,74 @@
+/** `device` commands for the key that is rebuilt from shards. */
+import type { Command } from "commander";
+
+import type { Agent } from "../../device/agent.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { encodeOneTimeSignature, messageDigest } from "../keys/one-time-keys.js";
+import { when } from "../../base/statements/time.js";
+import { shellWord } from "../../base/statements/shell.js";
+import { type CommandContext, action } from "../../cli/shared/command.js";
+import { readPieces } from "../../sealing/cli/sealed-files.js";
+import { type WithShards, offlineOption, registerSealingCommands } from "../../sealing/cli/device.js";
+
+type WithAgent = (context: CommandContext, work: (agent: Agent, signal: AbortSignal) => Promise<void>) => Promise<void>;
+
+interface UseOptions {
+  readonly offline?: boolean;
+}
+
+/** Adds the commands to the group `device`. @param withAgent opens the device for a command and closes it afterwards */
+export function registerShardCommands(group: Command, withAgent: WithAgent): void {
+  const withShards: WithShards = (context, work) =>
+    withAgent(context, async (agent, signal) => work(await agent.shards(), signal));
+
+  offlineOption(
+    group
+      .command("reconstruct")
+      .description("fetch and store this device's shards, and check that its key can be rebuilt"),
+  ).action(
+    action<UseOptions>((context, { offline = false }) =>
+      withShards(context, async (shards, signal) => {
+        const { terms, entry } = await shards.withSeed((_, rebuilt) => rebuilt, { offline, signal });
+        const { version, validUntil, threshold, shards: count } = terms;
+        const root = Buffer.from(entry.oneTime.root).toString("hex");
+        context.print(
+          { version, validUntil: when(validUntil), threshold, shards: count, oneTimeKeys: entry.oneTime.count, root },
+          [
+            `rebuilt      from ${threshold} of ${count} shards of version ${version}, then erased`,
+            `valid until  ${when(validUntil)}`,
+            `one-time     ${entry.oneTime.count} keys under ${root}`,
+          ].join("\n"),
+        );
+      }),
+    ),
+  );
+
+  offlineOption(
+    group
+      .command("sign")
+      .description("sign a file of any size with the next one-time key")
+      .argument("<file>", "file to sign")
+      .requiredOption("--out <file>", "file for the signature"),
+  ).action(
+    action<UseOptions & { out: string }>((context, { out, offline = false }, file = "") =>
+      withShards(context, async (shards, signal) => {
+        const digest = await messageDigest(readPieces(file));
+        const { signature, root } = await shards.signOnce(digest, { offline, signal });
+        await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
+        const { index, count } = signature;
+        const name = Buffer.from(root).toString("hex");
+        const verify = `swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)}`;
+        context.print(
+          { index, count, root, file: out },
+          [
+            `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
+            `without the mesh, and so without a check of the signer: ${verify} --root ${name}`,
+          ].join("\n"),
+        );
+      }),
+    ),
+  );
+
+  registerSealingCommands(group, withShards);
+}

@@ -1,0 +1,122 @@
+/** `holder init | run`: a gateway-class device that keeps shards for devices of its fleet. */
+import { resolve } from "node:path";
+
+import type { Command } from "commander";
+import { hexlify } from "ethers";
+
+import { openDataFolder } from "../../base/runtime/data-folder.js";
+import { createLogger } from "../../base/runtime/log.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { runUntilStopped } from "../../base/runtime/signals.js";
+import {
+  DEFAULT_QUOTA_BYTES,
+  HOLDER_ROLE,
+  checkedSettings,
+  initialiseHolder,
+  openHolder,
+  readHolderSettings,
+} from "../../daemon/holder-folder.js";
+import { startHolder } from "../../daemon/holder.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { action } from "../../cli/shared/command.js";
+import {
+  type IpfsOptions,
+  type KeystoreOptions,
+  addressesOf,
+  customerOption,
+  customersOf,
+  fastKeystore,
+  ipfsSettings,
+  keystoreCost,
+  networkNews,
+  settingsBefore,
+  withIpfsOptions,
+} from "../../cli/shared/options.js";
+
+interface InitOptions extends KeystoreOptions, IpfsOptions {
+  readonly listen?: string;
+  readonly endpoint?: string;
+  readonly quota?: string;
+  readonly customer?: readonly string[];
+  readonly region?: string;
+  readonly attestation?: string;
+}
+
+export function register(group: Command): void {
+  withIpfsOptions(
+    group
+      .command("init")
+      .description(
+        "create the TLS key and the settings of a holder; a second run keeps the key, and the settings that are not given",
+      )
+      .option("--listen <host:port>", "address to listen on; required in the first run")
+      .option("--endpoint <host:port>", "public address, for the ledger (default: the listening address)")
+      .option("--quota <bytes>", `maximum size of the stored shards (default: ${DEFAULT_QUOTA_BYTES})`)
+      .addOption(customerOption())
+      .option("--region <name>", "where it is, so that clients can spread the shares of a key")
+      .option("--attestation <file>", "record of `attest` about this machine, for clients that choose custodians"),
+  )
+    .addOption(fastKeystore())
+    .action(
+      action<InitOptions>(async (context, options) => {
+        const path = context.dataFolder(HOLDER_ROLE);
+        const before = await settingsBefore(() => readHolderSettings(path));
+        const { quota, customer, region = before?.region, attestation = before?.attestation } = options;
+        const customers = before?.customers;
+        const settings = checkedSettings({
+          ...addressesOf(options, before),
+          quotaBytes: quota === undefined ? (before?.quotaBytes ?? DEFAULT_QUOTA_BYTES) : parseCount(quota, "--quota"),
+          ...ipfsSettings(options, before?.ipfs),
+          ...(customers === undefined ? {} : { customers }),
+          ...customersOf(customer),
+          ...(region === undefined ? {} : { region }),
+          ...(attestation === undefined ? {} : { attestation: resolve(attestation) }),
+        });
+        const { endpoint } = settings;
+        const passphrase = await context.passphrase(path);
+        const folder = await openDataFolder(path, HOLDER_ROLE);
+        try {
+          const news = networkNews(options);
+          const { pin } = await initialiseHolder(
+            folder,
+            passphrase,
+            settings,
+            keystoreCost(options),
+            options.ipfsNetwork,
+          );
+          context.print(
+            { folder: folder.path, endpoint, pin: hexlify(pin) },
+            [
+              `pin          ${hexlify(pin)}`,
+              ...news,
+              settings.customers === undefined || settings.customers.length === 0
+                ? `next         the fleet's registrar: swarmkeep shards offer --device <index> --pin ${hexlify(pin)} --endpoint ${endpoint}`
+                : `next         ${context.next("holder run --mesh <file>")}; then each customer: swarmkeep keys create ... --custodian ${hexlify(pin)}@${endpoint}`,
+            ].join("\n"),
+          );
+        } finally {
+          await folder.close();
+        }
+      }),
+    );
+
+  group
+    .command("run")
+    .description("serve shards until stopped with SIGINT or SIGTERM; logs go to standard error as JSON")
+    .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
+    .action(
+      action<{ readonly mesh: string }>(async (context, options) => {
+        const mesh = await readMeshFile(options.mesh);
+        const folder = await openDataFolder(context.dataFolder(HOLDER_ROLE), HOLDER_ROLE);
+        try {
+          const opened = await openHolder(folder, await context.passphrase(folder.path));
+          const holder = await startHolder({ folder, ...opened, mesh, log: createLogger({ name: HOLDER_ROLE }) });
+          const { host, port } = holder.server;
+          context.print({ ready: true, pin: hexlify(opened.identity.pin), listening: `${host}:${port}` });
+          await runUntilStopped(holder);
+        } finally {
+          await folder.close();
+        }
+      }),
+    );
+}

@@ -1,0 +1,421 @@
+/**
+ * The device's key from its shards (docs/protocol.md, section 20): located by the map that the swarm signed, fetched from the holders,
+ * rebuilt for a single use and erased. Map and sealed shards are stored in the device's folder, so that an offline device can continue
+ * while its map is valid.
+ *
+ * ```
+ * shard-map.cbor    the newest map, signed by the swarm
+ * shards.cbor       this device's entry and its sealed shards, as received from holders
+ * shard-exclusion   why members exclude this device, while they do
+ * retained-keys.sealed  the keys of sealed data, by version of the map
+ * one-time.json     the next one-time key, by version of the map
+ * messages.json     reserved numbers of sealed messages, by version of the map
+ * ```
+ */
+import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
+import { decodeCertificate } from "../../../ca/core/certificate.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import {
+  type Holder,
+  type ShardMapTerms,
+  decodeShardMap,
+  decodeShardMapPayload,
+  encodeShardMap,
+  shardMapToSign,
+  verifyShardMap,
+} from "../../core/shard-map.js";
+import { decodeDeviceCertificate } from "../../../ca/core/x509/x509-leaf.js";
+import type { Client, ClientCredentials } from "../../../base/net/client.js";
+import { PATH } from "../../../committee/core/api.js";
+import { coseStatementDigest } from "../../../committee/core/evidence.js";
+import { RemoteError } from "../../../base/net/error-body.js";
+import { GatherError } from "../../../committee/core/gather.js";
+import { excluded } from "../../core/exclusion.js";
+import {
+  decodeShardAnswer,
+  encodeShardRequest,
+  encodeSignedShardRequest,
+  shardRequestToSign,
+} from "../../core/messages.js";
+import { readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { type Clock, seconds } from "../../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { wipe } from "../../keys/bytes.js";
+import type { ShardContext } from "../../keys/derivation.js";
+import { type MessageBudget, type MessageKeys, messageKeys } from "../../../sealing/keys/deterministic-aead.js";
+import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
+import { ShardError } from "../../core/errors.js";
+import { type OneTimeSignature, signOnce } from "../../keys/one-time-keys.js";
+import { type FetchShard, type FetchedShards, checkMapTime, fetchShards, withSeed } from "../../keys/reconstruct.js";
+import { combinedFetch } from "./combined-fetch.js";
+import type { DeviceIdentity } from "../../../ca/client/device/identity.js";
+import type { DeviceKeystore } from "../../../ca/client/device/keystore.js";
+import type { Mesh } from "../../../ca/client/device/mesh.js";
+import type { Transport } from "../../../ca/client/device/transport.js";
+import { judgeFailures, tooFewAnswers } from "../../../ca/client/device/refusals.js";
+import { RETAINED_FILE, retainedKeys } from "../../../sealing/client/retained-keys.js";
+import { type DeviceSealing, type InForce, type UseOptions, createSealing } from "../../../sealing/client/sealing.js";
+import { durableBudget, takeNumbers } from "./shard-counters.js";
+import { findRoot, noShardRoot } from "./shard-root.js";
+import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-standing.js";
+import type { DeviceStore } from "../../../ca/client/device/store.js";
+import { type SigningChecks, signByBls } from "../../../ca/client/device/swarm-signing.js";
+import { derOfPem } from "../../../ca/client/device/x509-files.js";
+
+export interface DeviceShardsOptions {
+  readonly store: DeviceStore;
+  readonly mesh: Mesh;
+  readonly transport: Transport;
+  readonly checks: SigningChecks;
+  readonly clock: Clock;
+  /** Has the device root, or opens one that is sealed to the identity key. */
+  readonly keystore: DeviceKeystore;
+  /** Certificate and key that the device shows to holders. */
+  readonly credentials: () => Promise<ClientCredentials | undefined>;
+}
+
+/** Context of a rebuilt seed. */
+export interface Rebuilt {
+  readonly terms: ShardMapTerms;
+  readonly entry: FetchedShards["entry"];
+  /** The entry with its path to the map's root, encoded. */
+  readonly placed: Uint8Array;
+}
+
+export interface DeviceShards extends DeviceSealing {
+  /**
+   * Returns the map that is currently in force. @throws ShardError `map-ended`, `map-pending`, `map-mismatch`;
+   * SwarmkeepError `no-shard-map`; `revoked`, `on-hold` or `map-limited`, also offline once members have said so
+   */
+  map(options?: UseOptions): Promise<ShardMapTerms>;
+  /** Rebuilds the seed, passes it to `use`, and erases it. */
+  withSeed<T>(use: (seed: Uint8Array, rebuilt: Rebuilt) => Promise<T> | T, options?: UseOptions): Promise<T>;
+  /** Rebuilds the keys of `iv`, `seal` and `open` with their epoch, and erases them after `use`. */
+  withMessageKeys<T>(
+    use: (keys: MessageKeys, epoch: number, budget: MessageBudget) => Promise<T> | T,
+    options?: UseOptions,
+  ): Promise<T>;
+  /**
+   * Signs a digest (`messageDigest`) with the next one-time key; its use is recorded on disk before the signature is
+   * created. The signature contains the device's entry.
+   */
+  signOnce(digest: Uint8Array, options?: UseOptions): Promise<{ signature: OneTimeSignature; root: Uint8Array }>;
+  /** Erases the stored shards and stops their use, as after the members' report that the device is revoked. */
+  erase(): Promise<void>;
+  close(): void;
+}
+
+interface SigningDevice {
+  /** X.509, DER. */
+  readonly certificate: Uint8Array;
+  readonly identity: DeviceIdentity;
+}
+
+/** The stored map, whether it is still valid, and if not, why. */
+interface CachedMap {
+  readonly known?: ShardMapTerms | undefined;
+  readonly terms?: ShardMapTerms;
+  readonly problem?: Error;
+}
+
+/** Members may be at different blocks, and then sign different maps for a short time. */
+const ATTEMPTS = 5;
+const RETRY_MILLISECONDS = 1_000;
+const DIFFERENT: ReadonlySet<string> = new Set(["map-differs", "too-few-validators"]);
+const CACHE_LIMITS = { maximumLength: 1 << 20, maximumDepth: 3 };
+const readCache = tuple({
+  placed: bytes(1, 8_192),
+  sealed: list(tuple({ index: uint(31), bytes: bytes(1, 8_192) }), 1, 32),
+});
+
+export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
+  const { store, mesh, transport, checks, clock, keystore } = options;
+  const { index, meshId, enrolment } = store.provisioning;
+  const file = {
+    map: store.folder.file("shard-map.cbor"),
+    shards: store.folder.file("shards.cbor"),
+    oneTime: store.folder.file("one-time.json"),
+    messages: store.folder.file("messages.json"),
+    retained: store.folder.file(RETAINED_FILE),
+  };
+  // The counters stay, so that no key can be used twice.
+  const standing = shardStanding(store.folder.file(EXCLUSION_FILE), index, [file.shards, file.retained]);
+  const clients = new Map<string, Client>();
+  const own = index + 1;
+  let shown: ClientCredentials | undefined;
+  /** Signs requests if there is nothing to show in TLS. */
+  let signing: SigningDevice | undefined;
+
+  const expectOwn = (terms: ShardMapTerms): ShardMapTerms => {
+    if (terms.fleetId === enrolment.fleetId && (terms.subject === 0 || terms.subject === own)) return terms;
+    throw new ShardError("map-mismatch", `the map belongs to fleet ${terms.fleetId}, subject ${terms.subject}`, {
+      wanted: [enrolment.fleetId, own],
+    });
+  };
+  const verified = (encoded: Uint8Array): ShardMapTerms =>
+    expectOwn(verifyShardMap(encoded, mesh.trust, seconds(clock), checks.bls));
+  /** Reads the stored map, and the reason if it is not valid: it may be signed by replaced keys. */
+  const cachedMap = async (): Promise<CachedMap> => {
+    const encoded = await readIfPresent(file.map);
+    if (encoded === undefined) return { problem: noMap() };
+    let known: ShardMapTerms | undefined;
+    try {
+      // The swarm's signature was valid when it was stored, so no older map is accepted after it.
+      known = decodeShardMap(encoded);
+      return { known, terms: verified(encoded) };
+    } catch (problem) {
+      if (!(problem instanceof Refusal)) throw problem;
+      return { known, problem };
+    }
+  };
+
+  /** Requests the terms from one member, and then signatures from a quorum. */
+  const signedMap = async (signal: AbortSignal | undefined): Promise<Uint8Array> => {
+    await mesh.ensureCurrent([], signal);
+    try {
+      const read = (body: Uint8Array): Uint8Array => {
+        expectOwn(decodeShardMapPayload(body));
+        return body;
+      };
+      const payload = await mesh.fetch(`${PATH.shardMap}/${enrolment.fleetId}/${own}`, read, signal);
+      const message = shardMapToSign(mesh.trust.externalAad, payload);
+      const signed = { message, digest: coseStatementDigest(message) };
+      const request = { signed, body: async () => payload, signal };
+      const certificate = await store.certificate();
+      const { scope } = certificate === undefined ? store.provisioning : decodeCertificate(certificate);
+      const path = `${PATH.shardMapSign}?${new URLSearchParams({ device: String(index), scope })}`;
+      return encodeShardMap(payload, await signByBls(mesh, path, request, checks));
+    } catch (error) {
+      if (!(error instanceof GatherError)) throw error;
+      const exclusion = exclusionIn(error, mesh.quorum);
+      if (exclusion !== undefined) {
+        await standing.record(exclusion);
+        throw excluded(index, exclusion);
+      }
+      const verdict = judgeFailures(error, mesh.quorum, 0);
+      throw verdict.next === "give-up" ? verdict.error : tooFewAnswers(error);
+    }
+  };
+
+  const freshMap = async (known: ShardMapTerms | undefined, signal?: AbortSignal): Promise<ShardMapTerms> => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const encoded = await signedMap(signal);
+        const terms = verified(encoded);
+        if (known?.subject === terms.subject && terms.version < known.version) throw olderThan(known, terms);
+        await writeAtomically(file.map, encoded);
+        await standing.clear();
+        return terms;
+      } catch (error) {
+        const mayPass = error instanceof SwarmkeepError && DIFFERENT.has(error.code);
+        if (!mayPass || attempt === ATTEMPTS) throw error;
+        // The members may have left office since this list was made. Without answers and without a newer list, there is
+        // no point in continuing.
+        const isNewer = await mesh.refresh([], signal);
+        if (!isNewer && !wasAnswered(error)) throw error;
+        await clock.sleep(RETRY_MILLISECONDS, signal);
+      }
+    }
+  };
+
+  const currentMap = async ({ offline = false, signal }: UseOptions = {}): Promise<ShardMapTerms> => {
+    const { known, terms: kept, problem } = await cachedMap();
+    let terms = kept;
+    if (!offline) {
+      try {
+        terms = await freshMap(known, signal);
+      } catch (error) {
+        signal?.throwIfAborted();
+        // Offline, a valid stored map is sufficient; a refusal is reported.
+        const isAway = error instanceof SwarmkeepError && error.kind === "network";
+        if (kept === undefined || !isAway) throw error;
+      }
+    }
+    await standing.expectGood();
+    if (terms === undefined) throw problem ?? noMap();
+    checkMapTime(terms, seconds(clock));
+    return terms;
+  };
+
+  const requestFrom = async (
+    holder: Holder,
+    ids: readonly Uint8Array[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly (Uint8Array | null)[]> => {
+    const name = `${holder.endpoint} ${Buffer.from(holder.tlsPin).toString("hex")}`;
+    let client = clients.get(name);
+    if (client === undefined) {
+      client = transport(holder.endpoint, { kind: "pin", pin: holder.tlsPin }, () => shown);
+      clients.set(name, client);
+    }
+    const body = encodeShardRequest(ids);
+    const request = signing === undefined ? { path: PATH.shards, body } : signedRequest(body, signing);
+    const answer = await client.request({ method: "POST", ...request, ...(signal && { signal }) });
+    return decodeShardAnswer(answer.body).shards;
+  };
+  const fetchWith = (signal: AbortSignal | undefined): FetchShard =>
+    combinedFetch((holder, ids) => requestFrom(holder, ids, signal));
+
+  const showCertificate = async (): Promise<void> => {
+    shown = await options.credentials();
+    signing = shown === undefined ? await signingDevice() : undefined;
+  };
+  const signingDevice = async (): Promise<SigningDevice> => {
+    const stored = await store.pemFile("certificate");
+    const certificate = stored && derOfPem(stored);
+    if (certificate === undefined) throw noCertificate();
+    return { certificate, identity: await keystore.find(decodeDeviceCertificate(certificate).key) };
+  };
+  const signedRequest = (request: Uint8Array, { certificate, identity }: SigningDevice) => ({
+    path: PATH.shardsSigned,
+    body: async (channelBinding: Uint8Array): Promise<Uint8Array> => {
+      const signature = await identity.sign(shardRequestToSign(meshId, channelBinding, request));
+      return encodeSignedShardRequest({ request, certificate, signature });
+    },
+  });
+  const nearest = (holders: readonly Holder[]): readonly Holder[] => mesh.nearestFirst(holders);
+
+  const fromHolders = async (
+    root: Uint8Array,
+    context: ShardContext,
+    terms: ShardMapTerms,
+    signal?: AbortSignal,
+  ): Promise<FetchedShards> => {
+    await showCertificate();
+    const fetched = await fetchShards(root, context, terms, fetchWith(signal), nearest);
+    const sealed = [...fetched.sealed].map(([at, shard]) => [at, shard] as const);
+    await retainStored(root);
+    // With the root, the previous shards give the one-time keys of their version.
+    await replaceErasing(file.shards, encodeCbor([fetched.placed, sealed]));
+    return fetched;
+  };
+
+  /** For devices without a shard root from the factory: it is delivered with the first shards. */
+  const firstShards = async (context: ShardContext, terms: ShardMapTerms, signal?: AbortSignal) => {
+    await showCertificate();
+    return findRoot(context, terms, {
+      keystore,
+      fetch: fetchWith(signal),
+      nearest,
+      shardsOf: (root) => fromHolders(root, context, terms, signal),
+    });
+  };
+
+  /** @param entryOf checks the entry */
+  const storedShards = async (entryOf: (placed: PlacedEntry) => ShardEntry): Promise<FetchedShards | undefined> => {
+    const encoded = await readIfPresent(file.shards);
+    if (encoded === undefined) return undefined;
+    try {
+      const { placed, sealed } = readCache(decodeCbor(encoded, "shards", CACHE_LIMITS), "shards");
+      const entry = entryOf(decodePlacedEntry(placed));
+      return { placed, entry, sealed: new Map(sealed.map((one) => [one.index, one.bytes])) };
+    } catch (error) {
+      // From another version, or damaged: the holders have them.
+      if (error instanceof SwarmkeepError) return undefined;
+      throw error;
+    }
+  };
+
+  const rebuild = async <T>(
+    use: (rebuilt: InForce & Rebuilt) => Promise<T> | T,
+    given: UseOptions = {},
+  ): Promise<T> => {
+    const { offline = false, signal } = given;
+    let root = await keystore.shardRoot?.();
+    try {
+      if (root === undefined && offline) throw noShardRoot(undefined);
+      const terms = await currentMap(given);
+      const context: ShardContext = { meshId, device: index, version: terms.version };
+      let fetched = root && (await storedShards((placed) => checkEntry(placed, terms.root, context)));
+      if (root === undefined) {
+        ({ root, fetched } = await firstShards(context, terms, signal));
+      } else if (fetched === undefined) {
+        if (offline) throw new ShardError("too-few-shards", "no shards of this version are stored");
+        fetched = await fromHolders(root, context, terms, signal);
+      }
+      const connect = offline ? undefined : () => showCertificate().then(() => fetchWith(signal));
+      const known = { root, terms, entry: fetched.entry, placed: fetched.placed, connect, signal };
+      return await withSeed(root, context, fetched, async (seed) => {
+        await retain({ ...known, seed });
+        return use({ ...known, seed });
+      });
+    } finally {
+      wipe(root);
+    }
+  };
+
+  const budget = durableBudget(file.messages);
+  const { retain, retainStored, ...sealing } = createSealing({
+    own: { meshId, device: index, fleetId: enrolment.fleetId },
+    clock,
+    retained: retainedKeys(file.retained),
+    budget,
+    async root() {
+      const root = await keystore.shardRoot?.();
+      if (root === undefined) throw noShardRoot(undefined);
+      return root;
+    },
+    rebuild,
+    storedShards: () => storedShards(({ entry }) => decodeEntry(entry)),
+    expectGood: standing.expectGood,
+  });
+
+  return {
+    ...sealing,
+    map: currentMap,
+    withSeed: (use, given) => rebuild(({ seed, terms, entry, placed }) => use(seed, { terms, entry, placed }), given),
+    withMessageKeys: (use, given) =>
+      rebuild(async ({ seed, terms }) => {
+        const keys = messageKeys(seed);
+        try {
+          return await use(keys, terms.version, budget);
+        } finally {
+          keys.wipe();
+        }
+      }, given),
+    signOnce: (digest, given) =>
+      rebuild(async ({ seed, terms, entry, placed }) => {
+        const { count, type, root } = entry.oneTime;
+        const used = await takeNumbers(file.oneTime, terms.version, 1);
+        if (used >= count) {
+          const message = `all ${count} one-time keys of version ${terms.version} are used`;
+          throw new ShardError("budget-spent", message, { count });
+        }
+        return { signature: { ...signOnce(seed, used, count, type, digest), entry: placed }, root };
+      }, given),
+    erase: () => standing.record("revoked"),
+    close() {
+      for (const client of clients.values()) client.close();
+      clients.clear();
+    },
+  };
+}
+
+/** Whether any member answered, even if the answer was invalid. */
+function wasAnswered({ code, cause }: SwarmkeepError): boolean {
+  return !(cause instanceof GatherError) || code !== "too-few-validators" || cause.failures.some(isAnswer);
+}
+
+const isAnswer = ({ error }: { readonly error: unknown }): boolean => error instanceof RemoteError;
+
+function olderThan(known: ShardMapTerms, found: ShardMapTerms): ShardError {
+  const message = `the map has version ${found.version}, but version ${known.version} was seen before`;
+  return new ShardError("map-mismatch", message, { found: found.version, known: known.version });
+}
+
+function noMap(): SwarmkeepError {
+  return new SwarmkeepError("this device has no shard map yet", {
+    kind: "usage",
+    code: "no-shard-map",
+    advice: "Connect the device to the validators once.",
+  });
+}
+
+function noCertificate(): SwarmkeepError {
+  return new SwarmkeepError("holders require the device's X.509 certificate, and this device has none", {
+    kind: "usage",
+    code: "certificate-needed",
+    advice: "Enrol or renew it with an X.509 certificate.",
+  });
+}

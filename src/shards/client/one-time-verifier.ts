@@ -1,0 +1,271 @@
+/** Verifies a device's one-time signature against the ledger of its mesh (docs/protocol.md, section 20.6). */
+import { type ContractRunner, getBytes } from "ethers";
+
+import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { checkEntry, decodeEntry, decodePlacedEntry } from "../keys/entry.js";
+import { ShardError } from "../core/errors.js";
+import { type OneTimeSignature, verifyOnce } from "../keys/one-time-keys.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
+import { type MeshContracts, contractsAt } from "../../base/ledger/contracts.js";
+import { placesOf } from "../../base/ledger/places.js";
+import { limitConcerns, withLimit } from "../../base/ledger/shard-book.js";
+
+/** A mesh, with the values of its mesh file. */
+export interface VerifierMesh {
+  /** Address of the first trust anchor. */
+  readonly anchor: string;
+  /** Trusted for the state of the ledger. */
+  readonly provider: ContractRunner;
+  /** First block to search for events; 0 by default. */
+  readonly deployedBlock?: number | undefined;
+  /** Without it, holds because of an attestation are not checked. */
+  readonly attestationLog?: string | undefined;
+}
+
+export interface SignerOptions {
+  /** The device that has to be the signer. Without it and `fleetId`, any device of any tenant is accepted. */
+  readonly device?: number | undefined;
+  readonly fleetId?: number | undefined;
+  /** Scope in the device's certificate; needed only while a part of its fleet's scopes is limited. */
+  readonly scope?: string | undefined;
+  /** Indexes of this device and version that the verifier has accepted; the index is added. */
+  readonly used?: Set<number> | undefined;
+  /** Seconds since 1970; by default this machine's time, or that of the newest block if it is later. */
+  readonly now?: number | undefined;
+}
+
+export interface OneTimeSigner {
+  readonly device: number;
+  readonly fleetId: number;
+  readonly version: number;
+  /** State of the version now. A signature has no time: under an ended version, it may be made after the end. */
+  readonly status: "active" | "grace" | "ended";
+  /** Root of the device's one-time keys. */
+  readonly root: Uint8Array;
+}
+
+/** A fleet, and the contracts that it has had, the current ones first. */
+interface Fleet {
+  readonly fleetId: number;
+  readonly places: readonly [MeshContracts, ...MeshContracts[]];
+  readonly from: number;
+}
+
+type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
+
+/** Served states by their number in `IShardMap.Status`. */
+const STATUS: Readonly<Record<number, OneTimeSigner["status"]>> = { 2: "active", 3: "grace" };
+
+/**
+ * Returns the device and version that made a signature, unless the device is revoked, held or limited, or the version
+ * invalidated. That refuses earlier signatures too, since a signature has no time.
+ * @param digest result of `messageDigest` in `swarmkeep/shards`
+ * @throws SwarmkeepError `no-entry`, `bad-signature`, `wrong-signer`, `revoked`, `on-hold`, `map-limited`, `scope-needed`;
+ * ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-used`; Refusal `malformed`; errors of the provider
+ * @example
+ * ```ts
+ * const signer = await verifyDeviceSignature(signature, digest, { anchor: address, provider }, { fleetId: 1 });
+ * signer.version; // => 1
+ * ```
+ */
+export async function verifyDeviceSignature(
+  signature: OneTimeSignature,
+  digest: Uint8Array,
+  mesh: VerifierMesh,
+  options: SignerOptions = {},
+): Promise<OneTimeSigner> {
+  if (signature.entry === undefined) throw noEntry();
+  const placed = decodePlacedEntry(signature.entry);
+  const { device, version, oneTime } = decodeEntry(placed.entry);
+  if (!verifyOnce(signature, oneTime.root, digest)) throw badSignature(signature, device);
+
+  const fleet = await fleetOfDevice(mesh, device);
+  const signer = { device, fleetId: fleet.fleetId, version };
+  const isUnder = (root: string): boolean => {
+    try {
+      checkEntry(placed, getBytes(root), { meshId: new Uint8Array(), device, version });
+      return true;
+    } catch (error) {
+      if (error instanceof ShardError) return false;
+      throw error;
+    }
+  };
+  const { subject, validFrom } = await mapOfEntry(fleet, signer, isUnder);
+  expectSigner(signer, options);
+  const newest = await mesh.provider.provider?.getBlock("latest");
+  const now = options.now ?? Math.max(Math.floor(Date.now() / 1000), newest?.timestamp ?? 0);
+  if (now < validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
+  await expectNotBarred(fleet, mesh, signer);
+  await expectNotLimited(fleet, signer, options.scope, (until) => limitConcerns(until, validFrom, now));
+  // A version that a move did not copy has no state in the current contract.
+  const status = STATUS[Number(await fleet.places[0].shards.statusAt(fleet.fleetId, subject, version, now))] ?? "ended";
+  // Last, so that a refused signature uses up no index.
+  verifyOnce(signature, oneTime.root, digest, options.used);
+  return { ...signer, status, root: oneTime.root };
+}
+
+/** The fleet follows from the device's index: a registrar can put any index into its own map. */
+async function fleetOfDevice(
+  { anchor, provider, deployedBlock: from = 0 }: VerifierMesh,
+  device: number,
+): Promise<Fleet> {
+  const { all } = await placesOf(anchor, provider);
+  const [current, ...former] = all.map(({ addresses }) => contractsAt(addresses, provider)).reverse() as [
+    MeshContracts,
+    ...MeshContracts[],
+  ];
+  const batchesAt = async ({ fleets }: MeshContracts, fleetId?: bigint) =>
+    (await fleets.queryFilter(fleets.filters.BatchAppended(fleetId), from)).map(({ args }) => args);
+  const batches = await batchesAt(current);
+  const batch = batches.find(({ base, count }) => base <= device && device < base + count);
+  if (batch === undefined) {
+    throw new ShardError("map-mismatch", `the signature names device ${device}, which this mesh does not have`, {
+      device,
+    });
+  }
+  const places: [MeshContracts, ...MeshContracts[]] = [current];
+  // Former contracts may have another tenant's fleet under the same number.
+  const first = batches.find(({ fleetId }) => fleetId === batch.fleetId) ?? batch;
+  for (const place of former) {
+    const [known] = await batchesAt(place, batch.fleetId);
+    if (known?.base !== first.base || known.manifestRoot !== first.manifestRoot) break;
+    places.push(place);
+  }
+  return { fleetId: Number(batch.fleetId), places, from };
+}
+
+/** Finds the version in the fleet's map or the device's own. A move copies only the newest two versions. */
+async function mapOfEntry(
+  { fleetId, places }: Fleet,
+  signer: Signer,
+  isUnder: (root: string) => boolean,
+): Promise<{ readonly subject: number; readonly validFrom: number }> {
+  for (const subject of [0, signer.device + 1]) {
+    const maps = await Promise.all(places.map(({ shards }) => shards.mapOf(fleetId, subject, signer.version)));
+    const own = maps.filter(({ terms }) => isUnder(terms.root));
+    if (own.some(({ invalidated }) => invalidated)) {
+      throw new ShardError("map-invalid", `${signedBy(signer)}, which its registrar invalidated`, signer);
+    }
+    if (own[0] !== undefined) return { subject, validFrom: Number(own[0].terms.validFrom) };
+  }
+  const claim = `version ${signer.version} of device ${signer.device}`;
+  throw new ShardError("map-mismatch", `the signature names ${claim}, but no map of this mesh has its keys`, signer);
+}
+
+function expectSigner(signer: Signer, { device = signer.device, fleetId = signer.fleetId }: SignerOptions): void {
+  if (device === signer.device && fleetId === signer.fleetId) return;
+  const wanted = device === signer.device ? `a device of fleet ${fleetId}` : `device ${device}`;
+  throw new SwarmkeepError(`${signedBy(signer)}, not by ${wanted}`, {
+    kind: "refused",
+    code: "wrong-signer",
+    advice: "Do not trust the file: another device signed it.",
+    details: signer,
+  });
+}
+
+async function expectNotBarred(
+  { places }: Fleet,
+  { attestationLog, provider }: VerifierMesh,
+  signer: Signer,
+): Promise<void> {
+  const { revocations } = places[0];
+  const { device } = signer;
+  if (await revocations.isRevoked(device)) {
+    const isFinal = (((await revocations.revoked(Math.floor(device / 256))) >> BigInt(device % 256)) & 1n) === 1n;
+    const exclusion = isFinal ? "revoked" : "held";
+    throw new SwarmkeepError(`${signedBy(signer)}, but the device is ${exclusion}`, {
+      kind: "refused",
+      code: "revoked",
+      advice: "Do not trust the file. A hold can be released by the fleet's registrar, a revocation is permanent.",
+      details: { ...signer, exclusion },
+    });
+  }
+  if (attestationLog === undefined || !(await AttestationLog__factory.connect(attestationLog, provider).isHeld(device)))
+    return;
+  throw new SwarmkeepError(`${signedBy(signer)}, but the device failed an attestation, or missed its deadline`, {
+    kind: "refused",
+    code: "on-hold",
+    advice: "Do not trust the file until the device has passed an attestation.",
+    details: { ...signer, exclusion: "unattested" },
+  });
+}
+
+/** Reads events, since the contract keeps only the newest limit, and an earlier one still applies to its versions. */
+async function expectNotLimited(
+  fleet: Fleet,
+  signer: Signer,
+  scope: string | undefined,
+  concerns: (until: number) => boolean,
+): Promise<void> {
+  const { fleetId, places, from } = fleet;
+  let own: readonly number[] = [];
+  const byScope = new Map<string, readonly number[]>();
+  for (const { shards } of places.toReversed()) {
+    for (const { args } of await shards.queryFilter(shards.filters.DeviceLimited(fleetId, signer.device), from)) {
+      own = withLimit(own, Number(args.until));
+    }
+    for (const { args } of await shards.queryFilter(shards.filters.ScopeLimited(fleetId), from)) {
+      byScope.set(args.scope, withLimit(byScope.get(args.scope), Number(args.until)));
+    }
+  }
+  const limited = [...byScope].filter(([, limits]) => limits.some(concerns)).map(([name]) => name);
+  if (!own.some(concerns) && !(await isInScopes(fleet, signer, limited, scope))) return;
+  throw new SwarmkeepError(`${signedBy(signer)}, from which its registrar excluded it`, {
+    kind: "refused",
+    code: "map-limited",
+    advice: "Do not trust the file; the device can sign again with the next version.",
+    details: { ...signer, exclusion: "limited" },
+  });
+}
+
+/** The ledger has only the scopes that a fleet allows; the device's own word about its scope would not count. */
+async function isInScopes(
+  fleet: Fleet,
+  signer: Signer,
+  limited: readonly string[],
+  scope: string | undefined,
+): Promise<boolean> {
+  if (limited.length === 0) return false;
+  const allowed = await scopesOf(fleet);
+  if (allowed.length > 0 && allowed.every((one) => limited.some((outer) => scopeContains(outer, one)))) return true;
+  const isAllowed = scope !== undefined && allowed.some((one) => scopeContains(one, scope));
+  if (isAllowed) return limited.some((one) => scopesOverlap(one, scope));
+  const open = limited.filter((one) => allowed.length === 0 || allowed.some((other) => scopesOverlap(one, other)));
+  if (open.length === 0) return false;
+  throw new SwarmkeepError(`${signedBy(signer)}, from which devices in ${open.join(", ")} are excluded`, {
+    kind: "refused",
+    code: "scope-needed",
+    advice: "Give the scope in the device's certificate with --scope; it has to be one that its fleet allows.",
+    details: { ...signer, limited: open, allowed, scope },
+  });
+}
+
+async function scopesOf({ fleetId, places, from }: Fleet): Promise<readonly string[]> {
+  for (const { fleets } of places) {
+    const [registered] = await fleets.queryFilter(fleets.filters.FleetRegistered(fleetId), from);
+    if (registered !== undefined) return [...registered.args.policy.scopes];
+  }
+  return [];
+}
+
+function signedBy({ device, fleetId, version }: Signer): string {
+  return `the signature is by device ${device} of fleet ${fleetId} under version ${version}`;
+}
+
+function noEntry(): SwarmkeepError {
+  return new SwarmkeepError("the signature does not name its device and version", {
+    kind: "refused",
+    code: "no-entry",
+    advice: "Have the device sign again with this release, or verify with --root, which does not check the signer.",
+  });
+}
+
+function badSignature({ index }: OneTimeSignature, device: number): SwarmkeepError {
+  return new SwarmkeepError(`the signature is not valid for this message and the one-time keys of device ${device}`, {
+    kind: "refused",
+    code: "bad-signature",
+    advice: "Compare the file with that of the device; if they match, the signature was modified.",
+    details: { index, device },
+  });
+}

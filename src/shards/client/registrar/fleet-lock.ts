@@ -1,0 +1,39 @@
+/**
+ * Locks the generator's files of one fleet, so that daemons of several fleets and other commands share a registrar's
+ * folder. The locks are in `shards/locks/FLEET`.
+ */
+import { join } from "node:path";
+
+import { makeFolder, sweepTemporaries } from "../../../base/runtime/atomic-file.js";
+import { waitForLock } from "../../../base/runtime/lock.js";
+
+/** Longer than a round of challenges; a version of a large fleet can take hours. */
+const PATIENCE_MILLISECONDS = 60_000;
+
+/** Returns the fleet of a name in the folder `shards`, such as `7-0-3` or `chain-7-0.sealed`, also of its temporary file. */
+export function fleetOfFile(name: string): number | undefined {
+  const fleet = /^\.?(?:[a-z]+-)*(\d+)[-.]/.exec(name)?.[1];
+  return fleet === undefined ? undefined : Number(fleet);
+}
+
+/**
+ * Runs `work` while no other process changes the fleet's files.
+ * @param folder the registrar's folder `shards`
+ * @throws SwarmkeepError `folder-locked` after a minute; the signal's reason
+ */
+export async function withFleetLock<T>(
+  folder: string,
+  fleetId: number,
+  work: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  const path = join(folder, "locks", String(fleetId));
+  await makeFolder(path);
+  const lock = await waitForLock(path, PATIENCE_MILLISECONDS, signal);
+  try {
+    await sweepTemporaries(folder, ([name = ""]) => fleetOfFile(name) === fleetId);
+    return await work();
+  } finally {
+    await lock.release();
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * The master of a registrar's shards, from which all roots, chains and key streams are derived (docs/protocol.md, section 20.1). It is
+ * generated once, in a sealed file of the registrar's folder, or inside a PKCS#11 token, which it never leaves; the folder then has its place:
+ *
+ * ```
+ * shards/master.sealed   the master
+ * shards/token.json      or: module, token and label of the key, and the name of the master, which detects another key
+ * ```
+ */
+import { randomBytes } from "node:crypto";
+
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { readPin } from "../../../base/runtime/passphrase.js";
+import { type TokenPlace, createTokenKey, openTokenKey } from "../../../base/runtime/pkcs11.js";
+import { hmac, wipe } from "../../keys/bytes.js";
+import { KEY_LENGTH, type KeySource, masterName } from "../../keys/derivation.js";
+import type { RegistrarFolder } from "../../../ca/client/registrar/registrar-folder.js";
+import { formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";
+
+const PURPOSE = "shard master";
+
+function pathOf({ folder }: RegistrarFolder): string {
+  return folder.file("shards", "master.sealed");
+}
+
+function tokenPathOf({ folder }: RegistrarFolder): string {
+  return folder.file("shards", "token.json");
+}
+
+/** Creates the master in a sealed file. @throws SwarmkeepError `shard-master-exists` */
+export async function createMaster(registrar: RegistrarFolder): Promise<void> {
+  await expectNone(registrar);
+  const master = randomBytes(KEY_LENGTH);
+  try {
+    await registrar.sealer.write(pathOf(registrar), PURPOSE, master);
+  } finally {
+    wipe(master);
+  }
+}
+
+/**
+ * Creates the master inside a token, or uses an existing key with that label that was generated inside, such as after
+ * an interruption or with a lost folder.
+ * @returns whether it was created
+ * @throws SwarmkeepError `shard-master-exists`, and those of the token
+ */
+export async function createTokenMaster(registrar: RegistrarFolder, place: TokenPlace, pin: string): Promise<boolean> {
+  await expectNone(registrar);
+  const isNew = await createTokenKey(place, pin);
+  const source = await openTokenKey(place, pin);
+  try {
+    const name = await nameOf(source);
+    await writeAtomically(tokenPathOf(registrar), formatTokenFile({ place, name }));
+  } finally {
+    source.close();
+  }
+  return isNew;
+}
+
+async function nameOf(source: KeySource): Promise<string> {
+  return Buffer.from(await masterName(source)).toString("hex");
+}
+
+async function expectNone(registrar: RegistrarFolder): Promise<void> {
+  await registrar.folder.folder("shards");
+  for (const path of [pathOf(registrar), tokenPathOf(registrar)]) {
+    if ((await readIfPresent(path)) === undefined) continue;
+    throw new SwarmkeepError("this registrar already has a master for shards", {
+      kind: "usage",
+      code: "shard-master-exists",
+      advice: "Continue to use it: deployed devices could not use another master.",
+      details: { path },
+    });
+  }
+}
+
+/**
+ * Returns the master; undefined if there is none. Closing it erases it, or ends the session with the token.
+ * @param pin called if the master is in a token
+ * @throws SwarmkeepError `sealed-file-damaged`, `folder-damaged`, `wrong-master`, and those of the token
+ */
+export async function findMaster(
+  registrar: RegistrarFolder,
+  pin: () => Promise<string> = readPin,
+): Promise<KeySource | undefined> {
+  const master = await registrar.sealer.readIfPresent(pathOf(registrar), PURPOSE);
+  if (master !== undefined) return { mac: (message) => hmac(master, message), close: () => wipe(master) };
+  const content = await readIfPresent(tokenPathOf(registrar), 16_384);
+  if (content === undefined) return undefined;
+  const { name, place } = parseTokenFile(content, tokenPathOf(registrar));
+  const source = await openTokenKey(place, await pin());
+  if ((await nameOf(source)) === name) return source;
+  source.close();
+  throw new SwarmkeepError(`the key ${place.key} in the token ${place.token} is not this registrar's master`, {
+    kind: "environment",
+    code: "wrong-master",
+    advice: "Connect the token with the original master: devices cannot use keys of another one.",
+    details: { ...place },
+  });
+}
+
+/** @throws SwarmkeepError `no-shard-master`, and those of `findMaster` */
+export async function openMaster(registrar: RegistrarFolder, pin?: () => Promise<string>): Promise<KeySource> {
+  const master = await findMaster(registrar, pin);
+  if (master !== undefined) return master;
+  throw new SwarmkeepError("this registrar has no master for shards yet", {
+    kind: "usage",
+    code: "no-shard-master",
+    advice: "Create one with `swarmkeep shards init`.",
+    details: { path: pathOf(registrar) },
+  });
+}

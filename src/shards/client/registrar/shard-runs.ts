@@ -1,0 +1,310 @@
+/**
+ * The generator of shards: creates a version of a fleet's map, delivers shards and entries to their holders, and
+ * registers the map on the ledger. Supports one device or a million: it works in chunks, in bounded memory except for
+ * the tree (64 MB for each million), and can be resumed: chunks that `run.json` records as delivered are not created
+ * again.
+ */
+import { isDeepStrictEqual } from "node:util";
+
+import { getBytes, hexlify } from "ethers";
+
+import { decodeHolders, encodeHolders } from "../../core/shard-map.js";
+import type { TransactionSender } from "../../../base/ledger/sender.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { wipe } from "../../keys/bytes.js";
+import {
+  ENTRY_INDEX,
+  type KeySource,
+  type ShardContext,
+  deviceRoot,
+  deviceShardKeys,
+  shardId,
+} from "../../keys/derivation.js";
+import { EntryTree, encodePlacedEntry, entryLeaf } from "../../keys/entry.js";
+import { type FleetKey, openingKey, wipeFleetKey } from "../../../sealing/keys/fleet-key.js";
+import { type GeneratedDevice, generateDevice } from "../../keys/generate.js";
+import { MAXIMUM_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
+import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
+import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
+import { checkSharing } from "../../keys/splitting.js";
+import { type MeshLedger, blockTime, expectSettled } from "../../../committee/client/ledger.js";
+import {
+  type EntryFile,
+  type Run,
+  type ShardOrder,
+  chainFor,
+  keptRuns,
+  openEntryFile,
+  readRun,
+  removeRun,
+  runFolder,
+  saveRun,
+} from "./shard-folder.js";
+import {
+  type HolderAccess,
+  type OpenHolders,
+  type ShardRow,
+  openHolders,
+  reachableHolders,
+  registeredHolders,
+} from "./shard-holders.js";
+import {
+  type RetentionEnding,
+  beginVersion,
+  eraseVersions,
+  secretOf,
+} from "../../../sealing/client/shard-retention.js";
+import { type RootRecipient, rootRecipients } from "./shard-roots.js";
+
+/** Devices in one chunk. */
+const CHUNK = 256;
+/** Versions kept on disk: the active one, and the previous one, which may be in its grace period. */
+const KEPT_VERSIONS = 2;
+/** Part of a version's validity after which the next one is due. */
+export const ROTATE_AT = 0.8;
+export const MAXIMUM_REPLICAS = 16;
+
+export interface Generator extends HolderAccess {
+  readonly sender: TransactionSender;
+  readonly sealer: Sealer;
+  /** The registrar's folder `shards`. */
+  readonly folder: string;
+  readonly source: KeySource;
+  /** The folder of the registrar's batches, for devices that get their root sealed. */
+  readonly batches: string;
+  readonly onProgress?: (done: number, total: number, what: "shards" | "entries") => void;
+}
+
+/** Returns the devices of a fleet as [first, count]. @throws SwarmkeepError `no-such-fleet` */
+export async function devicesOf({ contracts, mesh }: MeshLedger, fleetId: number): Promise<[number, number][]> {
+  const { fleets } = contracts;
+  const batches = await fleets.queryFilter(fleets.filters.BatchAppended(fleetId), mesh.deployedBlock);
+  if (batches.length > 0) return batches.map(({ args }) => [Number(args.base), Number(args.count)]);
+  throw new SwarmkeepError(`the ledger has no fleet ${fleetId}`, {
+    kind: "usage",
+    code: "no-such-fleet",
+    advice: "Register it first (`swarmkeep fleet register`), or use the number that this command printed.",
+    details: { fleetId },
+  });
+}
+
+/**
+ * Creates the next version of a fleet's map, or continues an interrupted one. The caller holds the fleet's lock.
+ * @param onEnding called before any shard is created, if this rotation or the next erases retained versions
+ * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, those of the ledger;
+ * ShardError `bad-scheme`
+ */
+export async function generateShards(
+  generator: Generator,
+  order: ShardOrder,
+  onEnding?: (ending: RetentionEnding) => void,
+): Promise<Run> {
+  const { ledger, folder, sealer, source } = generator;
+  checkOrder(order);
+  const version = Number(await ledger.contracts.shards.latestVersion(order.fleetId, 0)) + 1;
+  const name = { fleetId: order.fleetId, subject: 0, version };
+  const path = runFolder(folder, name);
+  let run = await resumable(path, order);
+  run ??= await newRun(generator, order, version);
+  const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
+  // Before the ratchet moves and entries are removed: versions without opening keys need both to be retained.
+  const { key, ending } = await beginVersion(access, run, await blockTime(ledger.endpoint));
+  if (ending.erasedNow.length + ending.erasedNext.length > 0) onEnding?.(ending);
+  const entries = await openEntryFile(path, run);
+  const holders = openHolders(generator, decodeHolders(getBytes(run.holders)));
+  let chain: Uint8Array | undefined;
+  try {
+    await saveRun(path, run);
+    chain = await chainFor(sealer, folder, source, ledger.mesh.meshId, name);
+    run = await generateAll({ generator, path, entries, holders, chain, key }, run);
+    run = await placeAll({ generator, path, entries, holders }, run);
+    run = await saveRun(path, { ...run, validFrom: await blockTime(ledger.endpoint) });
+    await putOnLedger(generator, run);
+    run = await saveRun(path, { ...run, isOnLedger: true });
+    await eraseVersions(access, key, ending.erasedNow);
+  } finally {
+    wipeFleetKey(key);
+    wipe(chain);
+    holders.close();
+    await entries.close();
+  }
+  const own = (await keptRuns(folder)).filter(({ fleetId, subject }) => fleetId === run.fleetId && subject === 0);
+  for (const old of own.slice(0, -KEPT_VERSIONS)) await removeRun(folder, old);
+  return run;
+}
+
+function checkOrder(order: ShardOrder): void {
+  const { scheme, threshold, shards, replicas, oneTimeKeys, validSeconds } = order;
+  checkSharing({ scheme, threshold, shards });
+  for (const [what, value, minimum, maximum] of [
+    ["replicas", replicas, 1, MAXIMUM_REPLICAS],
+    ["one-time keys", oneTimeKeys, 0, MAXIMUM_ONE_TIME_KEYS],
+    ["seconds of validity", validSeconds, 1, 366 * 86_400],
+    ["seconds of retention", order.retainSeconds ?? 0, 0, MAXIMUM_RETAIN_SECONDS],
+  ] as const) {
+    if (Number.isInteger(value) && value >= minimum && value <= maximum) continue;
+    throw new SwarmkeepError(`a version has ${minimum} to ${maximum} ${what}, not ${value}`, {
+      kind: "usage",
+      code: "bad-order",
+      advice: "Choose another number.",
+      details: { value, minimum, maximum },
+    });
+  }
+}
+
+/**
+ * Returns the interrupted run of a version if it has the same settings and all its holders respond; otherwise its shards
+ * are created again.
+ */
+async function resumable(path: string, order: ShardOrder): Promise<Run | undefined> {
+  const run = await readRun(path);
+  if (run === undefined || !isDeepStrictEqual(run, { ...run, ...order })) return undefined;
+  const holders = decodeHolders(getBytes(run.holders));
+  return (await reachableHolders(holders)).length === holders.length ? run : undefined;
+}
+
+async function newRun({ ledger }: Generator, order: ShardOrder, version: number): Promise<Run> {
+  const devices = await devicesOf(ledger, order.fleetId);
+  const registered = await registeredHolders(ledger, order.fleetId);
+  const holders = await reachableHolders(registered);
+  if (holders.length < order.replicas) {
+    const found = `${holders.length} of ${registered.length} registered holders respond`;
+    throw new SwarmkeepError(`${found}, but each shard needs ${order.replicas}`, {
+      kind: "usage",
+      code: "too-few-holders",
+      advice: "Choose fewer replicas, or wait for more validators.",
+      details: { holders: holders.length, registered: registered.length, replicas: order.replicas },
+    });
+  }
+  const begun = { subject: 0, version, validFrom: 0, root: "", generated: 0, placed: 0, isOnLedger: false };
+  const { retainSeconds = DEFAULT_RETAIN_SECONDS } = order;
+  return { ...order, ...begun, retainSeconds, holders: hexlify(encodeHolders(holders)), devices };
+}
+
+interface Work {
+  readonly generator: Generator;
+  readonly path: string;
+  readonly entries: EntryFile;
+  readonly holders: OpenHolders;
+}
+
+export function deviceAt(run: Run, position: number): number {
+  let rest = position;
+  for (const [first, count] of run.devices) {
+    if (rest < count) return first + rest;
+    rest -= count;
+  }
+  throw new RangeError(`the map has no position ${position}`);
+}
+
+export function countOf(run: Run): number {
+  return run.devices.reduce((sum, [, count]) => sum + count, 0);
+}
+
+async function generateAll(
+  { generator, path, entries, holders, chain, key }: Work & { readonly chain: Uint8Array; readonly key: FleetKey },
+  begun: Run,
+): Promise<Run> {
+  const { ledger, source, onProgress } = generator;
+  const { version, scheme, threshold, shards, oneTimeKeys, oneTimeType, retainSeconds } = begun;
+  const sharing = { scheme, threshold, shards };
+  const retained = secretOf(key, version);
+  const oneTime = { count: oneTimeKeys, type: oneTimeType };
+  const total = countOf(begun);
+  const recipient = await rootRecipients(generator.batches, ledger, begun.fleetId);
+  let run = begun;
+  while (run.generated < total) {
+    const size = Math.min(CHUNK, total - run.generated);
+    const made: GeneratedDevice[] = [];
+    const rows: ShardRow[] = [];
+    for (let i = 0; i < size; i++) {
+      const context = { meshId: ledger.mesh.meshId, device: deviceAt(run, run.generated + i), version };
+      const opening = openingKey(key.key, retained, context.device);
+      const retention = retainSeconds === undefined ? undefined : { seconds: retainSeconds, openingKey: opening };
+      const one = await generateDevice(context, { source, chain, sharing, oneTime, retention });
+      wipe(opening);
+      if (one.opening !== undefined) rows.push({ ...one.opening, device: one.device });
+      made.push(one);
+      rows.push(...one.shards.map(({ id, bytes }) => ({ id, device: one.device, bytes })));
+      rows.push(...(await sealedRootRows(source, recipient, context)));
+    }
+    await holders.deliver(run, run.replicas, rows);
+    await entries.append(made.map(({ entry }) => entry));
+    run = await saveRun(path, { ...run, generated: run.generated + size });
+    onProgress?.(run.generated, total, "shards");
+  }
+  return run;
+}
+
+/** Returns the sealed roots that holders store for devices without a root from the factory. */
+export async function sealedRootRows(
+  source: KeySource,
+  recipient: RootRecipient,
+  context: ShardContext,
+): Promise<readonly ShardRow[]> {
+  const key = recipient(context.device);
+  if (key === undefined) return [];
+  const bytes = await sealRoot(source, key, context);
+  return [{ id: sealedRootId(context), device: context.device, bytes }];
+}
+
+/** Delivers each device's entry, with its path to the root, to the holders of its id. */
+async function placeAll({ generator, path, entries, holders }: Work, begun: Run): Promise<Run> {
+  const { ledger, source, onProgress } = generator;
+  const total = countOf(begun);
+  const leaves = new Uint8Array(32 * total);
+  for (let at = 0; at < total; at += CHUNK) {
+    for (const [i, entry] of (await entries.read(at, Math.min(CHUNK, total - at))).entries()) {
+      leaves.set(entryLeaf(entry), 32 * (at + i));
+    }
+  }
+  const tree = new EntryTree(leaves);
+  let run = await saveRun(path, { ...begun, root: hexlify(tree.root()) });
+  while (run.placed < total) {
+    const chunk = await entries.read(run.placed, Math.min(CHUNK, total - run.placed));
+    const rows = [];
+    for (const [i, entry] of chunk.entries()) {
+      const position = run.placed + i;
+      const device = deviceAt(run, position);
+      const id = await entryIdOf(source, ledger.mesh.meshId, device, run.version);
+      rows.push({
+        id,
+        device,
+        bytes: encodePlacedEntry({ entry, position, count: total, path: tree.path(position) }),
+      });
+    }
+    await holders.deliver(run, run.replicas, rows);
+    run = await saveRun(path, { ...run, placed: run.placed + chunk.length });
+    onProgress?.(run.placed, total, "entries");
+  }
+  return run;
+}
+
+/** Returns the id of a device's entry at the holders. */
+export async function entryIdOf(
+  source: KeySource,
+  meshId: Uint8Array,
+  device: number,
+  version: number,
+): Promise<Uint8Array> {
+  const root = await deviceRoot(source, meshId, device);
+  const keys = deviceShardKeys(root);
+  try {
+    return shardId(keys.naming, version, ENTRY_INDEX);
+  } finally {
+    keys.wipe();
+    wipe(root);
+  }
+}
+
+async function putOnLedger({ ledger, sender }: Generator, run: Run): Promise<void> {
+  expectSettled(ledger);
+  const { root, version, scheme, threshold, shards, replicas, validFrom, validSeconds, graceSeconds } = run;
+  const validUntil = validFrom + validSeconds;
+  const rotationSeconds = Math.max(1, Math.floor(validSeconds * ROTATE_AT));
+  const times = { validFrom, validUntil, graceSeconds, rotationSeconds };
+  const map = { version, scheme, threshold, shards, replicas, ...times, root };
+  const data = ledger.contracts.shards.interface.encodeFunctionData("rotate", [run.fleetId, map, run.holders]);
+  await sender.send({ to: ledger.addresses.shards, data, action: "rotate the fleet's shards" });
+}

@@ -1,0 +1,147 @@
+/**
+ * Automatic rotation and maintenance of shards. Creates the next version before the current one ends, or immediately if
+ * that was shortened or invalidated or devices joined the fleet. Challenges holders, and replaces one that fails twice
+ * in a row.
+ */
+import { getBytes, hexlify } from "ethers";
+
+import { type Holder, decodeHolders } from "../../core/shard-map.js";
+import { type Clock, seconds, systemClock } from "../../../base/runtime/clock.js";
+import type { KeySource } from "../../keys/derivation.js";
+import { type RegistrarFolder, batchesFolder } from "../../../ca/client/registrar/registrar-folder.js";
+import { withLedger, withSender } from "../../../committee/client/ledger.js";
+import { withFleetLock } from "./fleet-lock.js";
+import type { Run } from "./shard-folder.js";
+import { checkHolders, replaceHolders } from "./shard-keeping.js";
+import { type VersionInForce, versionInForce } from "./shard-recovery.js";
+import type { RetentionEnding } from "../../../sealing/client/shard-retention.js";
+import { type Generator, ROTATE_AT, devicesOf, generateShards } from "./shard-runs.js";
+import { type OrderChanges, nextOrder } from "./shard-settings.js";
+
+export type ShardEvent =
+  | { readonly event: "rotated"; readonly run: Run }
+  | { readonly event: "version-recovered"; readonly run: Run }
+  | { readonly event: "version-unknown"; readonly inForce: VersionInForce }
+  | { readonly event: "retention-ending"; readonly ending: RetentionEnding }
+  | { readonly event: "holder-failed"; readonly holder: Holder; readonly problem: string }
+  | { readonly event: "holders-replaced"; readonly holders: readonly Holder[] }
+  | { readonly event: "failed"; readonly error: unknown };
+
+/** Consecutive failed challenges after which a holder is replaced: a single one may be a restart. */
+const FAILURES = 2;
+
+/** Runs `work` with a generator that has the fleet's lock. @param signal ends the wait for the lock */
+export type GeneratorTurn = <T>(work: (generator: Generator) => Promise<T>, signal?: AbortSignal) => Promise<T>;
+
+/** Each turn opens the ledger again, since the mesh may have moved to other contracts, or an endpoint failed. */
+export function generatorTurns(
+  registrar: RegistrarFolder,
+  source: KeySource,
+  fleetId: number,
+  onProgress: NonNullable<Generator["onProgress"]> = () => undefined,
+): GeneratorTurn {
+  const { mesh, wallet, sealer } = registrar;
+  const folder = registrar.folder.file("shards");
+  const nowSeconds = (): number => seconds(systemClock);
+  const own = { wallet, sealer, folder, batches: batchesFolder(registrar), source, nowSeconds, onProgress };
+  return (work, signal) =>
+    withFleetLock(
+      folder,
+      fleetId,
+      () =>
+        withLedger(mesh, (ledger) =>
+          withSender(ledger.endpoint, registrar, (sender) => work({ ...own, ledger, sender })),
+        ),
+      signal,
+    );
+}
+
+export interface ServiceOptions {
+  readonly turn: GeneratorTurn;
+  /** Settings of new versions that differ from those of the version in force. */
+  readonly changes: OrderChanges;
+  readonly clock: Clock;
+  readonly intervalSeconds: number;
+  readonly onEvent: (event: ShardEvent) => void;
+}
+
+/** Findings about one version. */
+interface Watch {
+  version: number;
+  isReported: boolean;
+  /** Consecutive failures by the holder's pin. */
+  readonly failures: Map<string, number>;
+}
+
+/** Runs until `signal` is aborted, and holds no lock between its steps. A failed step is repeated at the next interval. */
+export async function keepShards(options: ServiceOptions, signal: AbortSignal): Promise<void> {
+  const watch: Watch = { version: 0, isReported: false, failures: new Map() };
+  while (!signal.aborted) {
+    try {
+      await options.turn((generator) => look(generator, options, watch), signal);
+    } catch (error) {
+      if (!signal.aborted) options.onEvent({ event: "failed", error });
+    }
+    await options.clock.sleep(1_000 * options.intervalSeconds, signal).catch(() => undefined);
+  }
+}
+
+async function look(generator: Generator, { changes, clock, onEvent }: ServiceOptions, watch: Watch): Promise<void> {
+  const { fleetId } = changes;
+  const { failures } = watch;
+  const inForce = await versionInForce(generator, fleetId);
+  if (inForce !== undefined) report(inForce, watch, onEvent);
+  if (
+    inForce === undefined ||
+    (await isDue(generator, fleetId, seconds(clock))) ||
+    (await hasGrown(generator, inForce))
+  ) {
+    const warn = (ending: RetentionEnding): void => onEvent({ event: "retention-ending", ending });
+    return onEvent({
+      event: "rotated",
+      run: await generateShards(generator, nextOrder(inForce?.order, changes), warn),
+    });
+  }
+  const { run } = inForce;
+  if (run === undefined) return;
+  const gone: Holder[] = [];
+  for (const { holder, isGood, problem } of await checkHolders(generator, run)) {
+    const name = hexlify(holder.tlsPin);
+    const count = isGood ? 0 : (failures.get(name) ?? 0) + 1;
+    failures.set(name, count);
+    if (!isGood) onEvent({ event: "holder-failed", holder, problem: problem ?? "" });
+    if (count >= FAILURES) gone.push(holder);
+  }
+  if (gone.length === 0) return;
+  const { holders } = await replaceHolders(generator, run, gone);
+  onEvent({ event: "holders-replaced", holders: decodeHolders(getBytes(holders)) });
+}
+
+/** Reports once that a version was not created with this folder. */
+function report(inForce: VersionInForce, watch: Watch, onEvent: ServiceOptions["onEvent"]): void {
+  const { version, run, isRecovered } = inForce;
+  if (version !== watch.version) {
+    Object.assign(watch, { version, isReported: false });
+    watch.failures.clear();
+  }
+  if (run !== undefined && isRecovered) onEvent({ event: "version-recovered", run });
+  if (run === undefined && !watch.isReported) onEvent({ event: "version-unknown", inForce });
+  watch.isReported = true;
+}
+
+/** Returns whether devices joined the fleet after its newest version: they have no shards until the next one. */
+async function hasGrown({ ledger }: Generator, { order, devices }: VersionInForce): Promise<boolean> {
+  const registered = await devicesOf(ledger, order.fleetId);
+  return registered.reduce((sum, [, count]) => sum + count, 0) > devices;
+}
+
+/** Returns whether the next version is due, from the state of the newest one on the ledger. */
+export async function isDue({ ledger }: Pick<Generator, "ledger">, fleetId: number, now: number): Promise<boolean> {
+  const { shards } = ledger.contracts;
+  const version = await shards.latestVersion(fleetId, 0);
+  if (version === 0n) return true;
+  const { terms, invalidated } = await shards.mapOf(fleetId, 0, version);
+  if (invalidated) return true;
+  const [from, until] = [Number(terms.validFrom), Number(terms.validUntil)];
+  return now >= Math.min(from + Number(terms.rotationSeconds), from + Math.floor(ROTATE_AT * (until - from)));
+}

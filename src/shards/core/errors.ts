@@ -1,0 +1,72 @@
+/** Errors of shards, their maps, and keys rebuilt from them. */
+import { SwarmkeepError } from "../../base/statements/errors.js";
+
+/**
+ * - `shard-damaged`: a shard does not match its hash in the map, or cannot be opened.
+ * - `too-few-shards`: fewer valid shards were found than the threshold.
+ * - `map-mismatch`: an entry is not under the map's root, or a map belongs to another mesh, fleet, device or version.
+ * - `map-ended`, `map-pending`, `map-invalid`: the map is not valid at this time, or was invalidated.
+ * - `not-sealed`: a message cannot be opened under this key, epoch and associated data.
+ * - `not-retained`: the keys of the version under which data was sealed are not here, or their time is over.
+ * - `other-origin`: data was sealed by another device or fleet than that of the keys.
+ * - `budget-spent`: a key has reached its limit of messages or signatures.
+ * - `key-used`: a one-time key was used before.
+ * - `bad-scheme`: the numbers of shards and threshold are invalid for the scheme.
+ */
+export type ShardErrorCode =
+  | "shard-damaged"
+  | "too-few-shards"
+  | "map-mismatch"
+  | "map-ended"
+  | "map-pending"
+  | "map-invalid"
+  | "not-sealed"
+  | "not-retained"
+  | "other-origin"
+  | "budget-spent"
+  | "key-used"
+  | "bad-scheme";
+
+const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
+  "shard-damaged": "Fetch the shard from another of its holders.",
+  "too-few-shards": "Try again when more holders are reachable, or ask the registrar to generate the shards again.",
+  "map-mismatch": "Fetch the map and its entry again: one of them belongs to another device, version or mesh.",
+  "map-ended": "Fetch the newest map; if there is none, ask the registrar to rotate the fleet's shards.",
+  "map-pending": "Check this machine's clock, or wait until the map is valid.",
+  "map-invalid": "Fetch the newest map: its registrar withdrew this one.",
+  "not-sealed":
+    "Use the key, epoch, domain and associated data with which it was sealed. If they are correct, the message was modified.",
+  "not-retained":
+    "Open it with the registrar's folder or a key delegated earlier (`swarmkeep shards open`), if these still have the version.",
+  "other-origin": "Open it on the device that sealed it, or with the keys of its fleet (`swarmkeep shards open`).",
+  "budget-spent": "Rotate the shards, or continue in the next epoch.",
+  "key-used": "Sign with the next one-time key.",
+  "bad-scheme":
+    "Use 1 to 32 shards, with the threshold equal to their number for segments, or at least 2 for Shamir shares.",
+};
+
+/**
+ * @example
+ * ```ts
+ * new ShardError("key-used", "key 7 signed before").advice; // => "Sign with the next one-time key."
+ * ```
+ */
+export class ShardError extends SwarmkeepError {
+  override readonly name = "ShardError";
+  declare readonly code: ShardErrorCode;
+
+  constructor(
+    code: ShardErrorCode,
+    message: string,
+    details: Readonly<Record<string, unknown>> = {},
+    options: { readonly kind?: "usage" | "refused"; readonly cause?: unknown } = {},
+  ) {
+    super(message, {
+      kind: options.kind ?? "refused",
+      code,
+      advice: ADVICE[code],
+      details,
+      ...(options.cause === undefined ? {} : { cause: options.cause }),
+    });
+  }
+}

@@ -1,0 +1,30 @@
+/** Reasons for which members give a device no shard map (docs/protocol.md, section 20.5). */
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { deviceOnHold } from "../../ca/core/issuance-rules.js";
+
+/** Revoked permanently; held by its registrar; held because of its attestation; limited in this version. */
+export const EXCLUSIONS = ["revoked", "held", "unattested", "limited"] as const;
+export type Exclusion = (typeof EXCLUSIONS)[number];
+
+/** Returns the error with the code that holders use for the same reason; `details.exclusion` is the exact one. */
+export function excluded(index: number, exclusion: Exclusion): SwarmkeepError {
+  const details = { index, exclusion };
+  if (exclusion === "unattested") {
+    const { message, kind, code, advice } = deviceOnHold(index, undefined);
+    return new SwarmkeepError(message, { kind, code, advice, details });
+  }
+  if (exclusion === "limited") {
+    return new SwarmkeepError(`device ${index} is excluded from the current version of its shards`, {
+      kind: "refused",
+      code: "map-limited",
+      advice: "Its registrar limited this version for it; use the next version.",
+      details,
+    });
+  }
+  return new SwarmkeepError(`device ${index} is ${exclusion}, and may not use its shards`, {
+    kind: "refused",
+    code: "revoked",
+    advice: "Ask the fleet's registrar: a hold can be released, a revocation is permanent.",
+    details,
+  });
+}

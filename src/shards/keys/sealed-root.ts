@@ -1,0 +1,45 @@
+/**
+ * Delivers the root of a device that did not receive it at the factory: sealed to the identity key in the manifest, and
+ * stored by holders beside the shards (docs/protocol.md, section 20.9). Anybody can encrypt to a public key, so a root
+ * is accepted only if an entry under the map's root has the ids derived from it.
+ */
+import type { KeyObject } from "node:crypto";
+
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { TAG } from "../../base/statements/tags.js";
+import { sha256, u64, wipe } from "./bytes.js";
+import { KEY_LENGTH, type KeySource, type ShardContext, deviceRoot } from "./derivation.js";
+import { type HpkeContext, hpkeOpen, hpkeSeal } from "./hpke.js";
+
+/** Id under which holders store it, 32 bytes. Anybody can compute it; holders return the root only to its device. */
+export function sealedRootId({ meshId, device, version }: ShardContext): Uint8Array {
+  return sha256(TAG.sealedRoot, meshId, u64(device), u64(version));
+}
+
+function purposeOf({ meshId, device, version }: ShardContext): HpkeContext {
+  return { info: Buffer.from(TAG.sealedRoot), associatedData: Buffer.concat([meshId, u64(device), u64(version)]) };
+}
+
+/**
+ * The device's root, derived from the master and sealed to `key`. @throws Error if the key is not a point of its curve
+ */
+export async function sealRoot(source: KeySource, key: DeviceKey, context: ShardContext): Promise<Uint8Array> {
+  const root = await deviceRoot(source, context.meshId, context.device);
+  try {
+    return await hpkeSeal(key, root, purposeOf(context));
+  } finally {
+    wipe(root);
+  }
+}
+
+/** Returns the root, which the caller erases; undefined if it is not sealed to this key for this device and version. */
+export async function openRoot(
+  privateKey: KeyObject,
+  context: ShardContext,
+  sealed: Uint8Array,
+): Promise<Uint8Array | undefined> {
+  const root = await hpkeOpen(privateKey, sealed, purposeOf(context));
+  if (root === undefined || root.length === KEY_LENGTH) return root;
+  wipe(root);
+  return undefined;
+}

@@ -1,0 +1,65 @@
+/** HTTP routes of a shard holder: a validator or a gateway-class device (docs/protocol.md, section 20.8). */
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import { verifyByDevice } from "../../base/encoding/cose-key.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
+import { PATH } from "../../committee/core/api.js";
+import { decodeSignedShardRequest, encodeShardAnswer, shardRequestToSign } from "../core/messages.js";
+import {
+  type CalledRoute,
+  type Caller,
+  type CallerOptions,
+  callerOf,
+  expectCertifiedDevice,
+} from "../../committee/node/network/caller.js";
+import type { Holding } from "./holding.js";
+
+/** Limit of a delivery in bytes. */
+const DELIVERY_BODY_BYTES = 1 << 20;
+
+/** Devices are identified by the handshake or their signature; the registrar signs its requests. */
+export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRoute[] {
+  return [
+    {
+      method: "POST",
+      path: PATH.shards,
+      handle: async ({ body }, caller) => ({
+        body: encodeShardAnswer(await holding.give(body, expectCertifiedDevice(caller))),
+      }),
+    },
+    {
+      method: "POST",
+      path: PATH.shardsSigned,
+      handle: async ({ body, peer }) => {
+        const { request, caller } = signedBy(calling, body, peer.channelBinding);
+        return { body: encodeShardAnswer(await holding.give(request, expectCertifiedDevice(caller))) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.shardDelivery,
+      bodyBytes: DELIVERY_BODY_BYTES,
+      handle: async ({ body }) => ({ body: encodeCbor(await holding.take(body)) }),
+    },
+    {
+      method: "POST",
+      path: PATH.shardSample,
+      handle: async ({ body }) => ({ body: encodeShardAnswer(await holding.show(body)) }),
+    },
+  ];
+}
+
+/** Identifies a device by the signature of its request. @throws Refusal, and the errors of `callerOf` */
+function signedBy(
+  calling: CallerOptions,
+  body: Uint8Array,
+  channelBinding: Uint8Array,
+): { readonly request: Uint8Array; readonly caller: Caller } {
+  const { request, certificate, signature } = decodeSignedShardRequest(body);
+  const { key } = decodeDeviceCertificate(certificate);
+  const message = shardRequestToSign(calling.context.meshId, channelBinding, request);
+  if (!verifyByDevice(key, message, signature, calling.signatures)) {
+    throw new Refusal("bad-signature", "the request is not signed by the certified key for this connection");
+  }
+  return { request, caller: callerOf(calling, { certificate, pskIdentity: undefined }) };
+}

@@ -1,0 +1,87 @@
+/** Key shards in a daemon: their store, and in a validator the signatures for shard maps. */
+import { hexlify } from "ethers";
+
+import { MeshReader } from "../../base/ledger/mesh-reader.js";
+import { indexParameter } from "../../base/net/parameters.js";
+import { PATH, encodePartialAnswer } from "../../committee/core/api.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/module.js";
+import { holderRoutes } from "./holder-routes.js";
+import { Holding, type HoldingOptions } from "./holding.js";
+import { MapProver } from "./map-prover.js";
+import { askingDevice, mapForSubject, signMap } from "./map-signing.js";
+import { type IpfsSettings, type ShardStoreOptions, openIpfsKeys, openShardStore } from "./shard-store.js";
+
+/** Default maximum of shards in bytes that a validator stores for devices. */
+const VALIDATOR_QUOTA_BYTES = 2 ** 30;
+
+/** A validator stores the shards of all fleets, whose registrars share its quota. */
+export async function openValidatorShards(
+  host: ValidatorHost,
+  settings: { readonly shardQuotaBytes?: number; readonly ipfs?: IpfsSettings },
+): Promise<DaemonModule> {
+  const { context, source, keys, issuing, withCaller } = await host.connect();
+  const { shardQuotaBytes: quota = VALIDATOR_QUOTA_BYTES } = settings;
+  const ipfs = settings.ipfs && { settings: settings.ipfs, keys: await openIpfsKeys(host.folder, keys.sealer) };
+  const holding = await openHolding(host, { quota, ipfs }, { quota });
+  const maps = new MapProver(new MeshReader(source, context.places));
+  const routes = withCaller([
+    {
+      method: "GET",
+      path: `${PATH.shardMap}/:fleet/:subject`,
+      handle: ({ parameters: { fleet, subject } }) => ({
+        body: mapForSubject(issuing, indexParameter(fleet), indexParameter(subject)),
+        maximumAge: 1,
+      }),
+    },
+    {
+      method: "POST",
+      path: PATH.shardMapSign,
+      handle: async ({ body, query }) => ({
+        body: encodePartialAnswer(await signMap({ ...issuing, maps }, body, askingDevice(query))),
+      }),
+    },
+  ]);
+  return { ...holding, routes: [...routes, ...holding.routes] };
+}
+
+/** A holder stores the shards of the fleets to which their registrars added it. */
+export function openHolderShards(
+  host: DaemonHost,
+  store: Pick<ShardStoreOptions, "quota" | "ipfs">,
+  hasCaughtUp: () => boolean,
+): Promise<DaemonModule> {
+  const pin = hexlify(host.identity.pin);
+  const isOffered = (fleetId: number): boolean => {
+    if (!hasCaughtUp()) throw catchingUp();
+    return host.projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
+  };
+  return openHolding(host, store, { isOffered });
+}
+
+async function openHolding(
+  { folder, log, atEnd, connect }: DaemonHost,
+  settings: Pick<ShardStoreOptions, "quota" | "ipfs">,
+  rules: Pick<HoldingOptions, "quota" | "isOffered">,
+): Promise<DaemonModule> {
+  const { context, calling, nowSeconds, withCaller } = await connect();
+  const store = await openShardStore({ ...settings, folder, meshId: context.meshId, log });
+  atEnd(() => store.close());
+  const holding = new Holding({ ...rules, context, ledger: calling.ledger, store, nowSeconds });
+  return {
+    routes: withCaller(holderRoutes(holding, calling)),
+    async onFinalised() {
+      const deleted = await holding.deleteExpired();
+      if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");
+    },
+  };
+}
+
+/** Until then the holder may not have read its offer, and a refusal would make the registrar give up. */
+function catchingUp(): SwarmkeepError {
+  return new SwarmkeepError("this holder is still reading the ledger after its start", {
+    kind: "network",
+    code: "ledger-away",
+    advice: "Try again in a moment.",
+  });
+}

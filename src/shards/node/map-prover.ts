@@ -1,0 +1,55 @@
+/**
+ * Proves from the ledger's state, not only from logs, that a shard map is current before this member signs it: an
+ * endpoint that hides or invents a rotation, an invalidation or a shortened schedule gets no signature
+ * (docs/protocol.md, sections 10 and 20.5).
+ */
+import type { MeshReader } from "../../base/ledger/mesh-reader.js";
+import type { MapVersion } from "../../base/ledger/shard-book.js";
+import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
+
+/** Blocks for which a proof is reused: many devices request the same map. */
+const FRESH_BLOCKS = 4;
+/** Maximum number of stored proofs. */
+const CAPACITY = 1_024;
+
+interface Known {
+  readonly block: number;
+  /** The proven versions: the projection creates a new object when an event changes a version. */
+  readonly versions: readonly MapVersion[];
+  readonly proof: Promise<void>;
+}
+
+export class MapProver {
+  readonly #reader: Pick<MeshReader, "proveShardMaps">;
+  readonly #known = new Map<string, Known>();
+
+  constructor(reader: Pick<MeshReader, "proveShardMaps">) {
+    this.#reader = reader;
+  }
+
+  /**
+   * @param versions all of one subject according to events, the newest last; at least one
+   * @throws LedgerError `bad-proof` if logs and state differ, and errors of reading
+   */
+  async prove(versions: readonly MapVersion[], header: VerifiedHeader): Promise<void> {
+    const [{ fleetId, subject } = { fleetId: 0n, subject: 0n }] = versions;
+    const name = `${fleetId}/${subject}`;
+    const known = this.#known.get(name);
+    if (known !== undefined && header.number - known.block < FRESH_BLOCKS && isSame(known.versions, versions)) {
+      return known.proof;
+    }
+    const proof = this.#reader.proveShardMaps(versions, header);
+    const made: Known = { block: header.number, versions: [...versions], proof };
+    this.#known.delete(name);
+    this.#known.set(name, made);
+    proof.catch(() => {
+      if (this.#known.get(name) === made) this.#known.delete(name);
+    });
+    if (this.#known.size > CAPACITY) this.#known.delete(this.#known.keys().next().value as string);
+    return proof;
+  }
+}
+
+function isSame(a: readonly MapVersion[], b: readonly MapVersion[]): boolean {
+  return a.length === b.length && a.every((version, i) => version === b[i]);
+}

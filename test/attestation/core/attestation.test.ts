@@ -1,0 +1,74 @@
+/** Records and requests of attestation, as objects. */
+import { expect } from "chai";
+
+import {
+  type AttestationRecord,
+  MAXIMUM_RECORD_LENGTH,
+  attestationPayload,
+  attestationToSign,
+  encodeAttestationRecord,
+  verifyAttestationRecord,
+} from "../../../src/attestation/core/attestation-record.js";
+import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
+import { COSE_ALG } from "../../../src/base/statements/cose.js";
+import { codeOfCall } from "../../errors.js";
+import { NOW, checks, ed25519Holder, externalAad, groupSign, p256Holder, seed, trust } from "../../ca/core/fixtures.js";
+
+const fields: AttestationRecord = {
+  generation: 1,
+  index: 2 ** 40,
+  key: p256Holder().key,
+  kind: 1,
+  reason: 4,
+  detail: "x".repeat(128),
+  measurements: seed("measurements"),
+  policy: seed("policy"),
+  nonce: seed("nonce"),
+  issued: NOW,
+  expires: NOW + 3_600,
+};
+
+function recordOf(changes: Partial<AttestationRecord> = {}, aad = externalAad): Uint8Array {
+  const payload = attestationPayload({ ...fields, ...changes });
+  return encodeAttestationRecord(payload, groupSign(COSE_ALG.bls, attestationToSign(aad, payload)));
+}
+
+const codeOf = (record: Uint8Array, now = NOW): string =>
+  codeOfCall(() => verifyAttestationRecord(record, trust, now, checks.bls));
+
+describe("an attestation record", () => {
+  it("verifies, and never exceeds its maximum length", () => {
+    const record = recordOf();
+    expect(record.length).to.be.at.most(MAXIMUM_RECORD_LENGTH);
+    expect(verifyAttestationRecord(record, trust, NOW, checks.bls)).to.deep.equal(fields);
+  });
+
+  it("is refused if it was changed, is of another mesh or generation, or is not valid now", () => {
+    const record = recordOf();
+    const changed = Uint8Array.from(record);
+    // A digit of the nonce.
+    const at = Buffer.from(record).indexOf(fields.nonce);
+    changed[at] = (changed[at] as number) ^ 1;
+    expect(codeOf(changed)).to.equal("bad-signature");
+    expect(codeOf(recordOf({}, seed("other mesh")))).to.equal("bad-signature");
+    expect(codeOf(recordOf({ generation: 2 }))).to.equal("generation-unknown");
+    expect(codeOf(record, NOW + 3_600)).to.equal("expired");
+    expect(codeOf(record, NOW - 61)).to.equal("not-yet-valid");
+    expect(codeOf(record, Number.NaN)).to.equal("not-yet-valid");
+  });
+
+  it("is about evidence for one subject, key, mesh, policy and revocation head", () => {
+    const head = { number: 7, root: seed("root"), bls: seed("signature") };
+    const subject = { index: 1, key: ed25519Holder().key, policyHash: seed("policy") };
+    const nonces = [
+      attestationNonce(head, subject, externalAad),
+      // Number and root of future heads can be guessed, so that they must not suffice.
+      attestationNonce({ ...head, bls: seed("signature of the next head") }, subject, externalAad),
+      attestationNonce(head, { ...subject, index: 2 }, externalAad),
+      attestationNonce(head, { ...subject, key: p256Holder().key }, externalAad),
+      attestationNonce(head, { ...subject, policyHash: seed("other policy") }, externalAad),
+      attestationNonce(head, subject, seed("other mesh")),
+    ].map((nonce) => Buffer.from(nonce).toString("hex"));
+    expect(new Set(nonces).size).to.equal(nonces.length);
+  });
+});

@@ -1,0 +1,113 @@
+/** Decoders of evidence with valid inputs. hostile-evidence.test.ts attacks the verification as a whole. */
+import { decodeDcap, encodeDcap } from "../../../src/attestation/evidence/dcap.js";
+import { parseDcapQuote } from "../../../src/attestation/evidence/dcap-quote.js";
+import { replayEventLog } from "../../../src/attestation/evidence/event-log.js";
+import { decodeEvidenceFile, encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
+import { decodeSevSnp, encodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
+import { TPM2, decodeTpm2, encodeTpm2, parseQuote } from "../../../src/attestation/evidence/kinds/tpm2.js";
+import { decodePolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
+import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import {
+  type ActivationRequest,
+  decodeActivationRequest,
+  decodeCredential,
+  encodeActivationRequest,
+  encodeCredential,
+} from "../../../src/attestation/evidence/tpm/activation.js";
+import {
+  parseCertifiedName,
+  parsePublicArea,
+  parseTpmSignature,
+} from "../../../src/attestation/evidence/tpm/structures.js";
+import { verifyEndorsementChain } from "../../../src/attestation/evidence/vendor-certificate.js";
+import { evidenceFromFiles, parseCollateral } from "../../../src/attestation/evidence/vendor-files.js";
+import { pem } from "../../../src/base/encoding/pem.js";
+import { decodeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
+import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+import { bootedMachine, intelMachine, snpMachine, tpmMachine } from "./made-evidence.js";
+import { NOW, issue } from "./test-vendor.js";
+
+const COLLATERAL = {
+  tcb_info: "{}",
+  tcb_info_signature: "ab".repeat(64),
+  qe_identity: "{}",
+  qe_identity_signature: "cd".repeat(64),
+  tcb_info_issuer_chain: pem("CERTIFICATE", new Uint8Array(90)),
+  root_ca_crl: "3000",
+  pck_crl: "3000",
+};
+
+/** TPMS_ATTEST of type TPM_ST_ATTEST_CERTIFY: two names, qualifying data, clock, version, and two names of the certified key. */
+const CERTIFIED = Buffer.from(
+  `ff54434780170004000b0101000202${"02".repeat(1)}${"03".repeat(17)}${"04".repeat(8)}0004000b05050004000b0606`,
+  "hex",
+);
+const CHALLENGED: ActivationRequest = {
+  chain: [new Uint8Array(600), new Uint8Array(500).fill(1)],
+  endorsementKey: new Uint8Array(300),
+  attestationKey: new Uint8Array(90),
+  secret: null,
+};
+const SETTINGS = { kind: "tpm2", registers: [0, 7], tcti: "swtpm:port=2321", authorities: ["MAA="] };
+
+export function attestationTargets(): readonly FuzzTarget[] {
+  const tpm = tpmMachine(bootedMachine()).evidence;
+  const { quote, key, signature } = decodeTpm2(tpm);
+  const policy = policyFor(TPM2, TPM2.verify(tpm, 0), 3_600);
+  const intel = [intelMachine("sgx"), intelMachine("tdx")].map(({ evidence }) => evidence);
+  return [
+    fuzzTarget("decodePolicy", [encodePolicy(policy)], decodePolicy, encodePolicy),
+    fuzzTarget("parsePolicyFile", [Buffer.from(formatPolicyFile(policy))], (bytes) =>
+      parsePolicyFile(bytes, "policy.json"),
+    ),
+    fuzzTarget(
+      "decodeEvidenceFile",
+      [encodeEvidenceFile({ kind: 1, evidence: tpm })],
+      decodeEvidenceFile,
+      encodeEvidenceFile,
+    ),
+    fuzzTarget("parseCollateral", [Buffer.from(JSON.stringify(COLLATERAL))], parseCollateral),
+    fuzzTarget("decodeTpm2", [tpm], decodeTpm2, encodeTpm2),
+    fuzzTarget("parseQuote", [quote], parseQuote),
+    fuzzTarget("parsePublicArea", [key, decodeTpm2(tpmMachine({ scheme: "rsapss" }).evidence).key], (bytes) =>
+      parsePublicArea(bytes, "attestation key", "key"),
+    ),
+    fuzzTarget("parseCertifiedName", [CERTIFIED], (bytes) => parseCertifiedName(bytes, "certification")),
+    fuzzTarget(
+      "decodeActivationRequest",
+      [CHALLENGED, { ...CHALLENGED, secret: new Uint8Array(32) }].map(encodeActivationRequest),
+      decodeActivationRequest,
+      encodeActivationRequest,
+    ),
+    fuzzTarget(
+      "decodeCredential",
+      [encodeCredential({ object: new Uint8Array(68), seed: new Uint8Array(256) })],
+      decodeCredential,
+      encodeCredential,
+    ),
+    fuzzTarget("decodeEvidenceSettings", [Buffer.from(JSON.stringify(SETTINGS))], (bytes) =>
+      decodeEvidenceSettings(bytes, "evidence.json"),
+    ),
+    fuzzTarget("parseTpmSignature", [signature], (bytes) => parseTpmSignature(bytes, "signature")),
+    fuzzTarget("decodeSevSnp", [snpMachine().evidence], decodeSevSnp, encodeSevSnp),
+    fuzzTarget("decodeDcap", intel, decodeDcap, encodeDcap),
+    fuzzTarget("parseDcapQuote", [decodeDcap(intel[1] as Uint8Array).quote], (bytes) => parseDcapQuote(bytes, "tdx")),
+  ];
+}
+
+/** Parsers that are part of a verification, and not decoders by their name. */
+export function innerTargets(): readonly FuzzTarget[] {
+  const authority = issue("Manufacturer", "P-256", undefined, { isAuthority: true });
+  const { report, certificates } = decodeSevSnp(snpMachine().evidence);
+  return [
+    fuzzTarget("replayEventLog", [bootedMachine().eventLog], (bytes) => replayEventLog(bytes, "sha256")),
+    fuzzTarget("verifyEndorsementChain", [issue("TPM", "P-256", authority).certificate], (bytes) =>
+      verifyEndorsementChain([bytes, authority.certificate], NOW),
+    ),
+    fuzzTarget(
+      "evidenceFromFiles",
+      [Buffer.from(certificates.map((one) => pem("CERTIFICATE", one)).join(""))],
+      (bytes) => evidenceFromFiles([report, bytes]),
+    ),
+  ];
+}

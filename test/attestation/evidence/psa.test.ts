@@ -1,0 +1,50 @@
+import { expect } from "chai";
+
+import { appraise } from "../../../src/attestation/evidence/appraisal.js";
+import { PSA, encodePsa } from "../../../src/attestation/evidence/kinds/psa.js";
+import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-files.js";
+import { ATTESTATION_REASON } from "../../../src/attestation/core/attestation-record.js";
+import { pem } from "../../../src/base/encoding/pem.js";
+import { codeOfCall } from "../../errors.js";
+import { NONCE } from "./made-evidence.js";
+import { component, psaToken } from "./psa-device.js";
+
+const verify = (changes: Parameters<typeof psaToken>[1]) => PSA.verify(encodePsa(psaToken(NONCE, changes)), 0);
+
+describe("a token of PSA", () => {
+  it("satisfies the policy that is made from its files, which another device does not", () => {
+    const { token, key } = psaToken(NONCE);
+    const { kind, evidence } = evidenceFromFiles([token, Buffer.from(pem("PUBLIC KEY", key))]);
+    expect(kind).to.equal(PSA.number);
+    const file = formatPolicyFile(policyFor(PSA, PSA.verify(evidence, 0), 3_600));
+    const options = {
+      policy: parsePolicyFile(Buffer.from(file), "policy.json"),
+      nonce: NONCE,
+      time: 0,
+      attester: {} as never,
+    };
+    expect(appraise(PSA, evidence, options).reason).to.equal(ATTESTATION_REASON.accepted);
+    expect(appraise(PSA, encodePsa(psaToken(NONCE)), options).detail).to.equal("attestationKey");
+  });
+
+  it("shows each component, their number, and debugging in every lifecycle but the secured one", () => {
+    const { measurements } = verify({ 2399: [component(3), component(4), component(5)] });
+    expect([measurements.get("components")?.[0], measurements.get("component2")?.[0]]).to.deep.equal([3, 5]);
+    const lifecycles = [0x2000, 0x3000, 0x30ff, 0x4000, 0x5000, 0x6000];
+    expect(lifecycles.filter((lifecycle) => !verify({ 2395: lifecycle }).isDebug)).to.deep.equal([0x3000, 0x30ff]);
+  });
+
+  it("is refused with another key or profile, or without measurements", () => {
+    const mixed = encodePsa({ ...psaToken(NONCE), key: psaToken(NONCE).key });
+    expect(codeOfCall(() => PSA.verify(mixed, 0))).to.equal("evidence-forged");
+    for (const changes of [
+      { 265: "PSA_IOT_PROFILE_1" },
+      { 2399: [] },
+      { 2399: [new Map()] },
+      { 10: new Uint8Array(33) },
+    ]) {
+      expect(codeOfCall(() => verify(changes))).to.equal("malformed");
+    }
+  });
+});

@@ -1,0 +1,103 @@
+/** Chains and revocation lists of hardware vendors: each rule that a certificate can break. */
+import { expect } from "chai";
+
+import type { VendorRoots } from "../../../src/attestation/evidence/evidence.js";
+import {
+  type VendorChain,
+  checkNotRevoked,
+  sortChain,
+  verifyChain,
+  verifyEndorsementChain,
+} from "../../../src/attestation/evidence/vendor-certificate.js";
+import { derOid, derSequence } from "../../../src/base/encoding/der.js";
+import { extension } from "../../../src/base/encoding/x509/x509.js";
+import { codeOfCall } from "../../errors.js";
+import { FROM, type Issued, NOW, issue, revocationList, rootsOf } from "./test-vendor.js";
+
+const field = "evidence";
+const root = issue("root", "P-256", undefined, { isAuthority: true });
+const authority = issue("authority", "P-256", root, { isAuthority: true, pathLength: 0 });
+const machine = issue("machine", "P-256", authority, { serial: 5 });
+const roots: VendorRoots = rootsOf(root, "test");
+
+const chainOf = (...certificates: readonly Issued[]): VendorChain =>
+  verifyChain(
+    certificates.map(({ certificate }) => certificate),
+    { roots, time: NOW, field },
+  );
+const chainCode = (...certificates: readonly Issued[]): string => codeOfCall(() => chainOf(...certificates));
+
+describe("a vendor's chain of certificates", () => {
+  it("is accepted up to a pinned root", () => {
+    expect(chainOf(machine, authority, root)).to.include({ root: "test" });
+    expect(chainCode(machine, authority)).to.equal("evidence-untrusted");
+    expect(chainCode(root)).to.equal("evidence-untrusted");
+  });
+
+  it("is found in files of any order", () => {
+    const [leaf, middle, top] = [machine, authority, root].map(({ certificate }) => certificate) as [
+      Uint8Array,
+      Uint8Array,
+      Uint8Array,
+    ];
+    const orders = [
+      [leaf, middle, top],
+      [top, middle, leaf],
+      [middle, top, leaf],
+    ];
+    for (const order of orders) expect(sortChain(order)).to.deep.equal([leaf, middle, top]);
+    expect(sortChain([leaf, middle])).to.deep.equal([leaf, middle]);
+  });
+
+  it("is refused below a certificate that may not issue others", () => {
+    const leafOfRoot = issue("leaf", "P-256", root);
+    expect(chainCode(issue("child", "P-256", leafOfRoot), leafOfRoot, root)).to.equal("evidence-untrusted");
+  });
+
+  it("is refused if it is longer than an authority allows", () => {
+    const below = issue("below", "P-256", authority, { isAuthority: true });
+    expect(chainCode(issue("machine", "P-256", below), below, authority, root)).to.equal("evidence-untrusted");
+  });
+
+  it("is refused if a certificate names another issuer, or was signed by another key of that name", () => {
+    const renamed = issue("machine", "P-256", { ...authority, name: "another" });
+    expect(chainCode(renamed, authority, root)).to.equal("evidence-untrusted");
+    const sameName = issue("authority", "P-256", root, { isAuthority: true });
+    expect(chainCode(machine, sameName, root)).to.equal("evidence-forged");
+  });
+});
+
+describe("the certificate of an endorsement key", () => {
+  const codeFor = (...purposes: readonly string[]): string => {
+    const usage = extension(derOid("2.5.29.37"), true, derSequence(...purposes.map(derOid)));
+    const tpm = issue("tpm", "P-256", authority, { extensions: purposes.length === 0 ? [] : [usage] });
+    return codeOfCall(() => verifyEndorsementChain([tpm.certificate, authority.certificate], NOW));
+  };
+
+  it("is not one that its authority has issued for another purpose, such as TLS", () => {
+    const [server, endorsement] = ["1.3.6.1.5.5.7.3.1", "2.23.133.8.1"];
+    expect(codeFor(endorsement)).to.equal("done");
+    expect(codeFor(server, endorsement)).to.equal("done");
+    expect(codeFor()).to.equal("done");
+    expect(codeFor(server)).to.equal("evidence-untrusted");
+  });
+});
+
+describe("a vendor's revocation list", () => {
+  const { leaf, authorities } = chainOf(machine, authority, root);
+  const listCode = (list: Uint8Array, time = NOW): string =>
+    codeOfCall(() => checkNotRevoked(leaf, authorities[0]!, list, { time, field }));
+
+  it("refuses the certificates that it lists", () => {
+    expect(listCode(revocationList(authority, [4, 6]))).to.equal("done");
+    expect(listCode(revocationList(authority, [4, 5, 6]))).to.equal("evidence-revoked");
+  });
+
+  it("is refused if it is old, or from another authority or key", () => {
+    expect(listCode(revocationList(authority, [], NOW - 1))).to.equal("evidence-expired");
+    expect(listCode(revocationList(authority, []), FROM - 7_200)).to.equal("evidence-expired");
+    expect(listCode(revocationList(root, []))).to.equal("evidence-untrusted");
+    const sameName = issue("authority", "P-256", root, { isAuthority: true });
+    expect(listCode(revocationList(sameName, []))).to.equal("evidence-forged");
+  });
+});

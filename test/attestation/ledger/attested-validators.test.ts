@@ -1,0 +1,70 @@
+import { expect } from "chai";
+
+import { Projection } from "../../../src/base/ledger/projection.js";
+import { DeadlineTable } from "../../../src/attestation/core/attestation-deadlines.js";
+import { deviceOperator } from "../../../src/base/statements/device-operator.js";
+import {
+  expectValidatorFleet,
+  isAttestedValidator,
+  mayTakeStep,
+} from "../../../src/attestation/ledger/attested-validators.js";
+import { codeOf } from "../../errors.js";
+import { ledgerEvent } from "../../base/ledger/support/events.js";
+import { address } from "../../committee/node/addresses.js";
+
+const NOW = 1_000;
+/** Candidates by the index of their device: attested, overdue, without a record, of another fleet, and no device. */
+const DEVICES = [1, 2, 3, 256, undefined];
+const ACCOUNTS = DEVICES.map((_, i) => address(i + 1));
+const TABLE = new DeadlineTable().after([
+  { index: 1, fleetId: 1, term: 1, issued: 1, deadline: NOW + 1 },
+  { index: 2, fleetId: 1, term: 1, issued: 1, deadline: NOW },
+  { index: 256, fleetId: 2, term: 1, issued: 1, deadline: NOW + 1 },
+]);
+
+describe("validators that have to be attested", () => {
+  let projection: Projection;
+  const apply = (contract: string, name: string, args: object): void =>
+    projection.apply(ledgerEvent(contract, name, args));
+  const attested = (): boolean[] => ACCOUNTS.map((one) => isAttestedValidator(projection, TABLE, one, NOW));
+
+  beforeEach(() => {
+    projection = new Projection();
+    for (const [i, device] of DEVICES.entries()) {
+      const operator = device === undefined ? `0x${"99".repeat(32)}` : deviceOperator(device);
+      apply("registry", "ValidatorAdmitted", { account: ACCOUNTS[i], operator });
+    }
+    for (const fleetId of [1n, 2n]) {
+      apply("fleets", "BatchAppended", { fleetId, batch: 0n, base: 256n * (fleetId - 1n), count: 256n });
+      apply("attestations", "PolicyChanged", { fleetId, term: 1n, policy: "0x01" });
+    }
+  });
+
+  it("are the gateways of the chosen fleet before their deadline, as long as the swarm requires it", () => {
+    expect(attested()).not.to.include(false);
+    apply("attestations", "ValidatorFleetChanged", { fleetId: 1n });
+    expect(attested()).to.deep.equal([true, false, false, false, false]);
+    apply("attestations", "ValidatorFleetChanged", { fleetId: 0n });
+    expect(attested()).not.to.include(false);
+  });
+
+  it("are admitted from that fleet only", async () => {
+    expectValidatorFleet(projection, 256);
+    apply("attestations", "ValidatorFleetChanged", { fleetId: 1n });
+    expectValidatorFleet(projection, 1);
+    expect(await codeOf((async () => expectValidatorFleet(projection, 256))())).to.equal("other-fleet");
+  });
+
+  it("decline a seat without a record, and neither deal to nor activate a committee with more than f others", () => {
+    const isAttested = (account: string): boolean => account === "good";
+    const may = (step: string, own: string, ...seated: string[]): boolean =>
+      mayTakeStep(step, own, { n: 4, seated }, isAttested);
+    expect([may("accept", "good"), may("accept", "bad")]).to.deep.equal([true, false]);
+    expect(may("deal", "bad"), "a member in office still hands over").to.equal(true);
+    expect(may("deal", "good", "good", "good", "good", "bad")).to.equal(true);
+    expect(may("deal", "good", "good", "good", "bad", "bad")).to.equal(false);
+    expect(may("sign-activation", "good", "good", "good", "good", "bad")).to.equal(true);
+    expect(may("sign-activation", "good", "good", "good", "good"), "with an empty seat").to.equal(true);
+    expect(may("sign-activation", "good", "good", "good", "bad", "bad")).to.equal(false);
+  });
+});

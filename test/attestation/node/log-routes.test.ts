@@ -1,0 +1,52 @@
+/** Who may ask a member to store and sign batches of attestation records. */
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+
+import { expect } from "chai";
+
+import { PATH } from "../../../src/committee/core/api.js";
+import { BATCH_BYTES } from "../../../src/attestation/core/attestation-batches.js";
+import type { LogKeeper } from "../../../src/attestation/node/log-keeper.js";
+import { attestationLogRoutes } from "../../../src/attestation/node/log-routes.js";
+import { type Caller, type CallerOptions, routesWithCaller } from "../../../src/committee/node/network/caller.js";
+import type { SigningStatus } from "../../../src/committee/node/signing-status.js";
+import { codeOf } from "../../errors.js";
+import { closeAll, serve } from "../../base/net/server-fixture.js";
+
+const [MEMBER, CANDIDATE] = ["0xaa", "0xbb"];
+
+describe("routes of the attestation log", () => {
+  afterEach(closeAll);
+
+  it("sign batches for members in office only, since each one is stored", async () => {
+    let signed = 0;
+    const keeper = { sign: async () => Uint8Array.of((signed += 1)) } as unknown as LogKeeper;
+    const committee = { accounts: new Map([[3, MEMBER]]) };
+    const status = { inOffice: () => ({ committee }) } as unknown as SigningStatus;
+    const route = attestationLogRoutes({ keeper, deadlines: undefined as never }, status).find(
+      ({ method, path }) => method === "POST" && path === PATH.attestationBatch,
+    );
+    const ask = async (caller: object): Promise<unknown> =>
+      route?.handle({ body: new Uint8Array() } as never, caller as Caller);
+    await ask({ kind: "validator", account: MEMBER });
+    expect(await codeOf(ask({ kind: "validator", account: CANDIDATE }))).to.equal("not-a-member");
+    expect(await codeOf(ask({ kind: "anyone" }))).to.equal("not-a-validator");
+    expect(signed).to.equal(1);
+  });
+
+  it("refuse a stranger's batch before its body is read", async () => {
+    const routes = attestationLogRoutes(
+      { keeper: undefined as never, deadlines: undefined as never },
+      undefined as never,
+    );
+    const { server } = await serve({ routes: routesWithCaller(routes, {} as CallerOptions) });
+    const headers = { "content-type": "application/cbor", "content-length": BATCH_BYTES };
+    const target = { host: "127.0.0.1", port: server.port, path: PATH.attestationBatch };
+    const sent = request({ ...target, method: "POST", headers, rejectUnauthorized: false, agent: false });
+    sent.on("error", () => undefined).flushHeaders();
+    const [answer] = (await once(sent, "response")) as [IncomingMessage];
+    sent.destroy();
+    expect(answer.statusCode).to.equal(403);
+  });
+});

@@ -1,0 +1,22 @@
+import { expect } from "chai";
+
+import { MAXIMUM_WORDS, revocationEntries, revocationParts } from "../../../src/ca/core/revocation.js";
+
+const range = (count: number, step = 1): number[] => Array.from({ length: count }, (_, i) => i * step);
+
+describe("the parts of a long revocation", () => {
+  it("have all devices in ascending order, without duplicates", () => {
+    expect(revocationParts([9, 3, 700, 3], 1_024)).to.deep.equal([[3, 9, 700]]);
+    expect(revocationParts([], 1_024)).to.deep.equal([]);
+    const dense = revocationParts(range(2_500), 1_024);
+    expect(dense.map(({ length }) => length)).to.deep.equal([1_024, 1_024, 452]);
+    expect(dense.flat()).to.deep.equal(range(2_500));
+  });
+
+  it("have at most as many words as a transaction can change", () => {
+    const scattered = revocationParts(range(1_200, 256), 1_024);
+    expect(scattered.map((part) => revocationEntries(part).words.length)).to.deep.equal([512, 512, 176]);
+    const mixed = revocationParts([...range(MAXIMUM_WORDS + 1, 256), 1], 1_024);
+    expect(mixed.map(({ length }) => length)).to.deep.equal([MAXIMUM_WORDS + 1, 1]);
+  });
+});

@@ -1,0 +1,97 @@
+/** Requests of ACME clients to revoke a server's certificate, and when clients should renew one. */
+import { createHash, createPublicKey } from "node:crypto";
+
+import { expect } from "chai";
+
+import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
+import { deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
+import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
+import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
+import { meshLabel, scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { encodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
+import { Renewals } from "../../../../src/ca/node/acme/renewals.js";
+import { expectServerRevocation } from "../../../../src/ca/node/acme/server-revocation.js";
+import {
+  NOW,
+  certificateFields,
+  checks,
+  facts,
+  meshId,
+  p256Holder,
+  seed,
+  signX509,
+  trust,
+} from "../../core/fixtures.js";
+import { AcmeClient } from "./acme-client.js";
+
+const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
+
+describe("certificates of ACME clients", () => {
+  const client = new AcmeClient();
+  const holder = p256Holder("server");
+  const { crv, kty, x, y } = client.jwk;
+  const key = JSON.stringify({ crv, kty, x, y });
+  const account = new Uint8Array(createHash("sha256").update(key).digest());
+  const fields = { ...certificateFields({ key: holder.key, notBefore: NOW, expires: NOW + 3_600 }), account };
+  const names = [`shop.${scopeDomain(meshLabel(meshId), fields.scope)}`];
+  const tbs = serverCertificateToSign(fields, names, meshAuthority(facts));
+  const certificate = signX509(tbs);
+  const kidOf = (by: string): string =>
+    `https://validator/acme/account?id=${base64url(encodeAcmeAccount({ credential: seed("credential"), key: by }))}`;
+  const revoke = (body: Uint8Array, now = NOW) => expectServerRevocation(body, { ...trust, now }, checks.device);
+  const signed = (header: object, given = certificate, reason?: number, by = client): Uint8Array =>
+    by.jws(header, { certificate: base64url(given), ...(reason === undefined ? {} : { reason }) });
+
+  it("are revoked by the account that ordered them, or by their own key", () => {
+    expect(revoke(signed({ kid: kidOf(key) }, certificate, 1))).to.deep.equal({ index: fields.index, reason: 1 });
+    const spki = Buffer.from(subjectPublicKeyInfo(holder.key));
+    const jwk = createPublicKey({ key: spki, format: "der", type: "spki" }).export({ format: "jwk" });
+    const parts = [{ alg: "ES256", jwk }, { certificate: base64url(certificate) }].map((part) =>
+      Buffer.from(JSON.stringify(part)).toString("base64url"),
+    );
+    const signature = base64url(holder.sign(Buffer.from(parts.join("."))));
+    const body = Buffer.from(JSON.stringify({ protected: parts[0], payload: parts[1], signature }));
+    expect(revoke(body)).to.deep.equal({ index: fields.index, reason: 0 });
+  });
+
+  it("are not revoked by others, and neither are other certificates", () => {
+    const stranger = new AcmeClient();
+    const theirs = JSON.stringify({ crv, kty, x: stranger.jwk.x, y: stranger.jwk.y });
+    const forged = certificate.slice();
+    forged[forged.length - 1] = (forged.at(-1) as number) ^ 1;
+    const device = signX509(deviceCertificateToSign(fields, [], meshAuthority(facts)));
+    const refusals: [string, () => unknown][] = [
+      ["not-its-certificate", () => revoke(signed({ kid: kidOf(theirs) }, certificate, 0, stranger))],
+      ["not-its-certificate", () => revoke(signed({ kid: kidOf(key) }, certificate, 0, stranger))],
+      ["not-its-certificate", () => revoke(signed({ jwk: stranger.jwk }, certificate, 0, stranger))],
+      ["bad-signature", () => revoke(signed({ kid: kidOf(key) }, forged))],
+      ["wrong-kind", () => revoke(signed({ kid: kidOf(key) }, device))],
+      ["malformed", () => revoke(signed({ kid: kidOf(key) }, certificate.slice(1)))],
+      ["expired", () => revoke(signed({ kid: kidOf(key) }), NOW + 3_600)],
+      ["bad-reason", () => revoke(signed({ kid: kidOf(key) }, certificate, 6))],
+      ["account-unknown", () => revoke(signed({ kid: "https://other/7" }))],
+    ];
+    for (const [code, ask] of refusals) expect(ask, code).to.throw().with.property("code", code);
+  });
+
+  it("should be renewed after half of their lifetime, and now if the group keys were replaced", () => {
+    const renewals = new Renewals();
+    renewals.remember(certificate);
+    const { serial } = decodeX509Certificate(certificate, "certificate");
+    const keyId = seed("key").slice(0, 20);
+    // Clients send the serial's DER, whose first byte may be a zero.
+    for (const encoded of [serial, Uint8Array.of(0, ...serial)]) {
+      const { start, end } = renewals.find(`${base64url(keyId)}.${base64url(encoded)}`, keyId, NOW);
+      expect(start).to.be.within(NOW + 1_700, NOW + 1_900);
+      expect(end).to.be.within(NOW + 2_300, NOW + 2_500);
+    }
+    const former = `${base64url(seed("other").slice(0, 20))}.${base64url(serial)}`;
+    expect(renewals.find(former, keyId, NOW).end).to.equal(NOW);
+    for (const unknown of [`${base64url(keyId)}.AAEC`, "", "x.y.z"]) {
+      expect(() => renewals.find(unknown, keyId, NOW))
+        .to.throw()
+        .with.property("code", "certificate-unknown");
+    }
+  });
+});

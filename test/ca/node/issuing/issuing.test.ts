@@ -1,0 +1,38 @@
+/** Responses to devices that support commitments in advance, and to devices of release 1. */
+import { expect } from "chai";
+
+import { type IssuingValidator, openIssuingValidator } from "../../../../bench/offchain/issuing-validator.js";
+import { decodeAheadAnswer, encodeAhead } from "../../../../src/ca/core/ahead.js";
+import { type CommitmentAnswer, decodeIssueAnswer } from "../../../../src/committee/core/api.js";
+import { Refusal } from "../../../../src/base/encoding/refusal.js";
+
+describe("a validator that gets a certificate request", () => {
+  let validator: IssuingValidator;
+  before(async () => void (validator = await openIssuingValidator(3, [])));
+  after(() => validator.close());
+
+  const request = (which: number): Uint8Array => validator.requests[which] as Uint8Array;
+
+  it("sends a device of release 1 only the response", async () => {
+    const { compact, x509 } = decodeIssueAnswer(await validator.issue(request(0)), true);
+    expect([compact.seat, x509?.seat]).to.deep.equal([1, 1]);
+  });
+
+  it("sends others commitments for the next certificate, and with these a share immediately", async () => {
+    const first = decodeAheadAnswer(await validator.issue(request(1), ""), true);
+    expect(first.shares).to.deep.equal([]);
+    expect(first.next).to.have.length(1);
+    const { session, ...commitment } = first.next[0] as CommitmentAnswer;
+    // The only signer here is this validator: a signature requires t members, and too few commitments are refused.
+    const alone = encodeAhead([{ session, commitments: [commitment] }]);
+    const second = decodeAheadAnswer(await validator.issue(request(1), alone), true);
+    expect(second.shares).to.deep.equal([null]);
+    expect(second.answer.x509?.seat).to.equal(1);
+    expect(second.next).to.have.length(1);
+  });
+
+  it("refuses an invalid list of sessions", async () => {
+    const error: unknown = await validator.issue(request(2), "AAAA").catch((reason: unknown) => reason);
+    expect(error).to.be.instanceOf(Refusal).and.to.have.property("code", "malformed");
+  });
+});

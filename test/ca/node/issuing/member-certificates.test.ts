@@ -1,0 +1,130 @@
+/**
+ * Certificates that a validator presents in TLS, out of office and across restarts. test/e2e/interoperability.test.ts
+ * covers those that it gets in office.
+ */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { hexlify } from "ethers";
+
+import { DerReader } from "../../../../src/base/encoding/der.js";
+import { readSubjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
+import type { GenerationTrust } from "../../../../src/ca/core/succession.js";
+import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
+import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
+import { Projection } from "../../../../src/base/ledger/projection.js";
+import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
+import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { MemberCertificates } from "../../../../src/ca/node/issuing/member-certificates.js";
+import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
+import { NOW, makeCrossCertificate, makeRoot, memberFields, meshId, signX509, trust } from "../../core/fixtures.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { applierTo } from "../../../base/ledger/support/events.js";
+
+const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
+const { account, expires } = memberFields();
+
+describe("the credentials of a validator", () => {
+  let identity: TlsIdentity;
+  let path: string;
+  let now: number;
+  /** Trust data with which others verify its certificate. */
+  let known: GenerationTrust | undefined;
+  /** Its notifications in order. */
+  let told: (readonly Uint8Array[])[];
+
+  before(async () => {
+    identity = await tlsIdentity(await generateTlsKey());
+  });
+  beforeEach(async () => {
+    path = join(await scratchFolder(), "validator.der");
+    now = NOW;
+    known = undefined;
+    told = [];
+  });
+  after(removeScratchFolders);
+
+  const certificateOf = ({ spki }: TlsIdentity): Uint8Array => {
+    const key = readSubjectPublicKeyInfo(new DerReader(spki, "key"));
+    return signX509(memberCertificateToSign(memberFields({ key }), authority));
+  };
+  const open = (signingStatus = new SigningStatus(new Projection())): Promise<MemberCertificates> =>
+    MemberCertificates.open({
+      signingStatus,
+      trust: () => known,
+      account,
+      meshId,
+      identity,
+      path,
+      nowSeconds: () => now,
+      log: silentLogger,
+      onShown: ({ chain }) => told.push(chain),
+    });
+
+  it("are its stored certificate from the start on, and a self-issued one again shortly before that expires", async () => {
+    const stored = certificateOf(identity);
+    await writeFile(path, stored);
+    const own = await open();
+    const { signal } = new AbortController();
+    expect(own.credentials.chain).to.deep.equal([stored]);
+    now = expires - 61;
+    own.advance(undefined, signal);
+    expect(own.credentials.chain).to.deep.equal([stored]);
+    now = expires - 60;
+    expect(own.credentials.chain, "to others").to.deep.equal([identity.certificate]);
+    own.advance(undefined, signal);
+    own.advance(undefined, signal);
+    expect(told, "to those who ask").to.deep.equal([[stored], [identity.certificate]]);
+  });
+
+  it("are its certificate with the authority's, in office and out of it, once it has that", async () => {
+    const crossCertificate = await makeCrossCertificate(await makeRoot());
+    const projection = new Projection();
+    const signingStatus = new SigningStatus(projection);
+    const apply = applierTo(projection);
+    apply("anchor", "KeysCertified", { generation: 1n, certificate: hexlify(crossCertificate) });
+    const contact = { tlsPin: hexlify(identity.pin), endpoint: "127.0.0.1:7443", scope: memberFields().scope };
+    apply("registry", "ValidatorRegistered", { account: hexlify(account), ...contact, stake: 1n });
+    const stored = certificateOf(identity);
+    await writeFile(path, stored);
+    const own = await open(signingStatus);
+    const { signal } = new AbortController();
+    own.advance(undefined, signal);
+    expect(own.credentials.chain, "before it has read of the keys").to.deep.equal([stored]);
+    signingStatus.committee = { generation: 1 } as unknown as NonNullable<SigningStatus["committee"]>;
+    own.advance(undefined, signal);
+    expect(own.credentials.chain).to.deep.equal([stored, crossCertificate]);
+    expect(told).to.deep.equal([[stored], [stored, crossCertificate]]);
+  });
+
+  it("are a self-issued certificate after the keys that signed the last one were replaced", async () => {
+    const stored = certificateOf(identity);
+    await writeFile(path, stored);
+    const own = await open();
+    const { generation, keys } = trust;
+    known = { generation: generation + 1, keys, former: { generation, keys, since: NOW } };
+    own.advance(undefined, new AbortController().signal);
+    expect(own.credentials.chain, "signed by the old ones").to.deep.equal([stored]);
+    known = { generation: generation + 1, keys };
+    expect(own.credentials.chain, "recovered").to.deep.equal([identity.certificate]);
+    own.advance(undefined, new AbortController().signal);
+    expect(told).to.deep.equal([[stored], [identity.certificate]]);
+    expect((await open()).credentials.chain, "after a restart").to.deep.equal([identity.certificate]);
+  });
+
+  it("are a self-issued certificate if it has none, or one that is expired, damaged or of another key", async () => {
+    const bare = async (): Promise<void> => {
+      expect((await open()).credentials).to.deep.equal({ key: identity.key, chain: [identity.certificate] });
+    };
+    await bare();
+    await writeFile(path, certificateOf(await tlsIdentity(await generateTlsKey())));
+    await bare();
+    await writeFile(path, certificateOf(identity).slice(0, -1));
+    await bare();
+    await writeFile(path, certificateOf(identity));
+    now = expires;
+    await bare();
+    expect(told).to.deep.equal([]);
+  });
+});

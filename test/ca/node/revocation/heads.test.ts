@@ -1,0 +1,55 @@
+import { expect } from "chai";
+
+import { Projection } from "../../../../src/base/ledger/projection.js";
+import { goesToLedger, postingTurn } from "../../../../src/ca/node/revocation/heads.js";
+import { applierTo } from "../../../base/ledger/support/events.js";
+
+const TICKS = { tickSeconds: 2, headSeconds: 10 } as const;
+
+/** A committee in office, optionally on probation until head 40. */
+function inOffice(isOnProbation: boolean, newest: bigint): Projection {
+  const projection = new Projection();
+  const apply = applierTo(projection);
+  apply("groupKeys", "OfficeTaken", { generation: 1n, epoch: 2n, ceremony: 2n });
+  if (isOnProbation) apply("groupKeys", "ProbationBegan", { epoch: 2n, head: 40n, until: 99n });
+  apply("revocations", "HeadPosted", { number: newest });
+  return projection;
+}
+
+const scheduled = (number: number) => ({ number, scheduled: true });
+const urgent = (number: number) => ({ number, scheduled: false });
+
+describe("a head is posted to the ledger", () => {
+  it("at the operator's interval if it is scheduled, and never if it is urgent", () => {
+    const serving = inOffice(false, 30n);
+    const posted = (postEvery: number) =>
+      [35, 40, 45, 50].filter((number) => goesToLedger(scheduled(number), serving, TICKS, postEvery));
+    expect(posted(1)).to.deep.equal([35, 40, 45, 50]);
+    expect(posted(2)).to.deep.equal([40, 50]);
+    expect(posted(0)).to.deep.equal([]);
+    expect(goesToLedger(urgent(41), serving, TICKS, 1)).to.equal(false);
+  });
+
+  it("during a probation from the required one on, also if it is urgent, whatever the interval", () => {
+    const probation = inOffice(true, 30n);
+    for (const head of [scheduled(40), urgent(41), urgent(44), scheduled(45)]) {
+      expect(goesToLedger(head, probation, TICKS, 0), String(head.number)).to.equal(true);
+    }
+    for (const head of [scheduled(35), urgent(39)]) {
+      expect(goesToLedger(head, probation, TICKS, 0), String(head.number)).to.equal(false);
+    }
+  });
+
+  it("at the normal interval again after the probation", () => {
+    expect(goesToLedger(urgent(42), inOffice(true, 40n), TICKS, 0)).to.equal(false);
+  });
+});
+
+describe("members post in turn", () => {
+  it("with two blocks, and at least three seconds, between two members", () => {
+    // A local chain, Ethereum with some empty slots, and a mesh that began in this block.
+    expect(postingTurn(100, 100)).to.equal(3_000);
+    expect(postingTurn(12_600, 1_000)).to.equal(25_200);
+    expect(postingTurn(0, 0)).to.equal(3_000);
+  });
+});

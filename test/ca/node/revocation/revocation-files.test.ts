@@ -1,0 +1,88 @@
+/** Certificate revocation lists, which members build from the ledger, contain exactly the revoked certificates. */
+import { expect } from "chai";
+import { hexlify, toBeHex } from "ethers";
+
+import type { DrlHead } from "../../../../src/ca/core/drl.js";
+import { Projection } from "../../../../src/base/ledger/projection.js";
+import type { TickClock } from "../../../../src/base/ledger/ticks.js";
+import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import { type ListKind, RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
+import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
+import { NOW, facts, hex, makeCrossCertificate, makeRoot, meshId, signX509 } from "../../core/fixtures.js";
+import { applierTo, registerFleet } from "../../../base/ledger/support/events.js";
+
+const PERIOD_SECONDS = 3_600;
+const U16 = 0xffffn;
+
+/** Fleet n has the devices from 256 (n - 1) on, and the given quota. */
+async function projectionOf(quotas: readonly bigint[]): Promise<Projection> {
+  const projection = new Projection();
+  const apply = applierTo(projection);
+  const parameters = { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), headLifetimeSeconds: 900n };
+  apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters });
+  const certificate = await makeCrossCertificate(await makeRoot(), facts);
+  apply("anchor", "KeysCertified", { generation: 1n, certificate: hexlify(certificate) });
+  for (const [i, quota] of quotas.entries()) {
+    const policy = { maximumLifetime: 3_600, quota: Number(quota) };
+    registerFleet(projection, { fleetId: i + 1, base: 256 * i, count: 256, policy });
+  }
+  return projection;
+}
+
+function revoke(projection: Projection, index: number): void {
+  const entry = toBeHex(Math.floor(index / 256), 4) + toBeHex(1n << BigInt(index % 256), 32).slice(2);
+  projection.bitmap.change(1, entry, (before, mask) => ({ ...before, revoked: before.revoked | mask }));
+}
+
+const head: DrlHead = {
+  number: 1,
+  root: new Uint8Array(32),
+  words: 1,
+  blockNumber: 1,
+  issued: NOW,
+  expires: NOW + 900,
+};
+
+/** Heads, ticks and blocks have the same number here. */
+async function listOf(
+  projection: Projection,
+  kind: ListKind = FROST_KIND.crl,
+  number = head.number,
+): Promise<Uint8Array | undefined> {
+  const parameters = { tickSeconds: 1, headSeconds: 1 };
+  const ticks = { parameters, referenceBlock: async (tick: number) => tick } as unknown as TickClock;
+  const files = new RevocationFiles({ projection, ticks, generation: 1, meshId, timeOf: async () => NOW });
+  const finalised = { number, hash: "", parentHash: "", stateRoot: "", timestamp: NOW };
+  return files.toSign(kind, { ...head, number, blockNumber: number }, finalised);
+}
+
+describe("certificate revocation lists of a validator", () => {
+  it("contain the serials of a revoked device if its fleet is eligible for X.509", async () => {
+    const projection = await projectionOf([8n]);
+    const empty = (await listOf(projection)) as Uint8Array;
+    revoke(projection, 3);
+    const list = (await listOf(projection)) as Uint8Array;
+    expect(list.length).to.be.at.least(empty.length + 8 * 16);
+  });
+
+  it("contain none of other fleets, whatever their quota, since one device would fill them", async () => {
+    const projection = await projectionOf([8n, U16]);
+    revoke(projection, 3);
+    const list = await listOf(projection);
+    revoke(projection, 256 + 3);
+    expect(await listOf(projection)).to.deep.equal(list);
+  });
+
+  it("contain changes of a device that was held and released since the base, which lists in between contain", async () => {
+    const projection = await projectionOf([8n]);
+    const entry = toBeHex(0, 4) + toBeHex(1n << 3n, 32).slice(2);
+    projection.bitmap.change(15, entry, (before, mask) => ({ ...before, held: before.held | mask }));
+    projection.bitmap.change(18, entry, (before, mask) => ({ ...before, held: before.held & ~mask }));
+    const delta = decodeCrl(signX509((await listOf(projection, FROST_KIND.deltaCrl, 20)) as Uint8Array));
+    expect(delta.base, "before the hold").to.equal(14);
+    const complete = decodeCrl(signX509((await listOf(projection, FROST_KIND.crl, 16)) as Uint8Array));
+    expect(complete.entries.map(({ reason }) => reason)).to.include("certificateHold");
+    const removed = delta.entries.filter(({ reason }) => reason === "removeFromCRL").map(({ serial }) => hex(serial));
+    expect(removed).to.deep.equal(complete.entries.map(({ serial }) => hex(serial)));
+  });
+});

@@ -1,0 +1,412 @@
+import * as ahead from "../../../src/ca/core/ahead.js";
+import * as acmeCredential from "../../../src/ca/core/acme/credential.js";
+import * as acme from "../../../src/ca/core/acme/acme.js";
+import * as attestation from "../../../src/attestation/core/attestation-batches.js";
+import * as api from "../../../src/committee/core/api.js";
+import { decodeCoapMessage, encodeCoapMessage } from "../../../src/ca/coap/messages.js";
+import {
+  type DeadlineWord,
+  decodeDeadlineWords,
+  encodeDeadlineWords,
+} from "../../../src/attestation/core/attestation-deadlines.js";
+import {
+  type VerdictCheck,
+  decodeVerdictCheck,
+  encodeVerdictCheck,
+} from "../../../src/attestation/core/verdict-check.js";
+import { KEY_TYPE } from "../../../src/base/statements/cose.js";
+import {
+  type EnrolmentCodes,
+  decodeEnrolmentCodes,
+  encodeEnrolmentCodes,
+} from "../../../src/ca/core/est/enrolment-codes.js";
+import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../src/ca/core/est/est-request.js";
+import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/est/host-name-rule.js";
+import * as counters from "../../../src/ca/core/issued-serials.js";
+import * as member from "../../../src/committee/core/member-messages.js";
+import * as probe from "../../../src/committee/core/probe.js";
+import * as repair from "../../../src/committee/core/repair.js";
+import {
+  type ShownLease,
+  type SignedLease,
+  decodeLease,
+  decodeLeaseAnswer,
+  encodeLease,
+  encodeLeaseAnswer,
+} from "../../../src/committee/core/instance-lease.js";
+import { type Report, decodeReport, encodeReport } from "../../../src/committee/core/measurement-round.js";
+import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+
+const word = new Uint8Array(32).fill(7);
+const [partial, evidence] = [new Uint8Array(96).fill(1), new Uint8Array(64).fill(2)];
+const key32 = new Uint8Array(32);
+const commitment = { seat: 1, session: new Uint8Array(16), hiding: key32, binding: key32 };
+
+const order: repair.RepairOrder = { ceremony: 3, late: 2, helpers: [1, 3, 4], nonce: new Uint8Array(16) };
+const parts = { g1: [new Uint8Array(48), new Uint8Array(48).fill(1)], ed25519: [key32, word] };
+const lease = encodeLease(
+  { account: new Uint8Array(20), number: 5, nonce: new Uint8Array(16), isClaim: true },
+  word,
+  () => evidence,
+);
+
+function target<T>(
+  name: string,
+  values: readonly T[],
+  encode: (value: T) => Uint8Array,
+  decode: (bytes: Uint8Array) => T,
+): FuzzTarget {
+  return fuzzTarget(name, values.map(encode), decode, encode);
+}
+
+/** Every decoder of src/committee/core with valid inputs. */
+export const protocolTargets: readonly FuzzTarget[] = [
+  target(
+    "decodeStatus",
+    [
+      {
+        time: 1,
+        finalisedBlock: 2,
+        blockTime: 3,
+        certificatePeriodSeconds: 4,
+        generation: 5,
+        epoch: 6,
+        seat: 7,
+        headNumber: 8,
+      },
+    ],
+    api.encodeStatus,
+    api.decodeStatus,
+  ),
+  target<attestation.PendingPage>(
+    "decodePendingPage",
+    [
+      { payloads: [word, key32], next: 7 },
+      { payloads: [], next: null },
+    ],
+    attestation.encodePendingPage,
+    attestation.decodePendingPage,
+  ),
+  target<attestation.BatchProposal>(
+    "decodeBatchProposal",
+    [{ number: 3, previousHead: word, policyBlock: 9, payloads: [word, key32] }],
+    attestation.encodeBatchProposal,
+    attestation.decodeBatchProposal,
+  ),
+  target<readonly DeadlineWord[]>(
+    "decodeDeadlineWords",
+    [[], [{ word: 3, fleetId: 1, term: 2, deadlines: new Uint8Array(1_024), issued: new Uint8Array(1_024) }]],
+    encodeDeadlineWords,
+    (bytes) => decodeDeadlineWords(bytes),
+  ),
+  target<VerdictCheck>(
+    "decodeVerdictCheck",
+    [
+      {
+        index: 257,
+        key: { type: KEY_TYPE.ed25519, bytes: word },
+        kind: 6,
+        evidence,
+        policy: word,
+        head: {
+          head: { number: 1, root: word, words: 2, issued: 3, expires: 4, blockNumber: 5 },
+          bls: partial,
+          ed25519: null,
+        },
+      },
+    ],
+    encodeVerdictCheck,
+    decodeVerdictCheck,
+  ),
+  target<attestation.BatchAnswer>(
+    "decodeBatchAnswer",
+    [{ part: { seat: 1, partial, evidence } }, { unknown: [0, 5] }],
+    attestation.encodeBatchAnswer,
+    attestation.decodeBatchAnswer,
+  ),
+  target<readonly Uint8Array[]>(
+    "decodeBatchContent",
+    [[word, key32]],
+    attestation.encodeBatchContent,
+    attestation.decodeBatchContent,
+  ),
+  target(
+    "decodeSerialsRequest",
+    [{ ceremony: 3, offset: 16_384 }],
+    counters.encodeSerialsRequest,
+    counters.decodeSerialsRequest,
+  ),
+  target<counters.SerialsAnswer>(
+    "decodeSerialsAnswer",
+    [
+      { records: [{ index: 5, period: 7, k: 1, digest: word }], next: null, known: "1/2/3" },
+      { records: [], next: 16_384, known: null },
+    ],
+    counters.encodeSerialsAnswer,
+    counters.decodeSerialsAnswer,
+  ),
+  target(
+    "decodeHostNameRule",
+    [
+      {
+        fleetId: 3,
+        issued: 1_800_000_000,
+        allowed: ["lamp-*.local"],
+        dropsOthers: true,
+        signature: new Uint8Array(65),
+      },
+      { fleetId: 3, issued: 1_800_000_000, allowed: [], dropsOthers: false, signature: new Uint8Array(65) },
+    ],
+    encodeHostNameRule,
+    decodeHostNameRule,
+  ),
+  target("decodeProbe", [{ epoch: 3, challenge: word }], probe.encodeProbe, probe.decodeProbe),
+  target("decodeEcho", [word], probe.encodeEcho, probe.decodeEcho),
+  target<probe.ProbeAnswer>(
+    "decodeProbeAnswer",
+    [{ work: word, signatures: Array.from({ length: 8 }, () => evidence) }],
+    probe.encodeProbeAnswer,
+    probe.decodeProbeAnswer,
+  ),
+  target<Report>(
+    "decodeReport",
+    [
+      {
+        epoch: 3,
+        sample: { first: 64, sampled: 7 },
+        qualities: [0, 15, 7],
+        participation: [1, 2, 3, 4],
+        salt: word,
+      },
+    ],
+    encodeReport,
+    decodeReport,
+  ),
+  target("decodePartialAnswer", [{ seat: 1, partial, evidence }], api.encodePartialAnswer, api.decodePartialAnswer),
+  target(
+    "decodeCommitmentAnswer",
+    [{ seat: 1, session: new Uint8Array(16), hiding: word, binding: word }],
+    api.encodeCommitmentAnswer,
+    api.decodeCommitmentAnswer,
+  ),
+  target(
+    "decodeFrostSignRequest",
+    [{ session: new Uint8Array(16), commitments: [1, 2, 3].map((seat) => ({ seat, hiding: word, binding: word })) }],
+    api.encodeFrostSignRequest,
+    api.decodeFrostSignRequest,
+  ),
+  target("decodeShareAnswer", [{ seat: 1, share: word, evidence }], api.encodeShareAnswer, api.decodeShareAnswer),
+  target<api.RevokeRequest>(
+    "decodeRevokeRequest",
+    [
+      { by: "registrar", indexes: [1, 500], reason: 1, expiry: 9, signature: new Uint8Array(65) },
+      { by: "device", request: word },
+      { by: "server", request: word, expiry: 9 },
+    ],
+    api.encodeRevokeRequest,
+    api.decodeRevokeRequest,
+  ),
+  target(
+    "decodeSignedRevocation",
+    [{ words: [1, 9], masks: [word, word], reason: 1, expiry: 9, signature: partial }],
+    api.encodeSignedRevocation,
+    api.decodeSignedRevocation,
+  ),
+  target<api.StatementRequest>(
+    "decodeStatementRequest",
+    [{ name: "Admission", values: { account: new Uint8Array(20), operator: word, expiry: 9n } }],
+    api.encodeStatementRequest,
+    api.decodeStatementRequest,
+  ),
+  target(
+    "decodePreSharedKeys",
+    [{ fleetId: 1, expiry: 9, keys: [{ index: 1, key: word }], signature: new Uint8Array(65) }],
+    api.encodePreSharedKeys,
+    api.decodePreSharedKeys,
+  ),
+  target<EnrolmentCodes>(
+    "decodeEnrolmentCodes",
+    [
+      {
+        fleetId: 1,
+        expiry: 9,
+        codes: [{ index: 1, codeHash: word, keyHash: word, deviceClass: 2, scope: "grp:city" }],
+        signature: new Uint8Array(65),
+      },
+    ],
+    encodeEnrolmentCodes,
+    decodeEnrolmentCodes,
+  ),
+  target<EstRequest>(
+    "decodeEstRequest",
+    [
+      { period: 1, k: 0, notBefore: 9, csr: word },
+      { period: 1, k: 0, notBefore: 9, csr: word, certificate: partial },
+      { period: 1, k: 0, notBefore: 9, csr: word, code: { index: 7, characters: "abc" } },
+    ],
+    encodeEstRequest,
+    decodeEstRequest,
+  ),
+  target<acme.AcmeAccount>(
+    "decodeAcmeAccount",
+    [
+      { credential: word, key: '{"crv":"Ed25519"}' },
+      { credential: word, key: "{}", proof: new Uint8Array(64) },
+    ],
+    acme.encodeAcmeAccount,
+    acme.decodeAcmeAccount,
+  ),
+  target<acmeCredential.AcmeKeyId>(
+    "decodeAcmeKeyId",
+    [{ credential: word, capsule: new Uint8Array(48), signature: new Uint8Array(64) }],
+    acmeCredential.encodeAcmeKeyId,
+    acmeCredential.decodeAcmeKeyId,
+  ),
+  target<acmeCredential.AcmeOpening>(
+    "decodeAcmeOpening",
+    [{ seat: 2, capsule: new Uint8Array(48) }],
+    acmeCredential.encodeAcmeOpening,
+    acmeCredential.decodeAcmeOpening,
+  ),
+  target<acme.AcmeChallenge>(
+    "decodeAcmeChallenge",
+    [{ account: word, name: "shop.example", type: "dns-01", token: "CiEmX2aDqt9Wselq-qXDig" }],
+    acme.encodeAcmeChallenge,
+    acme.decodeAcmeChallenge,
+  ),
+  target<acme.AcmeOrder>(
+    "decodeAcmeOrder",
+    [{ period: 1, k: 0, notBefore: 9, account: word, request: word }],
+    acme.encodeAcmeOrder,
+    acme.decodeAcmeOrder,
+  ),
+  target<member.Vote>(
+    "decodeVote",
+    [{ kind: 1, number: 9, seat: 1, partial, evidence }],
+    member.encodeVote,
+    member.decodeVote,
+  ),
+  target<member.Vote[]>(
+    "decodeVotes",
+    [([1, 3] as const).map((kind) => ({ kind, number: 9, seat: 1, partial, evidence }))],
+    member.encodeVotes,
+    member.decodeVotes,
+  ),
+  target<member.VoteReceipt[]>("decodeVoteReceipts", [[true, false, partial]], member.encodeVoteReceipts, (encoded) =>
+    member.decodeVoteReceipts(encoded, 3),
+  ),
+  target<member.FrostCommitRequest>(
+    "decodeFrostCommitRequest",
+    [undefined, new Uint8Array(40)].map((request) => ({
+      kind: 1,
+      number: 9,
+      seat: 2,
+      request,
+    })),
+    member.encodeFrostCommitRequest,
+    member.decodeFrostCommitRequest,
+  ),
+  target<Uint8Array | undefined>(
+    "decodeVoteAnswer",
+    [undefined, new Uint8Array(96)],
+    member.encodeVoteAnswer,
+    member.decodeVoteAnswer,
+  ),
+  target<member.FrostResult>(
+    "decodeFrostResult",
+    [{ kind: 1, number: 9, signature: new Uint8Array(64) }],
+    member.encodeFrostResult,
+    member.decodeFrostResult,
+  ),
+  target<member.MemberRequest>(
+    "decodeMemberRequest",
+    [{ account: new Uint8Array(20), period: 1, k: 0, notBefore: 1, expires: 2 }],
+    member.encodeMemberRequest,
+    member.decodeMemberRequest,
+  ),
+  target<api.IssueAnswer>(
+    "decodeIssueAnswer",
+    [
+      { compact: { seat: 1, partial, evidence }, x509: commitment },
+      { compact: commitment, x509: commitment },
+    ],
+    api.encodeIssueAnswer,
+    (bytes) => api.decodeIssueAnswer(bytes, true),
+  ),
+  target<api.IssueAnswer>(
+    "decodeIssueAnswer",
+    [
+      { compact: { seat: 1, partial, evidence }, x509: undefined },
+      { compact: commitment, x509: undefined },
+    ],
+    api.encodeIssueAnswer,
+    (bytes) => api.decodeIssueAnswer(bytes, false),
+  ),
+  fuzzTarget(
+    "decodeIntroduction",
+    [ahead.encodeIntroduction({ bundle: word, authority: undefined, ahead: [commitment] })],
+    ahead.decodeIntroduction,
+    // A bundle alone stands for itself.
+    (value: ahead.Introduction) =>
+      value.bundle?.[0] !== undefined && value.bundle[0] >> 5 === 5 && value.ahead.length === 0
+        ? value.bundle
+        : ahead.encodeIntroduction(value),
+  ),
+  target<ReturnType<typeof ahead.decodeAhead>>(
+    "decodeAhead",
+    [[{ session: new Uint8Array(16), commitments: [{ seat: 1, hiding: word, binding: key32 }] }]],
+    (value) => new Uint8Array(Buffer.from(ahead.encodeAhead(value), "base64url")),
+    (bytes) => ahead.decodeAhead(Buffer.from(bytes).toString("base64url")),
+  ),
+  fuzzTarget(
+    "decodeAheadAnswer",
+    [
+      ahead.encodeAheadAnswer({
+        answer: { compact: { seat: 1, partial, evidence }, x509: commitment },
+        shares: [{ seat: 1, share: word, evidence }, null],
+        next: [commitment],
+      }),
+    ],
+    (bytes) => ahead.decodeAheadAnswer(bytes, true),
+  ),
+  fuzzTarget(
+    "decodeLease",
+    [lease],
+    (bytes) => decodeLease(bytes, word),
+    ({ account, number, nonce, isClaim, signature }: SignedLease) =>
+      encodeLease({ account, number, nonce, isClaim }, word, () => signature),
+  ),
+  target<ShownLease | null>(
+    "decodeLeaseAnswer",
+    [{ encoded: lease, tlsKey: new Uint8Array(91) }, null],
+    encodeLeaseAnswer,
+    decodeLeaseAnswer,
+  ),
+  target<repair.RepairOrder>("decodeRepairOrder", [order], repair.encodeRepairOrder, repair.decodeRepairOrder),
+  target("decodePartCommitments", [parts], repair.encodePartCommitments, repair.decodePartCommitments),
+  target<repair.SumRequest>(
+    "decodeSumRequest",
+    [{ order, commitments: [parts, parts] }],
+    repair.encodeSumRequest,
+    repair.decodeSumRequest,
+  ),
+  target(
+    "decodeCoapMessage",
+    [
+      {
+        type: 0,
+        code: 2,
+        id: 7,
+        token: word.slice(28),
+        options: [
+          [11, word],
+          [292, word.slice(30)],
+        ],
+        payload: word,
+      },
+    ],
+    encodeCoapMessage,
+    decodeCoapMessage,
+  ),
+  target("decodeSharePair", [{ g1: word, ed25519: key32 }], repair.encodeSharePair, repair.decodeSharePair),
+];

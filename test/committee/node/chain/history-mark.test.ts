@@ -1,0 +1,58 @@
+/** A validator's mark in the ledger's history, across restarts. */
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { LedgerError } from "../../../../src/base/ledger/errors.js";
+import type { LedgerSource } from "../../../../src/base/ledger/source.js";
+import { HistoryMark } from "../../../../src/committee/node/chain/history-mark.js";
+import type { FinalisedBlock } from "../../../../src/committee/node/signing-status.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { errorOf } from "../../../errors.js";
+
+const block = (number: number, history = "a"): FinalisedBlock =>
+  ({ number, hash: `${history}${number}` }) as FinalisedBlock;
+const ledger = (history: string, fork = 0): LedgerSource =>
+  ({ block: async (number: number) => block(number, number < fork ? "a" : history) }) as unknown as LedgerSource;
+
+describe("a validator's mark of the last finalised block", () => {
+  after(removeScratchFolders);
+
+  it("is updated every sixteen blocks, and a start with another history is refused", async () => {
+    const path = join(await scratchFolder(), "finalised.json");
+    const mark = new HistoryMark(path);
+    await mark.check(ledger("b"));
+    for (let number = 1; number < 40; number++) await mark.move(block(number));
+    expect(JSON.parse(await readFile(path, "utf8"))).to.deep.equal({ number: 32, hash: "a32" });
+    await new HistoryMark(path).check(ledger("a"));
+    expect(await errorOf(new HistoryMark(path).check(ledger("b")))).to.include({ code: "reorganised" });
+  });
+
+  it("keeps a block that changed: no start succeeds until it is back or an operator has removed the file", async () => {
+    const path = join(await scratchFolder(), "finalised.json");
+    const mark = new HistoryMark(path);
+    await mark.move(block(32));
+    const fork = ledger("b", 40);
+    await new HistoryMark(path).check(fork);
+    await mark.keepContradicted(new LedgerError("refused", "the node is away"));
+    await new HistoryMark(path).check(fork);
+
+    const details = { number: 45, before: "a45", now: "b45" };
+    await mark.keepContradicted(new LedgerError("reorganised", "block 45 was final", details));
+    for (let start = 0; start < 2; start++) {
+      const error = await errorOf(new HistoryMark(path).check(fork));
+      expect(error).to.include({ code: "reorganised" });
+      expect(error.message).to.include(path);
+    }
+    await new HistoryMark(path).check(ledger("a"));
+    await rm(path);
+    await new HistoryMark(path).check(fork);
+  });
+
+  it("prevents the start if it cannot be read", async () => {
+    const path = join(await scratchFolder(), "finalised.json");
+    await writeFile(path, "{");
+    expect(await errorOf(new HistoryMark(path).check(ledger("a")))).to.include({ code: "history-mark-damaged" });
+  });
+});

@@ -1,0 +1,137 @@
+/** When a validator's view of the ledger is not sufficient to sign, and how this is reported. */
+import { expect } from "chai";
+
+import { LedgerError } from "../../../../src/base/ledger/errors.js";
+import type { FollowerHealth } from "../../../../src/base/ledger/follower.js";
+import type { Projection } from "../../../../src/base/ledger/projection.js";
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { LedgerWatch } from "../../../../src/committee/node/chain/ledger-watch.js";
+
+const START = 1_900_000_000;
+const LIFETIME = 40;
+const PHASE = 20;
+const parameters = { headLifetimeSeconds: BigInt(LIFETIME), phaseSeconds: BigInt(PHASE) };
+const projection = { genesis: { parameters } } as unknown as Projection;
+
+/** A clock that is `skew` seconds ahead of the ledger, and a ledger watch that uses it. */
+function world(skew = 0): {
+  watch: LedgerWatch;
+  clock: FakeClock;
+  look: (number: number, time?: number) => string | undefined;
+  fail: (code: ConstructorParameters<typeof LedgerError>[0]) => string | undefined;
+} {
+  const clock = new FakeClock(1000 * (START + skew));
+  const watch = new LedgerWatch(projection, clock);
+  let finalised: FollowerHealth["finalised"];
+  return {
+    watch,
+    clock,
+    look: (number, time = Math.floor(clock.now() / 1000) - skew) => {
+      finalised = { number, timestamp: time } as FollowerHealth["finalised"];
+      return watch.look({ ok: true, finalised, error: undefined });
+    },
+    fail: (code) => watch.look({ ok: false, finalised, error: new LedgerError(code, `it is ${code}`) }),
+  };
+}
+
+describe("a validator's check of the ledger", () => {
+  it("is successful while blocks arrive, and tolerates a clock that is off by a minute", async () => {
+    for (const skew of [0, 60, -60]) {
+      const { clock, look } = world(skew);
+      for (let number = 1; number < 200; number++) {
+        expect(look(number), `skew ${skew}, block ${number}`).to.equal(undefined);
+        await clock.advance(1_000);
+      }
+    }
+  });
+
+  it("reports a fast clock or a node behind, with the difference", () => {
+    expect(world(LIFETIME + 60).look(1)).to.equal(undefined);
+    expect(world(LIFETIME + 61).look(1)).to.equal(
+      "the newest final block is 101 s old according to this machine's clock: the clock is fast, or the ledger's node is behind",
+    );
+    expect(world(-60).look(1)).to.equal(undefined);
+    expect(world(-61).look(1)).to.equal("this machine's clock is 61 s behind the time of the newest block: correct it");
+  });
+
+  it("compares the clock with the newest block if finality takes long: a slow clock stops signing, a fast one is a warning", () => {
+    // Final a quarter of an hour later.
+    const { watch, look } = world();
+    for (const [skew, warning, silence] of [
+      [0, undefined, undefined],
+      [59, undefined, undefined],
+      [-59, undefined, undefined],
+      [90, /^the newest block is 90 s old according to this machine's clock/, undefined],
+      [-90, /^this machine's clock is 90 s behind/, /^this machine's clock is 90 s behind/],
+    ] as const) {
+      watch.compare(START - skew);
+      const silent = look(1, START - skew - LIFETIME / 2);
+      expect(watch.clockAhead).to.equal(skew);
+      for (const [text, expected] of [
+        [watch.clockWarning, warning],
+        [silent, skew === 90 ? /./ : silence],
+      ] as const) {
+        if (expected === undefined) expect(text, `${skew}`).to.equal(undefined);
+        else expect(text, `${skew}`).to.match(expected);
+      }
+    }
+    watch.compare(undefined);
+    expect(watch.clockAhead, "a node that does not answer changes nothing").to.equal(-90);
+  });
+
+  it("asks for the newest block's time every 10 s, after the clock was set, and while it seems wrong", async () => {
+    const { watch, clock } = world();
+    watch.compare(undefined);
+    expect(watch.isComparisonDue, "before the first answer").to.equal(true);
+    watch.compare(START);
+    await clock.advance(9_000);
+    expect(watch.isComparisonDue).to.equal(false);
+    await clock.advance(1_000);
+    expect(watch.isComparisonDue).to.equal(true);
+    clock.set(1000 * (START - 90));
+    expect(watch.isComparisonDue, "set back").to.equal(true);
+    watch.compare(START);
+    expect(watch.isComparisonDue, "wrong").to.equal(true);
+  });
+
+  it("warns if the ledger finalises blocks more slowly than a phase lasts", async () => {
+    for (const skew of [0, 50]) {
+      const { watch, clock, look } = world(skew);
+      watch.compare(START);
+      // Ten blocks are final at once, each ten seconds.
+      for (const [passed, warning] of [
+        [PHASE - 1, undefined],
+        [PHASE, /takes 20 s to finalise a block, but a phase of this mesh's key ceremonies lasts only 20 s/],
+        [PHASE - 1, undefined],
+      ] as const) {
+        look(clock.now());
+        await clock.advance(1000 * passed);
+        look(clock.now());
+        if (warning === undefined) expect(watch.finalityWarning).to.equal(undefined);
+        else expect(watch.finalityWarning).to.match(warning);
+      }
+    }
+  });
+
+  it("fails after the lifetime of a head without a new block, even if the node responds", async () => {
+    const { clock, look } = world();
+    look(1, START);
+    await clock.advance(1000 * LIFETIME);
+    expect(look(1, START)).to.equal(undefined);
+    await clock.advance(1_000);
+    expect(look(1, START)).to.equal("the ledger produces no blocks");
+    expect(look(2)).to.equal(undefined);
+  });
+
+  it("fails after the same time without a response, and immediately if endpoints contradict each other", async () => {
+    const { clock, look, fail } = world();
+    look(1);
+    await clock.advance(1000 * LIFETIME);
+    look(2);
+    expect(fail("refused")).to.equal(undefined);
+    await clock.advance(1000 * LIFETIME + 1_000);
+    expect(fail("refused")).to.equal("it is refused");
+    expect(look(3)).to.equal(undefined);
+    for (const code of ["endpoints-disagree", "bad-proof"] as const) expect(fail(code)).to.equal(`it is ${code}`);
+  });
+});

@@ -1,0 +1,54 @@
+import { expect } from "chai";
+
+import { LedgerError } from "../../../../src/base/ledger/errors.js";
+import type { TransactionSender } from "../../../../src/base/ledger/sender.js";
+import type { Logger } from "../../../../src/base/runtime/log.js";
+import { RepeatedSender } from "../../../../src/committee/node/chain/repeated-sender.js";
+
+/** The newest block is 900 s ahead of the finalised one, as on Ethereum. */
+const LAG = 900;
+/** Two blocks have the same time, as those that a local node makes for transactions. */
+const BLOCKS_A_SECOND = 2;
+
+describe("calls that are repeated until the finalised ledger shows them", () => {
+  const call = { to: "0x", data: "0x", action: "take a seat", name: "seat" };
+
+  /** Returns how often a call is sent and what is logged, if it is requested every 2 s for the given time. */
+  async function run(seconds: number, answer: () => Promise<unknown>): Promise<{ sent: number; said: string[] }> {
+    let [now, sent] = [0, 0];
+    const said: string[] = [];
+    const sender = {
+      send: () => {
+        sent++;
+        return answer();
+      },
+      newestBlock: async () => (now + LAG) * BLOCKS_A_SECOND,
+    } as unknown as TransactionSender;
+    const log = (level: string) => (_fields: object, message: string) => void said.push(`${level}: ${message}`);
+    const calls = new RepeatedSender(sender, { info: log("info"), warn: log("warn") } as unknown as Logger);
+    for (; now < seconds; now += 2) {
+      calls.send(call, { number: now * BLOCKS_A_SECOND, timestamp: now });
+      await new Promise(setImmediate);
+    }
+    return { sent, said };
+  }
+
+  it("are sent once if a block includes them, and again if that block did not become final", async () => {
+    const taken = async () => ({ transactionHash: "0x", gasUsed: 1n, blockNumber: LAG * BLOCKS_A_SECOND });
+    expect(await run(LAG, taken)).to.deep.equal({ sent: 1, said: ["info: sent"] });
+    expect((await run(LAG + 2, taken)).sent).to.equal(2);
+  });
+
+  it("are repeated soon if they were refused", async () => {
+    const refused = () => Promise.reject(new LedgerError("refused", "nobody answers"));
+    expect((await run(20, refused)).sent).to.equal(5);
+  });
+
+  it("are reported once if the newest block already has them", async () => {
+    const done = () => Promise.reject(new LedgerError("reverted", "already done", { error: "AlreadyDone" }));
+    const { sent, said } = await run(LAG, done);
+    expect(sent).to.equal(1);
+    expect(said).to.have.length(1);
+    expect(said[0]).to.match(/^warn: already done/);
+  });
+});

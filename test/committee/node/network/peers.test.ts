@@ -1,0 +1,67 @@
+/** How a validator authenticates other members: by the registry's pin and the swarm's certificate. */
+import { expect } from "chai";
+import { getBytes, hexlify } from "ethers";
+
+import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { DerReader } from "../../../../src/base/encoding/der.js";
+import { readSubjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
+import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
+import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
+import { Projection } from "../../../../src/base/ledger/projection.js";
+import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
+import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import { type Peers, registeredPeers } from "../../../../src/committee/node/network/peers.js";
+import { NOW, memberFields, meshId, seed, signX509, trust } from "../../../ca/core/fixtures.js";
+import { closeAll, onClose, serve } from "../../../base/net/server-fixture.js";
+import { errorOf } from "../../../errors.js";
+import { ledgerEvent } from "../../../base/ledger/support/events.js";
+
+const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
+const ACCOUNT = hexlify(seed("account").slice(12));
+
+describe("connections to other members", () => {
+  afterEach(closeAll);
+
+  it("require the registered key and the swarm's certificate for the account, or a self-issued one until then", async () => {
+    const { server, identity } = await serve({
+      routes: [{ method: "GET", path: "/v1/asked", handle: () => ({ body: encodeCbor("answered") }) }],
+    });
+    const projection = new Projection();
+    const apply = (name: string, args: object): void => projection.apply(ledgerEvent("registry", name, args));
+    const contact = { tlsPin: hexlify(identity.pin), endpoint: formatEndpoint(server), scope: "", blsKey: {} };
+    apply("ValidatorAdmitted", { account: ACCOUNT, operator: ACCOUNT });
+    apply("ValidatorRegistered", { account: ACCOUNT, stake: 1n, ...contact });
+
+    const servers = new MemberServers({
+      trust: () => ({ meshId, ...trust }),
+      nowSeconds: () => NOW,
+      signatures: nativeSignatures,
+      bareAfterEnd: true,
+    });
+    const credentials = () => ({ key: identity.key, chain: [identity.certificate] });
+    const peers = (): Peers => {
+      const made = registeredPeers(projection, new Map([[2, ACCOUNT]]), undefined, { credentials, servers });
+      onClose(() => made.close());
+      return made;
+    };
+    const show = (account?: Uint8Array): void => {
+      const key = readSubjectPublicKeyInfo(new DerReader(identity.spki, "key"));
+      const certified = account && signX509(memberCertificateToSign(memberFields({ key, account }), authority));
+      server.renew({ key: identity.key, chain: [certified ?? identity.certificate] });
+    };
+    // Uses a new connection each time, since open connections continue.
+    const ask = (): Promise<Uint8Array> => peers().get(2, "/v1/asked");
+
+    await ask();
+    show(seed("another").slice(12));
+    expect((await errorOf(ask())).code).to.equal("wrong-member");
+    show(getBytes(ACCOUNT));
+    await ask();
+    show();
+    expect((await errorOf(ask())).code).to.equal("not-certified");
+    apply("ValidatorUpdated", { account: ACCOUNT, ...contact, tlsPin: hexlify(seed("another key")) });
+    show(getBytes(ACCOUNT));
+    expect((await errorOf(ask())).code).to.equal("wrong-key");
+  });
+});

@@ -1,0 +1,280 @@
+/** A validator's part in a move to other contracts, with the contracts in this process. */
+import { expect } from "chai";
+import { getBytes } from "ethers";
+
+import type { CeremonyKind } from "../../../../src/base/crypto/transcript.js";
+import type { Endpoint } from "../../../../src/base/ledger/endpoint.js";
+import { MeshHistory } from "../../../../src/base/ledger/mesh-history.js";
+import { MeshReader } from "../../../../src/base/ledger/mesh-reader.js";
+import { Places, placesOf } from "../../../../src/base/ledger/places.js";
+import { Projection } from "../../../../src/base/ledger/projection.js";
+import { TransactionSender } from "../../../../src/base/ledger/sender.js";
+import { LedgerSource } from "../../../../src/base/ledger/source.js";
+import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
+import { blstBls } from "../../../../src/base/runtime/blst.js";
+import { systemClock } from "../../../../src/base/runtime/clock.js";
+import { type Logger, silentLogger } from "../../../../src/base/runtime/log.js";
+import type { RepeatedCall, RepeatedSender } from "../../../../src/committee/node/chain/repeated-sender.js";
+import type { Replayed } from "../../../../src/committee/node/office/ceremony-archive.js";
+import { type CeremonyOptions, CeremonyRunner } from "../../../../src/committee/node/office/ceremony.js";
+import { COPY_TURN_SECONDS, LateCopying } from "../../../../src/committee/node/office/late-copying.js";
+import { PAUSE_SECONDS } from "../../../../src/committee/node/office/move-pause.js";
+import { MoveWatch, type MoveWatchOptions } from "../../../../src/committee/node/office/move-watch.js";
+import { RotationRunner } from "../../../../src/committee/node/office/rotation.js";
+import { type MeshContext, meshContext } from "../../../../src/committee/node/mesh-context.js";
+import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
+import { DAY, type Mesh, secretOf, word } from "../../../contracts/mesh.js";
+import {
+  FIRST_BATCH,
+  adoptAll,
+  deploySuccessor,
+  nameSuccessor,
+  register,
+  reportTwoHeads,
+  revoke,
+} from "../../../contracts/move-fixture.js";
+import { type Deployer, release1, release2 } from "../../../contracts/releases.js";
+import { HOLDERS, mapOf } from "../../../contracts/shard-map-fixture.js";
+import { endpointOf } from "../../../base/ledger/support/chain.js";
+import { type MovingMesh, movingMesh, walletOf } from "../../../base/ledger/support/moving-mesh.js";
+
+/** The members with the first and the second turn in epoch 1, and the one with the first in epoch 2. */
+const [FIRST, SECOND, FIRST_AFTER] = [1, 2, 2];
+
+let moving: MovingMesh;
+let from: Mesh;
+let next: Mesh;
+let endpoint: Endpoint;
+let source: LedgerSource;
+let history: MeshHistory;
+let context: MeshContext;
+let projection: Projection;
+let read: number;
+let senders: TransactionSender[];
+let warnings: unknown[];
+
+/** Gives each test of the suite the mesh with all records copied, and a reader that has seen no block yet. */
+function withMove(former: Deployer, successor?: Deployer): void {
+  before(async () => {
+    moving = await movingMesh(former, successor);
+    ({ from, next } = moving);
+  });
+  after(() => moving.close());
+  beforeEach(async () => {
+    await moving.reset();
+    await adoptAll(from, next);
+    const { file } = moving;
+    endpoint = endpointOf(file.rpc[0] as string);
+    source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 0 });
+    const places = Places.of((await placesOf(file.anchor, endpoint.provider)).first.addresses);
+    history = new MeshHistory({ source, places, mesh: { meshId: file.meshId, chainId: file.chainId } });
+    context = meshContext(getBytes(from.meshId), from.chainId, places.first.addresses, places);
+    [projection, read, senders, warnings] = [new Projection(), 0, [], []];
+  });
+  afterEach(() => {
+    for (const sender of senders) sender.close();
+    source.close();
+  });
+}
+
+/** Applies the events up to the newest block, which is final. */
+async function follow(): Promise<FinalisedBlock> {
+  const block = await source.finalised();
+  if (block.number > read)
+    for (const log of await history.logs(read + 1, block.number)) projection.apply(history.decode(log));
+  read = block.number;
+  return block;
+}
+
+async function optionsOf(i: number): Promise<MoveWatchOptions> {
+  const sender = new TransactionSender({ endpoint, wallet: walletOf(i), pollMs: 20 });
+  senders.push(sender);
+  const keys = { blsSecret: secretOf(200n + BigInt(i)), tls: await tlsIdentity(await generateTlsKey()) };
+  const settings = { endpoint: "validator.example:8443", scope: "geo:u33dc" };
+  const log = { info: () => undefined, warn: (text: unknown) => warnings.push(text) } as unknown as Logger;
+  const { provider } = endpoint;
+  return { context, projection, provider, sender, keys, settings, bls: blstBls, log } as unknown as MoveWatchOptions;
+}
+
+const watchOf = async (i: number): Promise<MoveWatch> => new MoveWatch(await optionsOf(i));
+const hold = (bit: bigint) => from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << bit]);
+const stateOf = async (i: number): Promise<bigint> => (await next.registry.validator(walletOf(i))).state;
+
+async function takeOver(): Promise<void> {
+  for (const i of [0, 1, 2]) if ((await stateOf(i)) === 1n) await register(next, i);
+  await next.groupKeys.takeOver();
+}
+
+describe("a validator of a mesh that moves", () => {
+  withMove(release2);
+
+  it("copies what the move has cut off, also after a restart, so that the ledger's state matches its events", async () => {
+    await revoke(from, [0], [1n << 4n]);
+    await hold(5n);
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    await reportTwoHeads(from, 5, 2n);
+    await takeOver();
+    await revoke(from, [1], [1n]);
+    await (await watchOf(FIRST_AFTER)).step(await follow());
+
+    await follow();
+    expect([4, 5, 256].map((index) => projection.bitmap.isBarred(index))).to.deep.equal([true, true, true]);
+    expect(projection.member(walletOf(5).address)?.jailedUntil).not.to.equal(0n);
+    const versions = projection.shards.versions(1n, 0n);
+    expect(versions.at(-1)?.invalidated).to.equal(true);
+    await new MeshReader(source, history.places).proveShardMaps(versions, await source.finalised());
+  });
+
+  it("copies when its turn has come, and nothing once no jail term from before the move can follow", async () => {
+    const watch = await watchOf(SECOND);
+    await hold(5n);
+    const block = await follow();
+    await watch.step(block);
+    expect(await next.revocations.isRevoked(5)).to.equal(false);
+    await watch.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
+    expect(await next.revocations.isRevoked(5)).to.equal(true);
+
+    await takeOver();
+    await from.on.networkHelpers.time.increase(2n * DAY);
+    await hold(6n);
+    await watch.step(await follow());
+    expect(await next.revocations.isRevoked(6)).to.equal(false);
+  });
+
+  it("spends a limited amount of gas on copies before the move, and again after it", async () => {
+    await follow();
+    const { addresses: former, places } = context;
+    const options = { former, next: places.next?.addresses ?? former, from: 0, gasLimit: 1n };
+    const copying = new LateCopying({ ...(await optionsOf(FIRST)), ...options });
+    for (const bit of [5n, 6n]) {
+      await hold(bit);
+      await copying.step(await follow());
+    }
+    expect(await next.revocations.held(0)).to.equal(0b100100n);
+    expect(warnings).to.have.length(1);
+    await takeOver();
+    await copying.step(await source.finalised());
+    expect(await next.revocations.held(0)).to.equal(0b1100100n);
+  });
+
+  it("still copies holds after one large batch has used up the gas for devices that were registered too late", async () => {
+    await follow();
+    const { addresses: former, places } = context;
+    const options = { former, next: places.next?.addresses ?? former, from: 0, gasLimit: 1n };
+    const copying = new LateCopying({ ...(await optionsOf(FIRST)), ...options });
+    await from.fleets.connect(from.registrar).appendBatch(1, word(13), 1_024, 600 * 256);
+    await copying.step(await follow());
+    expect((await next.revocations.uncopied()).next).to.equal(1_024 + 256 * 256);
+    await hold(5n);
+    await copying.step(await follow());
+    expect(await next.revocations.isRevoked(5)).to.equal(true);
+    expect(warnings).to.have.length(1);
+  });
+
+  it("registers in spite of its exit only if it has a seat, and exits there after the move", async () => {
+    for (const i of [0, 4]) await from.registry.connect(from.members[i]).exit();
+    const watches = await Promise.all([0, 1, 4].map(watchOf));
+    const step = async (): Promise<bigint[]> => {
+      for (const watch of watches) await watch.step(await follow());
+      return Promise.all([0, 1, 4].map(stateOf));
+    };
+    const [admitted, active, exiting] = [1n, 2n, 3n];
+    expect(await step()).to.deep.equal([active, active, admitted]);
+    await takeOver();
+    // Frees the former stake only.
+    await from.registry.connect(from.members[1]).exit();
+    expect(await step()).to.deep.equal([exiting, active, admitted]);
+    expect(await step()).to.deep.equal([exiting, active, admitted]);
+  });
+
+  it("serves the next version of a shard map, although the move has cut off one with that number", async () => {
+    const validFrom = BigInt(await from.on.networkHelpers.time.latest());
+    const terms = mapOf({ version: 4n, validFrom, validUntil: validFrom + DAY });
+    await from.shards.connect(from.registrar).rotate(1, terms, HOLDERS);
+    await takeOver();
+    await next.shards.connect(next.registrar).rotate(1, { ...terms, root: word(77) }, HOLDERS);
+    await follow();
+    expect(projection.shards.version(1n, 0n, 4)?.map.root).to.equal(word(77));
+    const versions = projection.shards.versions(1n, 0n);
+    await new MeshReader(source, history.places).proveShardMaps(versions, await source.finalised());
+  });
+
+  describe("pauses", () => {
+    /** Returns whether a member sends its acceptance when the engine of a ceremony asks for it. */
+    async function accepts(kind: CeremonyKind, block: FinalisedBlock): Promise<boolean> {
+      const invited = Object.assign(new Projection(), { successorNamedIn: projection.successorNamedIn });
+      invited.ceremonies.set(9n, []);
+      const runner = new CeremonyRunner({
+        ...(await optionsOf(FIRST)),
+        signingStatus: new SigningStatus(invited),
+        source,
+        clock: systemClock,
+        log: silentLogger,
+        isAttested: () => true,
+      } as unknown as CeremonyOptions);
+      const effects = [{ name: "accept", ceremony: 9n, attempt: 1, seat: 1, key: new Uint8Array(128) }];
+      const member = { view: { kind, attempt: 1, deadline: block.timestamp + 60 }, step: () => ({ effects }) };
+      runner.archive.replayed = async (id) => ({ id, member }) as unknown as Replayed;
+      const sent: RepeatedCall[] = [];
+      runner.calls.send = (call) => void sent.push(call);
+      await runner.advance(block);
+      return sent.some(({ action }) => action === "accept the seat");
+    }
+
+    /** Returns what a member does this long after the naming, in an epoch that is over. */
+    async function after(seconds: number): Promise<{ rotates: boolean; handover: boolean; newKeys: boolean }> {
+      const named = await source.block(projection.successorNamedIn ?? 0);
+      const block = { ...named, timestamp: named.timestamp + seconds };
+      const options = { context, signingStatus: new SigningStatus(projection), source };
+      const sent: RepeatedCall[] = [];
+      const calls = { address: walletOf(FIRST).address, send: (call: RepeatedCall) => sent.push(call) };
+      const rest = { voting: () => undefined, turnSeconds: 3, log: silentLogger };
+      await new RotationRunner({ ...options, ...rest, calls: calls as unknown as RepeatedSender }).advance(block);
+      return {
+        rotates: sent.length > 0,
+        handover: await accepts("resharing", block),
+        newKeys: await accepts("generation", block),
+      };
+    }
+
+    it("handovers for a week, and never a ceremony for new keys", async () => {
+      await follow();
+      expect(await after(PAUSE_SECONDS - 1)).to.deep.equal({ rotates: false, handover: false, newKeys: true });
+      expect(await after(PAUSE_SECONDS)).to.deep.equal({ rotates: true, handover: true, newKeys: true });
+    });
+
+    it("every ceremony once the move is in a block, although that is not final", async () => {
+      await follow();
+      await takeOver();
+      expect(await after(PAUSE_SECONDS)).to.include({ handover: false, newKeys: false });
+    });
+
+    it("nothing for a successor without a genesis", async () => {
+      await nameSuccessor(from, await deploySuccessor(from));
+      await follow();
+      expect(await after(Number(DAY))).to.deep.equal({ rotates: true, handover: true, newKeys: true });
+    });
+  });
+});
+
+describe("a validator of a mesh that moves to contracts of release 2", () => {
+  withMove(release1, release2);
+
+  it("keeps the copy current until any account takes over, and reports what is lost then", async () => {
+    const watch = await watchOf(FIRST);
+    await hold(5n);
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    await watch.step(await follow());
+    await hold(6n);
+    for (const i of [0, 2]) await register(next, i);
+    await next.groupKeys.connect(next.stranger).takeOver();
+    expect([await next.revocations.held(0), (await next.shards.mapOf(1, 0, 3)).invalidated]).to.deep.equal([
+      0b100100n,
+      true,
+    ]);
+
+    await watch.step(await follow());
+    expect(warnings).to.have.length(1);
+    expect(warnings[0]).to.contain("`revoke --hold --index 6`");
+  });
+});

@@ -1,0 +1,469 @@
+/** Instance leases: members' records of each other's processes, and false data that they must not accept. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { getBytes, hexlify } from "ethers";
+
+import { Projection, type Office } from "../../../../src/base/ledger/projection.js";
+import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
+import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { type RunningServer, startServer } from "../../../../src/base/net/server.js";
+import {
+  type TlsIdentity,
+  generateTlsKey,
+  signWithTlsKey,
+  tlsIdentity,
+} from "../../../../src/base/net/tls-identity.js";
+import { PATH } from "../../../../src/committee/core/api.js";
+import {
+  decodeLease,
+  decodeLeaseAnswer,
+  encodeLease,
+  encodeLeaseAnswer,
+} from "../../../../src/committee/core/instance-lease.js";
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { type Caller, routesWithCaller } from "../../../../src/committee/node/network/caller.js";
+import type { Committee } from "../../../../src/committee/node/office/committee.js";
+import { LeaseBook } from "../../../../src/committee/node/signing/lease-book.js";
+import { InstanceLease } from "../../../../src/committee/node/signing/instance-lease.js";
+import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { UNHURRIED } from "../../../base/net/unhurried.js";
+import { address } from "../addresses.js";
+import { context } from "../../../ca/node/est/est-world.js";
+import { codeOf } from "../../../errors.js";
+import { ledgerEvent } from "../../../base/ledger/support/events.js";
+
+const separator = context.separators.anchor;
+const ACCOUNTS = [1, 2, 3, 4].map((number) => address(100 + number));
+const [OWN = "", SECOND = "", THIRD = "", AWAY = ""] = ACCOUNTS;
+const OFFICE = { generation: 1n, epoch: 2n, ceremony: 3n } as Office;
+const NEXT_OFFICE = { generation: 1n, epoch: 3n, ceremony: 4n } as Office;
+const PERIOD_SECONDS = 60;
+
+describe("instance leases", function () {
+  this.timeout(20_000);
+  const identities = new Map<string, TlsIdentity>();
+  const servers: RunningServer[] = [];
+  const open: InstanceLease[] = [];
+  /** False responses of other members. */
+  const lies = new Map<string, () => Uint8Array>();
+  const clock = new FakeClock();
+  const projection = new Projection();
+  const committee = {
+    generation: 1,
+    epoch: 2,
+    accounts: new Map(ACCOUNTS.map((account, i) => [i + 1, account])),
+    keys: { verificationKeys: ACCOUNTS },
+  } as unknown as Committee;
+  const identityOf = (account: string): TlsIdentity => identities.get(account) as TlsIdentity;
+  const apply = (name: string, args: object): void => projection.apply(ledgerEvent("registry", name, args));
+
+  interface Process {
+    readonly signingStatus: SigningStatus;
+    readonly instanceLease: InstanceLease;
+    readonly book: LeaseBook;
+  }
+
+  /** Starts a member's process with the folder at `path`. */
+  async function processOf(account: string, path: string): Promise<Process> {
+    const signingStatus = new SigningStatus(projection);
+    signingStatus.committee = committee;
+    Object.defineProperty(signingStatus, "finalised", { get: () => ({ timestamp: clock.now() / 1000 }) });
+    const identity = identityOf(account);
+    const book = await LeaseBook.open(join(path, "presence.cbor"));
+    const instanceLease = new InstanceLease({
+      signingStatus,
+      book,
+      identity,
+      account,
+      separator,
+      channel: {
+        credentials: () => ({ key: identity.key, chain: [identity.certificate] }),
+        servers: new MemberServers({
+          trust: () => undefined,
+          nowSeconds: () => 0,
+          signatures: nativeSignatures,
+          bareAfterEnd: true,
+        }),
+      },
+      signatures: nativeSignatures,
+      clock,
+      log: silentLogger,
+    });
+    open.push(instanceLease);
+    return { signingStatus, instanceLease, book };
+  }
+
+  /** A process in a committee that found no other process at its own endpoint. */
+  async function seated(path: string, office = OFFICE): Promise<Process> {
+    const process = await processOf(OWN, path);
+    await process.instanceLease.expectAlone(undefined);
+    process.instanceLease.begin(office, committee, true);
+    return process;
+  }
+
+  async function serve(account: string, instanceLease: InstanceLease): Promise<RunningServer> {
+    const calling = {
+      context,
+      ledger: new SigningStatus(projection),
+      signatures: nativeSignatures,
+      nowSeconds: () => 0,
+    };
+    const server = await startServer({
+      port: 0,
+      identity: identityOf(account),
+      log: silentLogger,
+      limits: UNHURRIED,
+      routes: routesWithCaller(
+        [
+          { method: "GET", path: PATH.instanceLease, handle: () => ({ body: instanceLease.current }) },
+          {
+            method: "POST",
+            path: PATH.instanceLease,
+            handle: async ({ body }, caller) => ({
+              body: lies.get(account)?.() ?? (await instanceLease.receive(body, caller)),
+            }),
+          },
+        ],
+        calling,
+      ),
+    });
+    servers.push(server);
+    return server;
+  }
+
+  function leaseOf(
+    account: string,
+    number: number,
+    nonce: number,
+    { isClaim = true, signer = account, mesh = separator } = {},
+  ): Uint8Array {
+    const lease = { account: getBytes(account), number, nonce: new Uint8Array(16).fill(nonce), isClaim };
+    return encodeLease(lease, mesh, (message) => signWithTlsKey(identityOf(signer), message));
+  }
+
+  const callerOf = (account: string): Caller => ({
+    kind: "validator",
+    account,
+    tlsKey: identityOf(account).spki,
+    by: "identity-key",
+  });
+
+  /**
+   * Waits until connections and disks have made as much progress as within a second. They take real time, more on a
+   * busy machine, where a timer alone would end too early.
+   */
+  async function settle(): Promise<void> {
+    await new Promise((resolve) => setTimeout(resolve, 8));
+    const isWriting = (): boolean => process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq"));
+    for (let turn = 0; turn < 20 || isWriting(); turn++) await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  /** Advances the time by seconds until the condition is true. */
+  async function until(what: string, isSo: () => boolean, seconds = 60): Promise<void> {
+    for (let passed = 0; !isSo(); passed++) {
+      if (passed > seconds) throw new Error(`it did not come about that ${what}`);
+      await settle();
+      await clock.advance(1_000);
+    }
+  }
+  async function pass(seconds: number): Promise<void> {
+    const end = clock.now() + 1_000 * seconds;
+    await until(`${seconds} seconds are over`, () => clock.now() >= end, seconds);
+  }
+  // A process that was stopped before checks for up to a minute whether the other one has ended.
+  const confirmed = ({ signingStatus }: Process): Promise<void> =>
+    until("it may sign", () => signingStatus.doubts() === undefined, 120);
+  const disputed = ({ signingStatus }: Process): Promise<void> =>
+    until("its place is disputed", () => signingStatus.isDisputed);
+  const hasTold = (process: Process, number: number): Promise<void> =>
+    until(`number ${number} is taken`, () => process.book.number >= number);
+
+  before(async () => {
+    for (const account of ACCOUNTS) identities.set(account, await tlsIdentity(await generateTlsKey()));
+    Object.assign(projection, {
+      genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD_SECONDS) } },
+    });
+    for (const account of ACCOUNTS) apply("ValidatorAdmitted", { account, operator: account });
+  });
+  beforeEach(async () => {
+    for (const account of ACCOUNTS) {
+      // In each test, the other members start without records.
+      const isUp = account === SECOND || account === THIRD;
+      const { instanceLease } = await processOf(account, await scratchFolder());
+      const endpoint = isUp ? formatEndpoint(await serve(account, instanceLease)) : "127.0.0.1:1";
+      const tlsPin = hexlify(identityOf(account).pin);
+      apply("ValidatorRegistered", { account, stake: 1n, tlsPin, endpoint, scope: "", blsKey: {} });
+    }
+  });
+  afterEach(async () => {
+    for (const instanceLease of open.splice(0)) instanceLease.close();
+    for (const server of servers.splice(0)) await server.close(0);
+    lies.clear();
+  });
+  after(removeScratchFolders);
+
+  it("are accepted from their own validator, by its key, and the newest is stored", async () => {
+    const { instanceLease, signingStatus } = await processOf(THIRD, await scratchFolder());
+    const told = async (body: Uint8Array): Promise<number | null> => {
+      const shown = decodeLeaseAnswer(await instanceLease.receive(body, callerOf(SECOND)));
+      return shown === null ? null : decodeLease(shown.encoded, separator).number;
+    };
+    expect(await codeOf(told(leaseOf(THIRD, 5, 1)))).to.equal("bad-presence");
+    expect(await codeOf(told(leaseOf(SECOND, 5, 1, { signer: THIRD })))).to.equal("bad-presence");
+    expect(await codeOf(told(leaseOf(SECOND, 5, 1, { mesh: new Uint8Array(32) })))).to.equal("bad-presence");
+    expect(await codeOf(instanceLease.receive(leaseOf(SECOND, 5, 1), { kind: "anyone" }))).to.equal("not-a-validator");
+
+    expect(await told(leaseOf(SECOND, 5, 1))).to.equal(null);
+    expect(await told(leaseOf(SECOND, 5, 1)), "again").to.equal(null);
+    expect(await told(leaseOf(SECOND, 5, 2)), "another nonce").to.equal(5);
+    expect(await told(leaseOf(SECOND, 4, 1)), "older").to.equal(5);
+    expect(await told(leaseOf(SECOND, 5, 3, { isClaim: false })), "a restart asks").to.equal(null);
+    expect(await told(leaseOf(SECOND, 4, 3, { isClaim: false })), "an old folder asks").to.equal(5);
+    expect(await told(leaseOf(SECOND, 9, 3, { isClaim: false })), "asking takes nothing").to.equal(null);
+    expect(await told(leaseOf(SECOND, 6, 3)), "who signs is shown the process that asked").to.equal(9);
+
+    signingStatus.committee = undefined;
+    expect(await codeOf(told(leaseOf(SECOND, 7, 3))), "not in office").to.equal("statement-unknown");
+  });
+
+  it("are kept after a restart, like the validator's own number", async () => {
+    const path = await scratchFolder();
+    const { instanceLease, book } = await processOf(THIRD, path);
+    await instanceLease.receive(leaseOf(SECOND, 5, 1), callerOf(SECOND));
+    const again = await processOf(THIRD, path);
+    const shown = decodeLeaseAnswer(await again.instanceLease.receive(leaseOf(SECOND, 5, 2), callerOf(SECOND)));
+    expect(shown?.tlsKey).to.deep.equal(identityOf(SECOND).spki);
+    await Promise.all([book.next(), book.dispute("1/2/3", 1), book.next()]);
+    const last = await LeaseBook.open(join(path, "presence.cbor"));
+    expect([last.number, last.isDisputed("1/2/3"), last.isDisputed("1/2/4")]).to.deep.equal([2, true, false]);
+
+    await writeFile(join(path, "presence.cbor"), "no presences");
+    expect(await codeOf(processOf(THIRD, path))).to.equal("presence-file-damaged");
+  });
+
+  it("permit signatures only once enough members know of no other process, also after a restart", async () => {
+    const path = await scratchFolder();
+    const process = await processOf(OWN, path);
+    expect(process.signingStatus.doubts()).to.match(/has not checked yet/);
+    await process.instanceLease.expectAlone(undefined);
+    expect(process.signingStatus.doubts(), "it does not sit in a committee").to.equal(undefined);
+    process.instanceLease.begin(OFFICE, committee, true);
+    expect(process.signingStatus.doubts()).to.match(/is asking the other members/);
+    await confirmed(process);
+    await hasTold(process, 4);
+    process.instanceLease.begin(NEXT_OFFICE, committee, true);
+    expect(process.signingStatus.doubts(), "the same process in another office").to.equal(undefined);
+    process.instanceLease.close();
+
+    for (let start = 0; start < 3; start++) {
+      const restarted = await seated(path);
+      await confirmed(restarted);
+      restarted.instanceLease.close();
+      expect(restarted.signingStatus.isDisputed).to.equal(false);
+    }
+  });
+
+  it("detect an old folder, however often it is started, which signs again in another committee term", async () => {
+    const path = await scratchFolder();
+    const newest = await seated(path);
+    await confirmed(newest);
+    await hasTold(newest, 5);
+    newest.instanceLease.close();
+    // The last one may not have been notified.
+    const told = newest.book.number - 1;
+
+    const oldPath = await scratchFolder();
+    await (await LeaseBook.open(join(oldPath, "presence.cbor"))).next();
+    for (let start = 0; start < 3; start++) {
+      const old = await seated(oldPath);
+      await disputed(old);
+      expect(old.signingStatus.doubts()).to.match(/folder is old, or a copy/);
+      expect(await codeOf(Promise.resolve().then(() => old.signingStatus.expectPlace()))).to.equal("place-in-doubt");
+      expect(old.instanceLease.wasDisputed(OFFICE)).to.equal(true);
+      old.instanceLease.close();
+    }
+    const next = await seated(oldPath, NEXT_OFFICE);
+    await confirmed(next);
+    expect(next.book.number).to.be.greaterThan(told);
+    expect(next.instanceLease.wasDisputed(NEXT_OFFICE)).to.equal(false);
+  });
+
+  it("of two processes from one folder permit at most one to sign, and the other a period after that one stopped", async () => {
+    const [path, copyPath] = [await scratchFolder(), await scratchFolder()];
+    const original = await seated(path);
+    await confirmed(original);
+    original.instanceLease.close();
+    const book = await LeaseBook.open(join(copyPath, "presence.cbor"));
+    while (book.number < original.book.number) await book.next();
+
+    const [again, copy] = [await seated(path), await seated(copyPath)];
+    await until("one of them is told", () => again.signingStatus.isDisputed || copy.signingStatus.isDisputed);
+    const silent = again.signingStatus.isDisputed ? again : copy;
+    const other = silent === again ? copy : again;
+    if (!other.signingStatus.isDisputed) await confirmed(other);
+    expect(silent.signingStatus.doubts()).to.match(/a copy of one in use/);
+
+    await pass(2 * PERIOD_SECONDS + 60);
+    expect(silent.signingStatus.isDisputed, "the other one still signs").to.equal(true);
+    other.instanceLease.close();
+    await until(
+      "the other one has been gone for a period",
+      () => !silent.signingStatus.isDisputed,
+      PERIOD_SECONDS + 400,
+    );
+    await confirmed(silent);
+  }).timeout(60_000);
+
+  it("of an original and its copy always silence the same one, and both report which one to stop", async () => {
+    const path = await scratchFolder();
+    const original = await seated(path);
+    await confirmed(original);
+    await hasTold(original, 3);
+    const copy = await seated(await scratchFolder());
+    await disputed(copy);
+    for (const office of [NEXT_OFFICE, { ...NEXT_OFFICE, epoch: 4n, ceremony: 5n }]) {
+      // The copy reads first that it is in office, and knows the newest number.
+      await hasTold(original, original.book.number + 1);
+      await copy.book.dispute("1/2/3", original.book.number);
+      copy.instanceLease.begin(office, committee, true);
+      await pass(5);
+      original.instanceLease.begin(office, committee, true);
+      await pass(30);
+      expect(copy.signingStatus.doubts(), "the copy").to.not.equal(undefined);
+      expect(original.signingStatus.doubts(), "the original").to.equal(undefined);
+    }
+    expect(copy.signingStatus.copyWarning).to.match(/this process is the one to stop/);
+    expect(original.signingStatus.copyWarning).to.match(
+      /a copy of this validator's data folder, and is the one to stop/,
+    );
+
+    copy.instanceLease.close();
+    await until(
+      "the original has not heard of it for a minute",
+      () => original.signingStatus.copyWarning === undefined,
+      120,
+    );
+    expect(original.signingStatus.isDisputed).to.equal(false);
+  }).timeout(60_000);
+
+  it("do not confuse a restart with a copy, and a silenced process stays silent after a restart", async () => {
+    const path = await scratchFolder();
+    for (let start = 0; start < 3; start++) {
+      const process = await seated(path);
+      await confirmed(process);
+      await pass(25);
+      expect(process.signingStatus.copyWarning).to.equal(undefined);
+      process.instanceLease.close();
+    }
+    const speaker = await seated(path);
+    await confirmed(speaker);
+    const copyPath = await scratchFolder();
+    const copy = await seated(copyPath);
+    await disputed(copy);
+    copy.instanceLease.close();
+    const again = await seated(copyPath, NEXT_OFFICE);
+    await disputed(again);
+    expect(speaker.signingStatus.doubts()).to.equal(undefined);
+  }).timeout(60_000);
+
+  it("stop a process that too few members accept for a minute, until they do again", async () => {
+    const process = await seated(await scratchFolder());
+    await confirmed(process);
+    lies.set(SECOND, () => new Uint8Array(3));
+    const { number } = process.book;
+    await until("it is silent", () => process.signingStatus.doubts() !== undefined, 90);
+    expect(process.signingStatus.doubts()).to.match(/too few other members have accepted/);
+    // Afterwards it names the members that prevent the swarm from signing.
+    await until("it says who is missing", () => process.signingStatus.doubts()?.includes("missing: ") ?? false);
+    expect(process.signingStatus.doubts()).to.match(
+      /2 other members, but only 1 respond; missing: seat 2 \S+, seat 4 \S+$/,
+    );
+    expect(process.book.number, "it tells the same number again").to.be.at.most(number + 1);
+    lies.clear();
+    await confirmed(process);
+  });
+
+  it("are not settled by too few responses, and ignore one that this validator did not sign", async () => {
+    // Of two required members, one returns an unreadable response, and later an unsigned one.
+    lies.set(SECOND, () => new Uint8Array(3));
+    const process = await seated(await scratchFolder());
+    await pass(20);
+    expect(process.signingStatus.doubts()).to.match(/is asking the other members/);
+    expect(process.book.number).to.equal(0);
+
+    const { spki } = identityOf(OWN);
+    const forged = [
+      { encoded: leaseOf(OWN, 9_000, 7, { signer: SECOND }), tlsKey: spki },
+      { encoded: leaseOf(OWN, 9_000, 7, { signer: SECOND }), tlsKey: identityOf(SECOND).spki },
+      { encoded: leaseOf(SECOND, 9_000, 7), tlsKey: identityOf(SECOND).spki },
+    ];
+    lies.set(SECOND, () => encodeLeaseAnswer(forged.shift() ?? null));
+    await confirmed(process);
+    expect(forged).to.deep.equal([]);
+    expect(process.signingStatus.isDisputed).to.equal(false);
+  });
+
+  it("are not disputed by an earlier one of the same folder", async () => {
+    const path = await scratchFolder();
+    const first = await seated(path);
+    await confirmed(first);
+    first.instanceLease.close();
+    const { number } = first.book;
+    const { current } = first.instanceLease;
+    expect(decodeLease(current, separator)).to.include({ number, isClaim: true });
+    // The number with which a restart asks, and a higher one with which another process only asked.
+    const shown = [current, leaseOf(OWN, number + 7, 7, { isClaim: false })];
+    lies.set(SECOND, () => {
+      const encoded = shown.shift();
+      return encodeLeaseAnswer(encoded === undefined ? null : { encoded, tlsKey: identityOf(OWN).spki });
+    });
+    const again = await seated(path);
+    await confirmed(again);
+    expect(shown).to.deep.equal([]);
+    expect(again.signingStatus.isDisputed).to.equal(false);
+  });
+
+  it("are valid if signed with the previous key, and detect a process that was restored to an earlier state", async () => {
+    const process = await seated(await scratchFolder());
+    await confirmed(process);
+    // Its memory and its folder are old: another process has since used higher numbers with its key.
+    lies.set(SECOND, () => encodeLeaseAnswer({ encoded: leaseOf(OWN, 50, 7), tlsKey: identityOf(OWN).spki }));
+    await disputed(process);
+
+    apply("ValidatorUpdated", {
+      account: OWN,
+      endpoint: "127.0.0.1:1",
+      scope: "",
+      tlsPin: hexlify(identityOf(AWAY).pin),
+    });
+    lies.set(SECOND, () =>
+      encodeLeaseAnswer({
+        encoded: leaseOf(OWN, 60, 7, { signer: AWAY }),
+        tlsKey: identityOf(AWAY).spki,
+      }),
+    );
+    await disputed(await seated(await scratchFolder(), NEXT_OFFICE));
+  });
+
+  it("stop a process that finds another one at its own endpoint", async () => {
+    const path = await scratchFolder();
+    const first = await processOf(OWN, path);
+    const server = await serve(OWN, first.instanceLease);
+    const member = projection.member(OWN);
+    if (member?.contact === undefined) throw new Error("it is registered");
+    const registered = { ...member, contact: { ...member.contact, endpoint: formatEndpoint(server) } };
+    const pinned = { ...registered, contact: { ...registered.contact, tlsPin: hexlify(identityOf(OWN).pin) } };
+    await first.instanceLease.expectAlone(pinned);
+    const second = await processOf(OWN, path);
+    expect(await codeOf(second.instanceLease.expectAlone(pinned))).to.equal("another-instance");
+    expect(second.signingStatus.doubts()).to.match(/has not checked yet/);
+    // A server with another identity at that address does not count.
+    const moved = { ...pinned, contact: { ...pinned.contact, tlsPin: hexlify(identityOf(SECOND).pin) } };
+    await second.instanceLease.expectAlone(moved);
+  });
+});

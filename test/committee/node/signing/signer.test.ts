@@ -1,0 +1,87 @@
+/** A member's commitments before it knows the message: their use and deletion. */
+import { expect } from "chai";
+
+import { nobleBls } from "../../../../src/base/crypto/bls.js";
+import { CryptoError } from "../../../../src/base/crypto/errors.js";
+import { aggregateShares } from "../../../../src/base/crypto/frost.js";
+import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
+import type { CommitmentAnswer, ShareAnswer } from "../../../../src/committee/core/api.js";
+import { Signer } from "../../../../src/committee/node/signing/signer.js";
+import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
+import { context } from "../../../ca/node/est/est-world.js";
+
+/** Beginning of a TBS structure. */
+const MESSAGE = Uint8Array.of(0x30, 1, 2, 3);
+
+describe("a member's commitments in advance", () => {
+  const keys = sharedKeys(4, "signers");
+  let signers: Signer[];
+  let now: number;
+
+  beforeEach(async () => {
+    now = 0;
+    const identity = await tlsIdentity(await generateTlsKey());
+    signers = [1, 2, 3].map(
+      (seat) =>
+        new Signer({
+          seat,
+          shares: { g1: keys.blsShares.get(seat) as Uint8Array, ed25519: keys.edShares.get(seat) as Uint8Array },
+          edKey: keys.ed25519,
+          registrySeparator: context.separators.registry,
+          identity,
+          bls: nobleBls,
+          nowMilliseconds: () => now,
+          expectSpeaking: () => undefined,
+        }),
+    );
+  });
+
+  const commitmentsOf = (given: readonly CommitmentAnswer[]) =>
+    given.map(({ seat, hiding, binding }) => ({ seat, hiding, binding }));
+
+  it("sign immediately when the message arrives, once each", () => {
+    const given = signers.map((signer, i) => signer.commitAhead(i === 0 ? "stranger" : "device", "device 7"));
+    const commitments = commitmentsOf(given);
+    const ask = (i: number): ShareAnswer | null => {
+      const { session } = given[i] as CommitmentAnswer;
+      return (signers[i] as Signer).shareAhead(MESSAGE, { session, commitments });
+    };
+    const shares = new Map([0, 1, 2].map((i) => [i + 1, (ask(i) as ShareAnswer).share]));
+    expect(aggregateShares(keys.ed25519, { message: MESSAGE, commitments }, shares)).to.have.length(64);
+    expect([0, 1, 2].map(ask)).to.deep.equal([null, null, null]);
+  });
+
+  it("are used up even if the others do not fit, and sign no other kind of bytes", () => {
+    const [signer] = signers as [Signer];
+    const given = signer.commitAhead("device", "device 7");
+    const session = { session: given.session, commitments: commitmentsOf([{ ...given, hiding: given.binding }]) };
+    expect(() => signer.shareAhead(new Uint8Array(32), session)).to.throw(RangeError);
+    expect(() => signer.shareAhead(MESSAGE, session)).to.throw(CryptoError);
+    expect(signer.shareAhead(MESSAGE, session)).to.equal(null);
+  });
+
+  it("are dropped when the clock has jumped, as after a machine resumes from a snapshot of its memory", () => {
+    const [signer] = signers as [Signer];
+    const given = signer.commitAhead("device", "device 7");
+    const { now: realNow } = Date;
+    try {
+      Date.now = () => realNow() + 3_600_000;
+      expect(signer.shareAhead(MESSAGE, { session: given.session, commitments: commitmentsOf([given]) })).to.equal(
+        null,
+      );
+    } finally {
+      Date.now = realNow;
+    }
+  });
+
+  it("are dropped early for anonymous clients, and kept for a device until its certificate expires; neither signs in the usual second round", () => {
+    const [signer] = signers as [Signer];
+    const [stranger, device] = [signer.commitAhead("stranger", "a"), signer.commitAhead("device", "a")];
+    expect(() => signer.share(device.session, commitmentsOf([device])))
+      .to.throw()
+      .with.property("code", "session-unknown");
+    now += 60_000;
+    expect(signer.shareAhead(MESSAGE, { session: stranger.session, commitments: [] })).to.equal(null);
+    expect(() => signer.shareAhead(MESSAGE, { session: device.session, commitments: [] })).to.throw(CryptoError);
+  });
+});

@@ -1,0 +1,101 @@
+/** Votes from the outbox of one member to the routes of another. */
+import { expect } from "chai";
+
+import type { Exchange } from "../../../../src/base/net/server.js";
+import { PATH } from "../../../../src/committee/core/api.js";
+import {
+  VOTE_KIND,
+  type Vote,
+  encodeVoteReceipts,
+  encodeVotes,
+} from "../../../../src/committee/core/member-messages.js";
+import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
+import type { Caller } from "../../../../src/committee/node/network/caller.js";
+import { VoteOutbox } from "../../../../src/committee/node/signing/vote-outbox.js";
+import { voteRoutes } from "../../../../src/committee/node/signing/vote-routes.js";
+import { codeOf } from "../../../errors.js";
+
+const SIGNATURE = new Uint8Array(96).fill(7);
+const MEMBER: Caller = { kind: "validator", account: "0xa", tlsKey: new Uint8Array(91), by: "certificate" };
+const { signal } = new AbortController();
+const refusal = (code: string) => new SwarmkeepError(code, { kind: "refused", code, advice: "None." });
+
+const vote = (kind: Vote["kind"], number = 9): Vote => ({
+  kind,
+  number,
+  seat: 1,
+  partial: new Uint8Array(96),
+  evidence: new Uint8Array(64),
+});
+const OF_A_TICK = [vote(VOTE_KIND.head), vote(VOTE_KIND.checkpoint), vote(VOTE_KIND.committeeList)];
+
+/** A member that has the signature of heads, does not know checkpoints, and counts all other votes. */
+function member(paths: readonly string[] = [PATH.vote, PATH.votes]) {
+  const voting = {
+    receive({ kind }: Vote, from: string) {
+      expect(from).to.equal("0xa");
+      if (kind === VOTE_KIND.checkpoint) throw refusal("statement-unknown");
+      return kind === VOTE_KIND.head ? SIGNATURE : undefined;
+    },
+  };
+  const routes = voteRoutes({ office: () => ({ voting }), activating: () => undefined });
+  const requests: string[] = [];
+  const handle = async (path: string, body: Uint8Array, caller: Caller = MEMBER): Promise<Uint8Array> => {
+    const route = routes.find((one) => one.path === path && paths.includes(path));
+    if (route === undefined) throw refusal("not-found");
+    return (await route.handle({ body } as Exchange, caller)).body;
+  };
+  const outbox = new VoteOutbox({
+    post(seat, path, body) {
+      requests.push(`${seat} ${path}`);
+      return handle(path, body);
+    },
+  });
+  const send = (votes: readonly Vote[], seat = 2) => Promise.all(votes.map((one) => outbox.send(seat, one, signal)));
+  return { outbox, send, handle, requests };
+}
+
+describe("votes between members", () => {
+  it("share one request for each member, and each gets its own receipt", async () => {
+    const { send, requests } = member();
+    for (const receipts of await Promise.all([send(OF_A_TICK, 2), send(OF_A_TICK, 3)])) {
+      expect(receipts).to.deep.equal([SIGNATURE, false, true]);
+    }
+    expect(requests).to.deep.equal(["2 /v1/votes", "3 /v1/votes"]);
+  });
+
+  it("go singly to a member with an older program, which is asked once", async () => {
+    const { send, requests } = member([PATH.vote]);
+    for (let i = 0; i < 2; i++) expect(await send(OF_A_TICK)).to.deep.equal([SIGNATURE, false, true]);
+    expect(requests).to.deep.equal(["2 /v1/votes", ...Array<string>(6).fill("2 /v1/vote")]);
+  });
+
+  it("are split above the limit of a request, and where they end at different times", async () => {
+    const { outbox, send, requests } = member();
+    const seven = Array.from({ length: 7 }, (_, i) => vote(VOTE_KIND.beacon, i));
+    const apart = outbox.send(2, vote(VOTE_KIND.activation), new AbortController().signal);
+    expect(await send(seven)).to.deep.equal(Array<boolean>(7).fill(true));
+    expect(await apart, "no activation is running").to.equal(false);
+    expect(requests).to.deep.equal(["2 /v1/vote", "2 /v1/votes", "2 /v1/vote"]);
+  });
+
+  it("are not counted if the member fails, or returns too few receipts", async () => {
+    for (const post of [() => Promise.reject(refusal("timeout")), async () => encodeVoteReceipts([true, true])]) {
+      const outbox = new VoteOutbox({ post });
+      expect(await Promise.all(OF_A_TICK.map((one) => outbox.send(2, one, signal)))).to.deep.equal([
+        false,
+        false,
+        false,
+      ]);
+    }
+  });
+
+  it("are refused from other clients, and if there are none or too many", async () => {
+    const { handle } = member();
+    expect(await codeOf(handle(PATH.votes, encodeVotes(OF_A_TICK), { kind: "anyone" }))).to.equal("not-a-validator");
+    for (const count of [0, 7]) {
+      const body = encodeVotes(Array<Vote>(count).fill(vote(VOTE_KIND.head)));
+      expect(await codeOf(handle(PATH.votes, body))).to.equal("malformed");
+    }
+  });
+});

@@ -1,0 +1,226 @@
+/** Events of the client and the approvers: the functions that the commands of `keys` call. */
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { equalBytes } from "../../../../src/base/crypto/bytes.js";
+import type { Target } from "../../../../src/custody/core/mandate.js";
+import { positionOf } from "../../../../src/custody/core/plan.js";
+import type { KeyRecord } from "../../../../src/custody/core/record.js";
+import { approveOperation, requestedOperations } from "../../../../src/custody/client/approvals.js";
+import { cancelChange, deleteKey } from "../../../../src/custody/client/changes.js";
+import { withCustodians } from "../../../../src/custody/client/choosing.js";
+import {
+  type KeyAccess,
+  type Rotation,
+  approveRotation,
+  createKey,
+  keepUp,
+  newestRecord,
+  rotateKey,
+} from "../../../../src/custody/client/custody-keys.js";
+import { addRecord } from "../../../../src/custody/client/exported-keys.js";
+import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
+import { readRecoveryFile } from "../../../../src/custody/client/recovery-files.js";
+import { hex } from "../../../../src/custody/node/share-vault.js";
+import { asRecovery } from "../approving.js";
+import { codeOf } from "../custodian-servers.js";
+import type { Client } from "./client.js";
+import type { Step, Values } from "./steps.js";
+import type { State } from "./table.js";
+import { DELAY, MONTH, NAME, SILENCE, type World } from "./world.js";
+
+type Kill = Values<"refresh">["killed"];
+
+const REFRESH: Rotation = { without: [] };
+/** Far more than a run uses. */
+const DAILY_LIMIT = 1_000_000;
+
+/** The errors of a command that is killed, or of an attacker, say nothing: the rules are checked afterwards. */
+export function ignore(): undefined {
+  return undefined;
+}
+
+export function rotate(client: Client, rotation: Rotation = REFRESH, killed: Kill = "never"): Promise<KeyRecord> {
+  return client.command((access) => access.folder.alone(() => rotateKey(access, NAME, rotation)), killed);
+}
+
+export function newestOf(client: Client): Promise<KeyRecord> {
+  return client.command((access) => newestRecord(access, NAME));
+}
+
+function asApprover<T>(
+  world: World,
+  client: Client,
+  number: 1 | 2,
+  work: (access: KeyAccess, record: KeyRecord) => Promise<T>,
+): Promise<T> {
+  return client.command((access) => asRecovery(access, NAME, recoveryFile(world, number), work));
+}
+
+function recoveryFile(world: World, number: 1 | 2): string {
+  return join(world.recovery, `${NAME}.${number}.recovery`);
+}
+
+async function newMandate(world: World): Promise<{ standby: Target[]; silence: number; refresh: number }> {
+  const standby = [(await world.newMachine()).target, (await world.newMachine()).target];
+  return { standby, silence: SILENCE, refresh: MONTH };
+}
+
+export async function create(world: World, { values: { killed } }: Step<"create">): Promise<void> {
+  const { custodians, threshold, mandate } = world.setting;
+  const { owner } = world;
+  world.recovery = world.newPath();
+  await mkdir(world.recovery);
+  const mandated = mandate ? await newMandate(world) : undefined;
+  const settings: KeySettings = {
+    custodians: world.machines.slice(0, custodians).map(({ target }) => custodianText(target)),
+    threshold,
+    deletionDelay: DELAY,
+    recoveryTo: [world.recovery, world.recovery],
+    ...(mandated && { ...mandated, standby: mandated.standby.map(custodianText) }),
+  };
+  const deal = (access: KeyAccess): Promise<KeyRecord> =>
+    access.folder.alone(() => withCustodians(access, NAME, settings, (key) => createKey(access, NAME, key)));
+  const run = (kill: Kill): Promise<KeyRecord> => owner.command(deal, kill);
+  const deleted = world.versions.size === 0 ? undefined : hex(world.record.plan.keyId);
+  if (killed !== "never") await run(killed).catch(ignore);
+  await run("never").catch((error: { code?: string }) => {
+    if (killed === "never" || error.code !== "key-exists") throw error;
+  });
+  world.record = await newestOf(owner);
+  expect(hex(world.record.plan.keyId), "the id of the new key").not.to.equal(deleted);
+  world.versions.clear();
+  world.withheld = [];
+  world.isCrowded = killed !== "never";
+  // The thief's copy has the client's key, and so the new custody key too.
+  if (world.stolen !== undefined) world.stolen = await owner.copyTo(world.newPath());
+}
+
+export async function list(world: World): Promise<void> {
+  await world.addMesh();
+  if (!(await refreshOrBeCrowdedOut(world))) return;
+  const record = await newestOf(world.owner);
+  const listing = await world.owner.command(async ({ directory }) => directory?.reader.listingOf(record));
+  expect(listing, "the listing").to.equal("current");
+}
+
+export async function refresh(world: World, { values: { killed }, isRefused }: Step<"refresh">): Promise<void> {
+  if (isRefused) return void (await rotate(world.owner));
+  if (killed === "never") return void (await refreshOrBeCrowdedOut(world));
+  world.isCrowded = true;
+  await rotate(world.owner, REFRESH, killed).catch(ignore);
+}
+
+/** A thief can take up the places for the customer's versions. The owner's remedy is a handover, which has places of its own. */
+async function refreshOrBeCrowdedOut(world: World): Promise<boolean> {
+  try {
+    const { plan } = await rotate(world.owner);
+    expect(plan.version, "the version").to.be.above(world.record.plan.version);
+    return true;
+  } catch (error) {
+    const { cause } = error as { cause?: { code?: string } };
+    if (world.stolen !== undefined && cause?.code === "custody-versions") return false;
+    throw error;
+  }
+}
+
+/** Replaces a custodian by a new one, or by the first on standby if there is one. */
+export async function replacing(world: World, { pin }: Target, by: "custodian" | "standby"): Promise<Rotation> {
+  const [standby] = by === "standby" ? (world.record.plan.mandate?.standby ?? []) : [];
+  return { without: [pin], custodians: [{ ...(standby ?? (await world.newMachine()).target), shares: 1 }] };
+}
+
+export async function approveChange(world: World, { values: { of, place } }: Step<"approve-change">): Promise<void> {
+  const { dailyLimit } = world.record.plan.policy;
+  if (of === "policy") return approve(world, { without: [], policy: { dailyLimit: dailyLimit + DAILY_LIMIT } });
+  if (of === "mandate") return approve(world, { without: [], mandate: await newMandate(world) });
+  return approve(world, await replacing(world, world.machineAt(place).target, of));
+}
+
+export async function approveHandover(
+  world: World,
+  { values: { of, place } }: Step<"approve-handover">,
+): Promise<void> {
+  const others = of === "client" ? REFRESH : await replacing(world, world.machineAt(place).target, of);
+  if (!(await isFileSufficient(world))) {
+    await agent(world);
+    await world.heir.command((access) => addRecord(access, NAME, world.record));
+  }
+  await approve(world, { ...others, customer: world.heir.identity.pin });
+}
+
+/** A new client needs a newer record than that of the recovery files in the cases that docs/custody.md names. */
+async function isFileSufficient(world: World): Promise<boolean> {
+  const { plan: first } = (await readRecoveryFile(recoveryFile(world, 1))).record as KeyRecord;
+  const { plan } = world.record;
+  const { length: staying } = first.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
+  return staying >= (equalBytes(first.customer, plan.customer) ? first.threshold : first.custodians.length);
+}
+
+/** By the client and one recovery file, or for a handover by both files. The change is refused before its delay has passed. */
+export async function approve(world: World, rotation: Rotation): Promise<void> {
+  const isHandover = rotation.customer !== undefined;
+  const client = isHandover ? world.heir : world.owner;
+  for (const number of isHandover ? ([1, 2] as const) : ([1] as const)) {
+    await asApprover(world, client, number, (access, record) => approveRotation(access, record, rotation));
+  }
+  await rotate(client, rotation).then(
+    () => expect.fail("the change was carried out before its delay had passed"),
+    (error: { code?: string }) => {
+      if (error.code !== "custody-approval") throw error;
+    },
+  );
+  world.approved = rotation;
+}
+
+export async function complete(world: World, killed: Kill): Promise<void> {
+  const rotation = world.approved as Rotation;
+  const client = rotation.customer === undefined ? world.owner : world.heir;
+  await world.clock.advance(1_000 * DELAY);
+  if (killed !== "never") await rotate(client, rotation, killed).catch(ignore);
+  await rotate(client, rotation).catch((error: { code?: string }) => {
+    // The first command got far enough: the custodian to leave out is gone already.
+    if (killed === "never" || error.code !== "custodian-unknown") throw error;
+  });
+  if (rotation.customer !== undefined) world.handOver();
+  world.approved = undefined;
+  await agent(world);
+  expectChanged(await newestOf(client), rotation);
+}
+
+function expectChanged({ plan }: KeyRecord, { without, custodians = [], customer, policy, mandate }: Rotation): void {
+  const isChanged =
+    without.every((pin) => positionOf(plan, pin) === undefined) &&
+    custodians.every(({ pin }) => positionOf(plan, pin) !== undefined) &&
+    equalBytes(plan.customer, customer ?? plan.customer);
+  expect(isChanged, "the new version has the custodians and the customer of the change").to.equal(true);
+  expect(plan.policy).to.deep.include(policy ?? {});
+  expect(plan.mandate ?? {}).to.deep.include(mandate ?? {});
+}
+
+export async function approveDeletion(world: World): Promise<void> {
+  const request = (): Promise<number> =>
+    world.owner.command(async (access) => deleteKey(access, await newestRecord(access, NAME), false));
+  // An approval from an earlier step may still count.
+  if ((await codeOf(request())) === "it worked") return;
+  await asApprover(world, world.owner, 1, async (access, record) => {
+    for (const one of await requestedOperations(access, record)) await approveOperation(access, record, one);
+  });
+  await request();
+}
+
+export async function cancel(access: KeyAccess, record: KeyRecord, state: State): Promise<void> {
+  await (state === "deleting" ? deleteKey(access, record, true) : cancelChange(access, record));
+}
+
+export function veto(world: World, { before }: Step<"veto">): Promise<void> {
+  return asApprover(world, world.owner, 2, (access, record) => cancel(access, record, before));
+}
+
+/** One look of `keys agent`, after all blocks have become final. Like the agent, it goes on after an error. */
+export async function agent(world: World): Promise<void> {
+  if (world.hasMesh) await world.ledger.finalise();
+  await world.owner.command(keepUp).catch(ignore);
+}

@@ -1,0 +1,82 @@
+/** Events of machines and time: crashes, backups, failed custodians and their repair. */
+import { expect } from "chai";
+
+import { positionOf } from "../../../../src/custody/core/plan.js";
+import { hex } from "../../../../src/custody/node/share-vault.js";
+import { revokedPins } from "../custodian-servers.js";
+import type { Client } from "./client.js";
+import { agent, approve, complete, newestOf, replacing } from "./commands.js";
+import type { Machine } from "./machine.js";
+import type { Step } from "./steps.js";
+import { MONTH, SILENCE, type World } from "./world.js";
+
+/** Looks of the custodians, half the time of silence apart: three attempts to reach the silent one, and a turn for each of two others. */
+const REPAIR_LOOKS = 5;
+
+export async function month(world: World, { after }: Step<"month">): Promise<void> {
+  const { plan } = world.record;
+  await world.pass(MONTH);
+  // The refresh of a listed key can wait for the agent.
+  if (after === "deleted" || plan.mandate === undefined || world.hasMesh || world.isCrowded) return;
+  expect((await newestOf(world.owner)).plan.version, "the version after a month").to.be.above(plan.version);
+}
+
+export function crash(world: World, { values: { place } }: Step<"crash">): Promise<void> {
+  return world.machineAt(place).crash();
+}
+
+export async function restart(world: World, { values: { from } }: Step<"restart">): Promise<void> {
+  const machine = world.machines.find(({ isRunning }) => !isRunning) as Machine;
+  if (from === "disk") return machine.restart();
+  await machine.backUp();
+  await machine.restore();
+}
+
+export async function backUp(world: World): Promise<void> {
+  world.backup = await world.owner.copyTo(world.newPath());
+  for (const machine of world.machines) await machine.backUp();
+}
+
+export function restore(world: World): Promise<void> {
+  return world.owner.restoreFrom(world.backup as Client);
+}
+
+export async function fail(world: World, { values: { cause, place } }: Step<"fail">): Promise<void> {
+  const liar = world.liars.find(({ target }) => positionOf(world.record.plan, target.pin) !== undefined);
+  const machine = (cause === "lie" ? liar : undefined) ?? world.machineAt(place);
+  world.failed = { machine, cause };
+  if (cause === "revoked") revokedPins.add(hex(machine.target.pin));
+  else if (cause === "lie") machine.server.lie();
+  else await (cause === "silent" ? machine.crash() : machine.restore());
+  machine.isOutdated ||= cause === "silent" || cause === "outdated";
+}
+
+/**
+ * Custodians have to replace a revoked or silent one by themselves, if one is on standby and the places for versions are free. A liar
+ * is proven only if the client has asked it, and one that has lost its shares still answers: these can take the approvers.
+ */
+export async function repair(world: World): Promise<void> {
+  const { machine, cause } = world.failed as NonNullable<World["failed"]>;
+  const isThere = async (): Promise<boolean> => {
+    world.record = await newestOf(world.owner);
+    return positionOf(world.record.plan, machine.target.pin) !== undefined;
+  };
+  // Repairs of a listed key resume once the agent has run.
+  await agent(world);
+  const hasStandby = (world.record.plan.mandate?.standby.length ?? 0) > 0;
+  const looks = hasStandby ? REPAIR_LOOKS : 0;
+  for (let look = 0; look < looks && (await isThere()); look++) await world.pass(SILENCE / 2);
+  if (await isThere()) {
+    const isOwed = hasStandby && !world.isCrowded && (cause === "revoked" || cause === "silent");
+    expect(isOwed, "custodians have not replaced the failed one").to.equal(false);
+    await approve(world, await replacing(world, machine.target, "custodian"));
+    await complete(world, "never");
+  }
+  world.failed = undefined;
+  world.approved = undefined;
+  // The machine returns, since it keeps other keys.
+  revokedPins.delete(hex(machine.target.pin));
+  await machine.restart();
+  // One look lists the repair, and the next one has older shares erased.
+  for (let look = 0; look < 2; look++) await agent(world);
+}

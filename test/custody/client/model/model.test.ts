@@ -1,0 +1,88 @@
+/** Random lives of a custody key, with the real client and real custodians (docs/custody-states.md). */
+import { expect } from "chai";
+
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { type Ledger, startLedger } from "./ledger.js";
+import { run } from "./run.js";
+import { sequenceOf } from "./sequence.js";
+import { EVENTS, describeStep } from "./steps.js";
+import { STATES, TABLE } from "./table.js";
+
+/** Seeds whose sequences have shown faults, with the events that lead to these. */
+const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: string[]])[] = [
+  [
+    8693,
+    "a replaced client signs with a withheld version",
+    "thief deal versions=2 as=chain terms=same nonce=custodian",
+    "owner complete",
+  ],
+  [32, "an invented record on standby freezes another customer's key", "neighbour forge .* as=standby", "owner list"],
+  [15, "a key that is listed later stops after a refresh", "owner list", "owner month"],
+  [
+    1083,
+    "a rival of the listed repair locks the owner out",
+    "liar deal versions=2 as=rivals terms=mandated",
+    "liar finish",
+    "owner month",
+  ],
+  [
+    3,
+    "a custodian that a handover leaves out serves the former client",
+    "owner approve-handover of=standby",
+    "owner complete",
+  ],
+  [35, "a rotation that is killed after its listing stops the key", "owner refresh killed=7", "owner month"],
+  [1, "a thief lists a version and does not finish it", "thief refresh killed=7", "thief finish"],
+  [1158, "a thief keeps the standby out of a handover", "thief forge key=owner", "owner approve-handover of=standby"],
+];
+/** The last two add the remaining events. */
+const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 916];
+const FIXED_LENGTH = 10;
+
+/** @param text such as `7,100-199` */
+function seedsIn(text: string): number[] {
+  return text.split(",").flatMap((part) => {
+    const [, first, last = first] = /^(\d{1,9})(?:-(\d{1,9}))?$/.exec(part) ?? [];
+    if (!(Number(first) <= Number(last))) throw new Error(`SWARMKEEP_MODEL_SEEDS has "${part}": write 7 or 100-199`);
+    return Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => Number(first) + i);
+  });
+}
+
+function lengthIn(text: string): number {
+  if (/^[1-9]\d{0,2}$/.test(text)) return Number(text);
+  throw new Error(`SWARMKEEP_MODEL_STEPS is "${text}": write a number from 1 to 999`);
+}
+
+describe("the life of a custody key", () => {
+  const length = lengthIn(process.env["SWARMKEEP_MODEL_STEPS"] ?? String(FIXED_LENGTH));
+  let ledger: Ledger;
+
+  before(async () => {
+    ledger = await startLedger();
+  });
+  afterEach(removeScratchFolders);
+  after(() => ledger.close());
+
+  it("has a table with the states and events of the model", () => {
+    expect(TABLE.states).to.deep.equal(STATES);
+    expect(TABLE.events).to.have.members(["use", ...EVENTS]);
+    expect([...STATES, "refused", ""]).to.include.members([...new Set(TABLE.cells)]);
+  });
+
+  it("has fixed seeds that draw every event, and the events of known faults", () => {
+    const steps = FIXED_SEEDS.flatMap((seed) => sequenceOf(seed, FIXED_LENGTH).steps);
+    expect([...new Set(steps.map(({ event }) => event))]).to.have.members(EVENTS);
+    // A change of the table or the weights can give a seed another sequence: then find another seed for its fault.
+    for (const [seed, fault, ...events] of REGRESSIONS) {
+      const sequence = sequenceOf(seed, FIXED_LENGTH).steps.map(describeStep).join("\n");
+      expect(sequence, fault).to.match(new RegExp(events.join("[^]*")));
+    }
+  });
+
+  for (const seed of seedsIn(process.env["SWARMKEEP_MODEL_SEEDS"] ?? FIXED_SEEDS.join())) {
+    it(`follows the table and its rules with seed ${seed}`, function () {
+      this.timeout(60_000 * length + 600_000);
+      return run(sequenceOf(seed, length), ledger);
+    });
+  }
+});

@@ -1,0 +1,113 @@
+/** The rules of docs/custody-states.md, which hold after every step. */
+import { expect } from "chai";
+
+import { equalBytes } from "../../../../src/base/crypto/bytes.js";
+import { missingApprovals } from "../../../../src/custody/core/approval.js";
+import { decodePlan, seatsOf } from "../../../../src/custody/core/plan.js";
+import { type KeyRecord, recordDigest } from "../../../../src/custody/core/record.js";
+import { encodeCommitRequest } from "../../../../src/custody/core/requests.js";
+import { newestRecord, usableRecord } from "../../../../src/custody/client/custody-keys.js";
+import { isSignature } from "../../../../src/custody/client/signatures.js";
+import { codeOf } from "../custodian-servers.js";
+import { ignore, rotate } from "./commands.js";
+import { type State, outcomeOf } from "./table.js";
+import { NAME, type World } from "./world.js";
+
+const MESSAGE = new TextEncoder().encode("a message");
+
+/** As `keys sign`. */
+export async function expectOwnerUses(world: World, state: State): Promise<void> {
+  const signing = world.owner.command(async (access) => ({
+    signature: await access.custodians.sign(await usableRecord(access.folder, NAME), MESSAGE),
+    // Only the model learns of this record: the folder stays as the commands have left it.
+    newest: await newestRecord(access, NAME),
+  }));
+  if (outcomeOf(state, "use") === "refused") {
+    expect(await codeOf(signing), "the owner's signature").not.to.equal("it worked");
+    return;
+  }
+  const { signature, newest } = await signing;
+  expect(isSignature(world.record, MESSAGE, signature), "the signature is that of the key").to.equal(true);
+  expect(newest.keys.ed25519, "the public key").to.deep.equal(world.record.keys.ed25519);
+  world.record = newest;
+  world.note(newest);
+}
+
+/**
+ * Counts the shares of each version that would take part for each outsider. Dishonest custodians give all of theirs. Those that
+ * were replaced or have lost changes may keep older shares (docs/threat-model.md), and are as good as dishonest: they are not counted.
+ */
+export async function expectNobodyElseUses(world: World, state: State): Promise<void> {
+  const outsiders = [
+    ...world.replaced.map(({ identity }) => ["a replaced client", identity] as const),
+    ["the second customer", world.neighbour.identity] as const,
+    ...world.liars.slice(0, 1).map(({ server }) => ["a dishonest custodian", server.identity] as const),
+    ...(outcomeOf(state, "use") === "refused" ? [["the client", world.owner.identity] as const] : []),
+  ];
+  for (const record of world.versions.values()) {
+    for (const [name, { pin }] of outsiders) {
+      const { version, threshold } = record.plan;
+      expect(await sharesFor(world, record, pin), `shares of version ${version} for ${name}`).to.be.below(threshold);
+    }
+  }
+}
+
+async function sharesFor(world: World, record: KeyRecord, user: Uint8Array): Promise<number> {
+  const { keyId, custodians } = record.plan;
+  const digest = recordDigest(record);
+  let shares = 0;
+  for (const [place, custodian] of custodians.entries()) {
+    const machine = world.machineOf(custodian);
+    const seat = seatsOf(record.plan)[place]?.[0] as number;
+    const request = encodeCommitRequest({ keyId, record: digest, seat, message: MESSAGE });
+    const isGiven =
+      world.liars.includes(machine) ||
+      (machine.isRunning &&
+        !machine.isOutdated &&
+        (await machine.server.custodian?.operations.commit(request, user).catch(ignore)) !== undefined);
+    if (isGiven) shares += custodian.shares;
+  }
+  return shares;
+}
+
+/** Compares the state in the table with the requests that custodians have. */
+export async function expectState(world: World, state: State): Promise<void> {
+  // Requests last until the repair is complete.
+  if (state === "repairing") return;
+  const { plan } = world.record;
+  const leaving = world.approved?.without ?? [];
+  for (const target of plan.custodians) {
+    if (!world.machineOf(target).isRunning || leaving.some((pin) => equalBytes(pin, target.pin))) continue;
+    const { records, deletion, changes } = await world.as(world.owner.identity).status(target, plan.keyId);
+    const approved = changes.filter((one) => missingApprovals(one, plan) === 0).map((one) => decodePlan(one.plan));
+    const found: State =
+      records.length === 0
+        ? "deleted"
+        : deletion !== 0
+          ? "deleting"
+          : approved.some(({ customer }) => !equalBytes(customer, plan.customer))
+            ? "handover"
+            : approved.length > 0
+              ? "changing"
+              : "active";
+    expect(found, `the state at custodian ${world.machines.indexOf(world.machineOf(target))}`).to.equal(state);
+  }
+}
+
+export async function expectNeighbourUntouched(world: World): Promise<void> {
+  const { neighbourKey: record } = world;
+  const client = world.as(world.neighbour.identity);
+  const running = record.plan.custodians.filter((target) => world.machineOf(target).isRunning);
+  for (const status of await Promise.all(running.map((target) => client.status(target, record.plan.keyId)))) {
+    expect(status).to.deep.include({ records: [recordDigest(record)], deletion: 0, changes: [] });
+  }
+  await client.sign(record, MESSAGE);
+}
+
+/** Only at the end of a run: a refresh could erase the traces of an attack before they have an effect. */
+export async function expectNeighbourChanges(world: World): Promise<void> {
+  const { neighbourKey: before } = world;
+  world.neighbourKey = await rotate(world.neighbour);
+  expect(world.neighbourKey.plan.version).to.equal(before.plan.version + 1);
+  await expectNeighbourUntouched(world);
+}

@@ -1,0 +1,142 @@
+/** What a client learns of custodians while it signs, and how that changes whom it asks. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { TRUST_FLOOR } from "../../../src/custody/core/trust.js";
+import type { KeyRecord } from "../../../src/custody/core/record.js";
+import { encodePartialAnswer } from "../../../src/custody/core/requests.js";
+import { createKey } from "../../../src/custody/client/custody-keys.js";
+import { TrustBook } from "../../../src/custody/client/trust-book.js";
+import { writeAtomically } from "../../../src/base/runtime/atomic-file.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
+import { systemClock } from "../../../src/base/runtime/clock.js";
+import type { ShareOperations } from "../../../src/custody/node/share-operations.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import {
+  type CustodianServer,
+  codeOf,
+  keysClient,
+  newKey,
+  openKeysClient,
+  PASSPHRASE,
+  startCustodians,
+} from "./custodian-servers.js";
+
+const MESSAGE = new TextEncoder().encode("a message");
+
+describe("the trust book of a client", function () {
+  this.timeout(180_000);
+  let path: string;
+  let client: Awaited<ReturnType<typeof keysClient>>;
+  let servers: CustodianServer[];
+  let record: KeyRecord;
+  /** Custodians that were asked in the last operation, in this order. */
+  let asked: number[] = [];
+
+  const operations = (i: number): ShareOperations => servers[i]?.custodian?.operations as ShareOperations;
+  const sign = async (by = client): Promise<readonly number[]> => {
+    asked = [];
+    await by.custodians.signBls(record, MESSAGE);
+    return asked;
+  };
+  const scores = async (by = client): Promise<readonly number[]> =>
+    ((await by.custodians.trust?.trustIn(servers.map(({ identity }) => identity.pin))) ?? []).map(({ score }) => score);
+
+  before(async () => {
+    path = await scratchFolder();
+    client = await keysClient(join(path, "client"));
+    servers = await startCustodians(path, 4, [client.pin]);
+    record = await createKey(client, "owner", { ...newKey(servers, 2, client.folder.identity.pin), kind: "bls" });
+    for (const i of servers.keys()) {
+      const begin = operations(i).beginBls.bind(operations(i));
+      operations(i).beginBls = (...request) => {
+        asked.push(i);
+        return begin(...request);
+      };
+    }
+  });
+  after(async () => {
+    client.close();
+    for (const server of servers) await server.stop();
+    await removeScratchFolders();
+  });
+
+  it("has the client ask the custodians that answer first, and no more than it needs", async () => {
+    for (const slow of [1, 3]) {
+      const perform = operations(slow).signBls.bind(operations(slow));
+      operations(slow).signBls = async (...request) => {
+        await systemClock.sleep(400);
+        return perform(...request);
+      };
+    }
+    // Each custodian is asked until its latency is known.
+    for (let i = 0; i < 4; i++) await sign();
+    // Others only follow when one of them takes unusually long, as it can on a busy machine.
+    expect((await sign()).slice(0, 2)).to.have.members([0, 2]);
+    expect((await sign()).slice(0, 2)).to.have.members([0, 2]);
+  });
+
+  it("has another one asked in place of a custodian that hangs, and the hanging one last from then on", async () => {
+    const begin = operations(0).beginBls;
+    operations(0).beginBls = () => {
+      asked.push(0);
+      return new Promise(() => undefined);
+    };
+    const start = performance.now();
+    expect(await sign()).to.include(0);
+    // Well below the 5 s after which a request fails.
+    expect(performance.now() - start).to.be.below(3_000);
+    for (let i = 0; i < 3; i++) await sign();
+    expect((await sign()).slice(0, 2)).to.not.include(0);
+    operations(0).beginBls = begin;
+  });
+
+  it("remembers a wrong part, in the next process too", async () => {
+    const perform = operations(2).signBls;
+    operations(2).signBls = async (...request) => ({
+      ...(await perform.apply(operations(2), request)),
+      part: encodePartialAnswer(blstBls.sign(new Uint8Array(32).fill(2), MESSAGE)),
+    });
+    expect((await scores())[2]).to.be.above(TRUST_FLOOR);
+    // Then it has to take part.
+    for (const i of [0, 1]) await servers[i]?.stop();
+    expect(await codeOf(sign())).to.equal("custody-too-few");
+    for (const i of [0, 1]) await servers[i]?.start();
+    operations(2).signBls = perform;
+    const [first, , third] = await scores();
+    expect(first).to.be.above(TRUST_FLOOR);
+    expect(third).to.be.below(TRUST_FLOOR);
+    await client.custodians.trust?.save();
+    const next = await openKeysClient(join(path, "client"), PASSPHRASE);
+    expect(await scores(next)).to.deep.equal(await scores());
+    expect((await sign(next)).slice(0, 2)).to.not.include(2);
+    next.close();
+  });
+
+  it("keeps the parties with a stake until the ledger is read again", async () => {
+    const [file, pin] = [join(path, "seeds.cbor"), new Uint8Array(32).fill(1)];
+    const book = new TrustBook(file, new Uint8Array(32));
+    await book.learn({ reports: new Map(), seeds: new Map([["01".repeat(32), 5]]) });
+    await book.learn({ reports: new Map() });
+    for (const one of [book, new TrustBook(file, new Uint8Array(32))]) {
+      expect((await one.trustIn([pin]))[0]?.score).to.equal(0.7);
+    }
+  });
+
+  it("adds what two processes have seen, and begins anew with a damaged file", async () => {
+    const file = join(path, "trust.cbor");
+    const [one, other] = [1, 2].map(() => new TrustBook(file, new Uint8Array(32)));
+    const [a, b] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
+    await one?.trustIn([a, b]);
+    await other?.trustIn([a, b]);
+    one?.note(a, { kind: "wrong" });
+    other?.note(b, { kind: "wrong" });
+    await one?.save();
+    await other?.save();
+    const both = new TrustBook(file, new Uint8Array(32));
+    for (const { score } of await both.trustIn([a, b])) expect(score).to.be.below(TRUST_FLOOR);
+    await writeAtomically(file, "damaged");
+    expect((await new TrustBook(file, new Uint8Array(32)).trustIn([a]))[0]?.score).to.equal(0.5);
+  });
+});

@@ -1,0 +1,93 @@
+/** The list of a key's subkeys, from custodians of which one lies. */
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import type { Target } from "../../../../src/custody/core/mandate.js";
+import type { KeyRecord } from "../../../../src/custody/core/record.js";
+import { SUBKEYS_PAGE, mainKeyId, roleOf, slotOf, subkeyId } from "../../../../src/custody/core/subkeys.js";
+import { createKey } from "../../../../src/custody/client/custody-keys.js";
+import { findSubkeys } from "../../../../src/custody/client/whole-key/finding.js";
+import { subkeysIn } from "../../../../src/custody/client/whole-key/names.js";
+import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { type CustodianServer, keysClient, newKey, startCustodians } from "../custodian-servers.js";
+
+describe("the subkeys of a key", function () {
+  this.timeout(120_000);
+  let client: Awaited<ReturnType<typeof keysClient>>;
+  let stranger: typeof client;
+  let servers: CustodianServer[] = [];
+
+  const create = (name: string) => createKey(client, name, newKey(servers, 2, client.folder.identity.pin));
+  /** Gives custodians a version's record, as if they had stored its shares. */
+  const plant = async (main: KeyRecord, version: number, at: readonly CustodianServer[], isComplete = true) => {
+    const keyId = subkeyId(main.plan.keyId, { version, isMac: false }, randomBytes);
+    const record = { ...main, plan: { ...main.plan, keyId } };
+    const shares = new Map([[1, { g1: new Uint8Array(32), ed25519: new Uint8Array(32) }]]);
+    const receipts = isComplete ? [Uint8Array.of(1)] : [];
+    await Promise.all(at.map((server) => server.keep({ record, shares, stored: 1, receipts })));
+  };
+  const versionsOf = async (name: string): Promise<number[]> =>
+    (await subkeysIn(client.folder, name)).map(({ version }) => version);
+
+  before(async () => {
+    const path = await scratchFolder();
+    client = await keysClient(join(path, "client"));
+    stranger = await keysClient(join(path, "stranger"));
+    servers = await startCustodians(path, 3, [client.pin, stranger.pin]);
+  });
+  after(async () => {
+    for (const one of [client, stranger]) one?.close();
+    for (const one of servers) await one.stop();
+    await removeScratchFolders();
+  });
+
+  it("have ids that name their slot for their own main key only", () => {
+    const [main, other] = [mainKeyId(randomBytes), mainKeyId(randomBytes)];
+    const slot = { version: 32_767, isMac: true };
+    const id = subkeyId(main, slot, randomBytes);
+    expect([main, id, randomBytes(16)].map(roleOf)).to.deep.equal(["main", "subkey", "unmarked"]);
+    expect([slotOf(id, main), slotOf(id, other)]).to.deep.equal([slot, undefined]);
+    expect(slotOf(subkeyId(main, { version: 1, isMac: false }, randomBytes), main)).to.equal(undefined);
+  });
+
+  it("are found on several pages, and shown to no other customer", async () => {
+    const main = await create("many");
+    const versions = Array.from({ length: SUBKEYS_PAGE + 2 }, (_, i) => i + 2);
+    for (const version of versions) await plant(main, version, servers);
+    expect(await findSubkeys(client, "many", main)).to.deep.equal({ isSure: true, unnamed: [] });
+    expect(await versionsOf("many")).to.deep.equal(versions);
+    expect(await stranger.custodians.subkeys(main.plan.custodians[0] as Target, main.plan.keyId)).to.deep.equal([]);
+  });
+
+  it("are all found although a thief has crowded one slot", async () => {
+    const main = await create("crowded");
+    for (let i = 0; i < 28; i++) await plant(main, 2, servers);
+    await findSubkeys(client, "crowded", main);
+    expect(await versionsOf("crowded")).to.deep.equal(Array.from({ length: 28 }, () => 2));
+  });
+
+  it("are reported if their names would be too long", async () => {
+    const name = "n".repeat(63);
+    await plant(await create(name), 2, servers);
+    const key = new WholeKey(client, name);
+    await key.rotate({ without: [] });
+    expect(key.warnings).to.have.length(1);
+    expect(key.warnings[0]).to.contain(`${name}@2 is left out`);
+  });
+
+  it("are neither hidden nor invented by one custodian, and do not take the last number", async () => {
+    const main = await create("lied");
+    await plant(main, 2, servers.slice(1));
+    await plant(main, 3, servers, false);
+    await plant(main, 4, servers.slice(0, 1));
+    await plant(main, 5, servers.slice(1), false);
+    await plant(main, 32_767, servers);
+    await findSubkeys(client, "lied", main);
+    expect(await versionsOf("lied")).to.deep.equal([2, 3]);
+    for (const one of servers.slice(1)) await one.stop();
+    expect(await findSubkeys(client, "lied", main)).to.include({ isSure: false });
+  });
+});

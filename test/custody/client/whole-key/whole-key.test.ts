@@ -1,0 +1,362 @@
+/** Policy, handover and deletion of transit keys with several versions, also of those that release 566d5392 has stored. */
+import { randomBytes } from "node:crypto";
+import { cp, readdir } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { type Slot, roleOf, subkeyId } from "../../../../src/custody/core/subkeys.js";
+import {
+  type KeyAccess,
+  type NewKey,
+  approveRotation,
+  createKey,
+  rotateKey,
+  storedRecord,
+} from "../../../../src/custody/client/custody-keys.js";
+import { CustodyKeys } from "../../../../src/custody/client/library.js";
+import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { asRecovery, deleteApproved, recoveryFile } from "../approving.js";
+import {
+  type CustodianServer,
+  PASSPHRASE,
+  codeOf,
+  keysClient,
+  newKey,
+  openKeysClient,
+  startCustodians,
+} from "../custodian-servers.js";
+import {
+  type Application,
+  PLAINTEXT,
+  addUnmarked,
+  approveListed,
+  byFile,
+  startApplication,
+} from "./transit-clients.js";
+
+const DELAY = 3_600_000;
+type Client = Awaited<ReturnType<typeof keysClient>>;
+
+describe("a transit key as one key", function () {
+  this.timeout(240_000);
+  const clock = new FakeClock();
+  const closing: (() => unknown)[] = [];
+  let path: string;
+  let owner: Client;
+  let next: Client;
+  let servers: CustodianServer[] = [];
+  let app: Application;
+  let nextApp: Application;
+
+  const terms = (): NewKey => ({ ...newKey(servers.slice(0, 3), 2, owner.folder.identity.pin), kind: "x25519" });
+  const handover = () => ({ without: [], customer: next.folder.identity.pin });
+  const whole = (client: KeyAccess, name: string): WholeKey => new WholeKey(client, name);
+  const approveHandover = (name: string, number: number) =>
+    byFile(next, name, recoveryFile(owner, name, number), (key) => key.request(handover()));
+  const approve = (name: string) => byFile(owner, name, recoveryFile(owner, name), approveListed);
+  const namesOf = async (client: Client, name: string): Promise<string[]> =>
+    (await client.folder.names()).filter((one) => one.split("@")[0] === name);
+  const application = async (client: Client): Promise<Application> => {
+    const started = await startApplication(client, terms());
+    closing.push(() => started.close());
+    return started;
+  };
+  const copyOfOwner = async (name: string): Promise<Client> => {
+    await cp(owner.folder.path, join(path, name), { recursive: true });
+    const copy = await openKeysClient(join(path, name), PASSPHRASE);
+    closing.push(() => copy.close());
+    return copy;
+  };
+  const deleteDue = async (): Promise<void> => {
+    await clock.advance(DELAY);
+    for (const { custodian } of servers) await custodian?.deleteDue();
+  };
+  const encryptAsNext = (name: string) =>
+    new CustodyKeys({ ...next, close: async () => undefined }).encrypt(name, Uint8Array.of(1));
+  const refusal = async (answer: Promise<Record<string, unknown>>): Promise<string> => String((await answer)["error"]);
+
+  before(async () => {
+    path = await scratchFolder();
+    owner = await keysClient(join(path, "owner"));
+    next = await keysClient(join(path, "next"));
+    closing.push(owner.close, next.close);
+    servers = await startCustodians(path, 4, [owner.pin, next.pin], clock);
+    [app, nextApp] = [await application(owner), await application(next)];
+  });
+  after(async () => {
+    for (const close of closing) await close();
+    for (const one of servers) await one.stop();
+    await removeScratchFolders();
+  });
+
+  it("goes to a new client with all versions, also one that a thief has added under the same number", async () => {
+    await app.post("keys/orders");
+    const thief = await copyOfOwner("thief");
+    const thiefApp = await application(thief);
+    // The thief does not look for the owner's versions.
+    thief.custodians.subkeys = async () => [];
+    const encrypted = [await app.encrypt("orders")];
+    const { hmac } = await app.post("hmac/orders", { input: PLAINTEXT });
+    for (const one of [app, thiefApp]) {
+      expect(await one.post("keys/orders/rotate")).to.include({ latest_version: 2 });
+      encrypted.push(await one.encrypt("orders"));
+    }
+
+    expect(await approveHandover("orders", 1)).to.include({ missing: 1 });
+    expect(await refusal(thiefApp.post("keys/orders/rotate"))).to.contain("a change of the key is requested");
+    expect(await approveHandover("orders", 2)).to.include({ missing: 0 });
+    expect(await codeOf(whole(thief, "orders").cancel())).to.equal("custody-own-removal");
+    await clock.advance(DELAY);
+    await whole(next, "orders").rotate(handover());
+
+    expect(await nextApp.encrypt("orders"), "a version of the new client").to.include({ key_version: 3 });
+    expect(String((await nextApp.post("hmac/orders", { input: PLAINTEXT }))["hmac"])).to.contain(":v3:");
+    expect(await refusal(nextApp.encrypt("orders", 2))).to.contain("version 2 is from a previous client");
+    for (const name of ["orders@2", "orders@2@b"]) {
+      expect(await codeOf(encryptAsNext(name)), name).to.equal("version-inherited");
+    }
+    for (const name of ["orders", "orders@3"]) expect(await encryptAsNext(name), name).to.be.instanceOf(Uint8Array);
+    await whole(next, "orders").rotate(handover());
+    expect(await nextApp.encrypt("orders"), "after a repetition").to.include({ key_version: 3 });
+
+    for (const one of encrypted) expect(await nextApp.decrypt("orders", one)).to.equal(PLAINTEXT);
+    expect(await nextApp.post("verify/orders", { input: PLAINTEXT, hmac })).to.deep.equal({ valid: true });
+    for (const [i, one] of encrypted.entries()) {
+      expect(await (i === 2 ? thiefApp : app).decrypt("orders", one)).to.contain("(custody-version)");
+    }
+    expect(await refusal(app.post("hmac/orders", { input: PLAINTEXT }))).to.contain("(custody-version)");
+    const { plan } = await storedRecord(thief.folder, "orders");
+    const keyId = subkeyId(plan.keyId, { version: 3, isMac: false }, randomBytes);
+    const late = createKey(thief, "late", { ...terms(), policy: plan.policy, keyId });
+    expect(String(await late.catch(String))).to.contain("other terms than the key");
+  });
+
+  it("gets no version that is dealt at other custodians, or that has other approvers", async () => {
+    const { plan } = await createKey(owner, "guarded", terms());
+    const idOf = (slot: Slot = { version: 2, isMac: false }) => subkeyId(plan.keyId, slot, randomBytes);
+    const attempt = (name: string, key: Partial<NewKey>) =>
+      createKey(owner, name, { ...terms(), policy: plan.policy, keyId: idOf(), ...key }).then(String, String);
+    expect(await attempt("approvers", { policy: terms().policy })).to.contain("other terms than the key");
+    const { custodians } = newKey(servers.slice(1), 2, plan.customer);
+    expect(await attempt("custodians", { custodians })).to.match(/other terms than the key|no share of the key/);
+
+    // Machines of the thief, which admit anything, and a move from there to the key's custodians.
+    const own = await startCustodians(join(path, "of-thief"), 3, [owner.pin], clock);
+    closing.push(...own.map((one) => () => one.stop()));
+    await createKey(owner, "moved", { ...newKey(own, 2, plan.customer), kind: "x25519", keyId: admitted(own, idOf()) });
+    const move = { without: [], custodians: plan.custodians.slice(0, 2) };
+    await codeOf(rotateKey(owner, "moved", move));
+    await approve("moved");
+    await clock.advance(DELAY);
+    expect(String(await rotateKey(owner, "moved", move).catch(String))).to.contain("too few custodians of the key");
+  });
+
+  it("gives new versions its mandate, and codes to a key whose operations take approvals", async () => {
+    const { identity, endpoint } = servers[3] as CustodianServer;
+    const mandate = { standby: [{ pin: identity.pin, endpoint }], silence: 86_400, refresh: 0 };
+    const users = [owner, next].map(({ folder }) => folder.identity.pin);
+    const policy = { ...terms().policy, users, approvals: 1 };
+    const { plan } = await createKey(owner, "repaired", { ...terms(), policy, mandate });
+    expect(await app.post("keys/repaired/rotate")).to.include({ latest_version: 2 });
+    expect((await storedRecord(owner.folder, "repaired@2")).plan.mandate).to.deep.equal(plan.mandate);
+    expect(await app.post("hmac/repaired", { input: PLAINTEXT })).to.have.property("hmac");
+    const key = whole(owner, "repaired");
+    await key.rotate({ without: [] });
+    expect([key.covered, key.warnings]).to.deep.equal([["repaired@2@mac", "repaired@2"], []]);
+  });
+
+  it("changes policy and custodians of all versions with one approval, and gives them to later versions", async () => {
+    await app.post("keys/ruled", { type: "hmac" });
+    await app.post("keys/ruled/rotate");
+    const [, , leaving, joining] = servers as [unknown, unknown, CustodianServer, CustodianServer];
+    const custodians = [{ pin: joining.identity.pin, endpoint: joining.endpoint, shares: 1 }];
+    const change = { without: [leaving.identity.pin], custodians, policy: { dailyLimit: 7 } };
+    expect(await codeOf(whole(owner, "ruled").rotate(change))).to.equal("custody-approval");
+    await approve("ruled");
+    await clock.advance(DELAY);
+    // As if the command had been interrupted after the main key.
+    await rotateKey(owner, "ruled", change);
+    await whole(owner, "ruled").rotate(change);
+    await app.post("keys/ruled/rotate");
+    for (const name of ["ruled", "ruled@2", "ruled@3"]) {
+      const { plan } = await storedRecord(owner.folder, name);
+      expect([plan.policy.dailyLimit, plan.custodians.at(-1)?.endpoint], name).to.deep.equal([7, joining.endpoint]);
+    }
+  });
+
+  it("is deleted with all versions, encrypts nothing from the request on, and frees its name", async () => {
+    await app.post("keys/gone");
+    const backup = await copyOfOwner("backup");
+    await app.post("keys/gone/rotate");
+    await createKey(owner, "gone@2024", terms());
+    const encrypted = await app.encrypt("gone");
+    const earlier = (await storedRecord(owner.folder, "gone")).plan;
+
+    // By a folder that does not know version 2.
+    expect(await codeOf(whole(backup, "gone").delete(false))).to.equal("custody-unapproved");
+    await approve("gone");
+    await whole(backup, "gone").delete(false);
+    expect(await app.decrypt("gone", encrypted)).to.contain("(custody-deletion)");
+    await whole(owner, "gone").delete(true);
+    expect(await app.decrypt("gone", encrypted)).to.equal(PLAINTEXT);
+    expect(await (await application(backup)).encrypt("gone")).to.have.property("ciphertext");
+
+    await codeOf(whole(owner, "gone").delete(false));
+    await approve("gone");
+    await whole(owner, "gone").delete(false);
+    for (const route of ["encrypt/gone", "datakey/wrapped/gone", "keys/gone/rotate", "keys/gone"]) {
+      expect(await refusal(app.post(route, { plaintext: PLAINTEXT })), route).to.contain("is being deleted");
+    }
+    expect(await refusal(app.encrypt("gone", 1))).to.contain("(key-deleted)");
+    for (const one of servers) await one.stop();
+    expect(await refusal(app.encrypt("gone")), "without custodians").to.contain("(key-deleted)");
+    for (const one of servers) await one.start();
+
+    const { record: second } = await owner.folder.read("gone@2");
+    const pending = second && { record: second, verdicts: [Uint8Array.of(1)] };
+    await owner.folder.write("gone@3", { record: undefined, pending, unfinished: undefined });
+    await deleteDue();
+    expect(await refusal(app.encrypt("gone"))).to.contain("is deleted");
+    expect(await app.names()).not.to.include("gone");
+    expect(await namesOf(owner, "gone")).to.deep.equal(["gone@2024"]);
+    expect(await app.post("keys/gone")).to.include({ latest_version: 1 });
+    expect(await app.decrypt("gone", await app.encrypt("gone"))).to.equal(PLAINTEXT);
+    expect((await storedRecord(owner.folder, "gone")).plan.policy.approvers).not.to.deep.equal(
+      earlier.policy.approvers,
+    );
+  });
+
+  it("leaves the lists and frees its name whatever its kind, also in a folder that has not seen the deletion", async () => {
+    const keys = new CustodyKeys({ ...owner, close: async () => undefined });
+    const custodians = terms().custodians.map(({ pin, endpoint }) => `${Buffer.from(pin).toString("hex")}@${endpoint}`);
+    const kinds = ["ed25519", "x25519", "prf", "bls"] as const;
+    for (const kind of kinds) {
+      await createKey(owner, kind, { ...terms(), kind });
+      await deleteApproved(owner, kind);
+    }
+    expect(await codeOf(keys.encrypt("x25519", Uint8Array.of(1)))).to.equal("key-deleted");
+    expect(await codeOf(keys.create("prf", { custodians }))).to.equal("key-exists");
+    await deleteDue();
+
+    const [first, second] = servers as [CustodianServer, CustodianServer];
+    for (const one of [first, second]) await one.stop();
+    expect(await keys.names(), "one custodian's word").to.include.members([...kinds]);
+    for (const one of [first, second]) await one.start();
+    expect((await keys.create("prf", { custodians })).plan.kind).to.equal("ed25519");
+    expect((await keys.names()).filter((name) => kinds.some((kind) => kind === name))).to.deep.equal(["prf"]);
+    const moved = await readdir(join(owner.folder.path, "deleted"));
+    expect(moved.map((entry) => entry.split(".")[0])).to.include.members([...kinds]);
+  });
+
+  describe("of release 566d5392", () => {
+    const stored = async (name: string, versions: number) => {
+      const made = [];
+      for (let version = 1; version <= versions; version++) {
+        await addUnmarked(owner, name, version, terms());
+        const { hmac } = await app.post(`hmac/${name}`, { input: PLAINTEXT });
+        made.push({ encrypted: await app.encrypt(name), hmac });
+      }
+      return made;
+    };
+
+    it("is recovered whole, although that release has handed over version 1 alone", async () => {
+      const made = await stored("old", 3);
+      for (const number of [1, 2]) {
+        const file = recoveryFile(owner, "old", number);
+        await asRecovery(next, "old", file, (access, record) => approveRotation(access, record, handover()));
+      }
+      await clock.advance(DELAY);
+      await rotateKey(next, "old", handover());
+      // Version 2 now looks younger than version 3.
+      await rotateKey(owner, "old@2", { without: [] });
+
+      for (const number of [1, 2]) await approveHandover("old", number);
+      expect(await refusal(nextApp.encrypt("old"))).to.contain("has another customer than the key");
+      expect(await codeOf(whole(next, "old").rotate(handover()))).to.equal("custody-approval");
+      await clock.advance(DELAY);
+      const key = whole(next, "old");
+      await key.rotate(handover());
+      expect(key.covered).to.have.members(["old@mac", "old@2@mac", "old@2", "old@3@mac", "old@3"]);
+
+      for (const { encrypted, hmac } of made) {
+        expect(await nextApp.decrypt("old", encrypted)).to.equal(PLAINTEXT);
+        expect(await nextApp.post("verify/old", { input: PLAINTEXT, hmac })).to.deep.equal({ valid: true });
+        expect(await app.decrypt("old", encrypted)).to.contain("(custody-version)");
+        expect(await refusal(app.post("verify/old", { input: PLAINTEXT, hmac }))).to.contain("(custody-version)");
+      }
+      expect(await nextApp.encrypt("old"), "a version that custodians have checked").to.include({ key_version: 4 });
+    });
+
+    it("protects nothing new with keys that a thief has passed off as versions", async () => {
+      await stored("planted", 1);
+      const { policy } = (await storedRecord(owner.folder, "planted")).plan;
+      // So many keys for codes that one takes the place of the next version's.
+      for (const [i, kind] of (["x25519", "prf", "prf", "prf"] as const).entries()) {
+        await createKey(owner, `of-thief-${i}`, { ...terms(), kind, policy, keyId: new Uint8Array(randomBytes(16)) });
+      }
+      for (const number of [1, 2]) await approveHandover("planted", number);
+      await clock.advance(DELAY);
+      // As if the command had been interrupted before it adds a version.
+      for (const name of await namesOf(next, "planted")) await rotateKey(next, name, handover());
+
+      for (const route of ["encrypt", "datakey/wrapped", "hmac"]) {
+        const answer = nextApp.post(`${route}/planted`, { plaintext: PLAINTEXT, input: PLAINTEXT });
+        expect(await refusal(answer), route).to.contain("version 2 is from a previous client");
+      }
+      await whole(next, "planted").rotate(handover());
+      expect(await refusal(nextApp.encrypt("planted", 2))).to.contain("version 2 is from a previous client");
+      expect(await codeOf(encryptAsNext("planted@2"))).to.equal("version-inherited");
+      const encrypted = await nextApp.encrypt("planted");
+      expect(await nextApp.decrypt("planted", encrypted)).to.equal(PLAINTEXT);
+      expect(await nextApp.post("hmac/planted", { input: PLAINTEXT })).to.have.property("hmac");
+      for (const suffix of ["", "@mac"]) {
+        const { plan } = await storedRecord(next.folder, `planted@${String(encrypted["key_version"])}${suffix}`);
+        expect(roleOf(plan.keyId), suffix).to.equal("subkey");
+      }
+    });
+
+    it("gives its other versions the policy that version 1 has, and is deleted after version 1 was", async () => {
+      const [, second] = await stored("half", 2);
+      const change = { without: [], policy: { dailyLimit: 9 } };
+      await codeOf(rotateKey(owner, "half", change));
+      await asRecovery(owner, "half", recoveryFile(owner, "half"), (access, at) => approveRotation(access, at, change));
+      await clock.advance(DELAY);
+      await rotateKey(owner, "half", change);
+
+      const key = whole(owner, "half");
+      await key.rotate({ without: [] });
+      expect(key.warnings.join()).to.contain("half@2 has other terms");
+      await approve("half");
+      await clock.advance(DELAY);
+      await key.rotate({ without: [] });
+      expect(key.warnings).to.deep.equal([]);
+      const { policy } = (await storedRecord(owner.folder, "half")).plan;
+      for (const name of key.covered) {
+        expect((await storedRecord(owner.folder, name)).plan.policy, name).to.deep.equal(policy);
+      }
+      expect(key.covered).to.deep.equal(["half@mac", "half@2@mac", "half@2"]);
+
+      await deleteApproved(owner, "half");
+      await deleteDue();
+      const restarted = await openKeysClient(owner.folder.path, PASSPHRASE);
+      closing.push(restarted.close);
+      expect(await refusal((await application(restarted)).encrypt("half"))).to.contain("(key-deleted)");
+      expect(await app.decrypt("half", second?.encrypted ?? {})).to.equal(PLAINTEXT);
+      expect(await codeOf(key.delete(false))).to.equal("custody-unapproved");
+      await approve("half");
+      await key.delete(false);
+      await deleteDue();
+      expect(await app.names()).not.to.include("half");
+      expect(await namesOf(owner, "half")).to.deep.equal([]);
+    });
+  });
+});
+
+/** Has dishonest custodians take a subkey without its main key. */
+function admitted(servers: readonly CustodianServer[], keyId: Uint8Array): Uint8Array {
+  for (const { custodian } of servers) Object.assign(custodian?.subkeys ?? {}, { expectAdmitted: async () => {} });
+  return keyId;
+}

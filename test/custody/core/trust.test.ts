@@ -1,0 +1,144 @@
+/** Scores of custodians: what an observer, a liar and a cluster of liars can change, for any observations. */
+import { expect } from "chai";
+import fc from "fast-check";
+
+import {
+  NEWCOMER,
+  type Observation,
+  type Outcome,
+  TRUST_FLOOR,
+  observe,
+  trustIn,
+} from "../../../src/custody/core/trust.js";
+
+const HOUR = 3_600;
+const NOW = 1_800_000_000;
+const answered: Outcome = { kind: "correct", milliseconds: 40 };
+
+/** An observation after these outcomes, an hour apart, the last one now. */
+function after(by: string, of: string, outcomes: readonly Outcome[]): Observation {
+  let seen: Observation | undefined;
+  for (const [i, outcome] of outcomes.entries()) {
+    seen = observe({ by, of }, seen, outcome, NOW - HOUR * (outcomes.length - 1 - i));
+  }
+  return seen as Observation;
+}
+
+const times = (count: number, outcome: Outcome): Outcome[] => Array.from({ length: count }, () => outcome);
+
+function score(of: string, observations: readonly Observation[], seeds: Record<string, number> = {}): number {
+  const inputs = { self: "me", time: NOW, observations, seeds: new Map(Object.entries(seeds)) };
+  return trustIn(inputs, [of]).get(of)?.score as number;
+}
+
+const party = fc.constantFrom("a", "b", "c", "d", "e", "f");
+const amount = fc.double({ min: 0, max: 1e9, noNaN: true });
+const observationBy = (by: fc.Arbitrary<string>): fc.Arbitrary<Observation> =>
+  fc.record({
+    by,
+    of: party,
+    correct: amount,
+    failed: amount,
+    wrong: amount,
+    latency: amount,
+    deviation: amount,
+    time: fc.integer({ min: 0, max: 2 * NOW }),
+  });
+const anything = fc.array(observationBy(fc.constantFrom("me", "a", "b", "c", "d", "e", "f")), { maxLength: 40 });
+
+describe("trust in custodians", () => {
+  it("begins in the middle, higher with a stake or an attestation, and grows with experience", () => {
+    expect(score("a", [])).to.equal(NEWCOMER.plain);
+    expect(score("a", [], { a: 1 })).to.equal(NEWCOMER.seeded);
+    expect(score("a", [after("me", "a", times(24, answered))])).to.be.within(0.55, 0.58);
+    expect(score("a", [after("me", "a", times(24 * 30, answered))])).to.be.above(0.8);
+  });
+
+  it("counts an hour once, however many requests it had", () => {
+    let seen = observe({ by: "me", of: "a" }, undefined, answered, NOW - 60);
+    for (let i = 0; i < 10_000; i++) seen = observe(seen, seen, answered, NOW - 60 + Math.floor(i / 200));
+    expect(seen.correct).to.be.within(1, 1.02);
+  });
+
+  it("falls below the floor after one wrong part, whatever the custodian did before", () => {
+    const seen = after("me", "a", [...times(2_000, answered), { kind: "wrong" }]);
+    expect(score("a", [seen])).to.be.below(TRUST_FLOOR);
+    expect(score("a", [observe(seen, seen, answered, NOW + 7 * 24 * HOUR)])).to.be.below(TRUST_FLOOR);
+  });
+
+  it("falls below the floor after a week without answers, and not after a night", () => {
+    const failed: Outcome = { kind: "failed" };
+    const before = times(500, answered);
+    expect(score("a", [after("me", "a", [...before, ...times(10, failed)])])).to.be.above(0.65);
+    expect(score("a", [after("me", "a", [...before, ...times(24 * 7, failed)])])).to.be.below(TRUST_FLOOR);
+  });
+
+  it("forgets: an old experience counts less than a new one", () => {
+    const seen = after("me", "a", times(100, answered));
+    const old = { ...seen, time: NOW - 120 * 24 * HOUR };
+    expect(score("a", [old])).to.be.closeTo(NEWCOMER.plain, 0.01);
+  });
+
+  it("is a number from 0 to 1 for any observations and seeds, in any order", () => {
+    fc.assert(
+      fc.property(anything, fc.dictionary(party, fc.double({ min: 0, max: 1e12, noNaN: true })), (all, seeds) => {
+        const unique = [...new Map(all.map((one) => [`${one.by}/${one.of}`, one])).values()];
+        const value = score("a", unique, seeds);
+        expect(value).to.be.within(0, 1);
+        expect(score("a", unique.toReversed(), seeds)).to.be.closeTo(value, 0.001);
+      }),
+    );
+  });
+
+  it("ignores seeds whose parts were all wrong", () => {
+    const seen = after("me", "b", times(2_000, { kind: "wrong" }));
+    expect(score("a", [seen, after("b", "a", times(9, answered))], { b: 1 })).to.equal(NEWCOMER.plain);
+  });
+
+  it("does not depend on what parties without a stake or an attestation say", () => {
+    const cluster = fc.array(observationBy(fc.constantFrom("d", "e", "f")), { maxLength: 40 });
+    fc.assert(
+      fc.property(anything, cluster, party, (all, lies, of) => {
+        const honest = all.filter(({ by }) => !["d", "e", "f"].includes(by));
+        const seeds = { a: 1, b: 2, c: 3 };
+        expect(score(of, [...honest, ...lies], seeds)).to.equal(score(of, honest, seeds));
+      }),
+    );
+  });
+
+  it("limits a cluster that has seeds to its share of them, if others praise none of its members", () => {
+    const lies = fc.array(observationBy(fc.constantFrom("e", "f")), { maxLength: 20 });
+    const honest = ["a", "b", "c"].flatMap((by) =>
+      ["a", "b", "c"].filter((of) => of !== by).map((of) => after(by, of, times(50, answered))),
+    );
+    fc.assert(
+      fc.property(lies, fc.double({ min: 0.01, max: 0.5, noNaN: true }), (told, share) => {
+        const seeds = { a: (1 - share) / 3, b: (1 - share) / 3, c: (1 - share) / 3, e: share / 2, f: share / 2 };
+        // Between 0 and 1, an opinion moves a score by at most its weight.
+        expect(Math.abs(score("d", [...honest, ...told], seeds) - NEWCOMER.plain)).to.be.at.most(
+          share * NEWCOMER.plain + 0.001,
+        );
+      }),
+    );
+  });
+
+  it("is not changed by a minority of the seeds beyond what the others have seen", () => {
+    const seeds = { b: 1, c: 1, d: 1, e: 1, f: 1 };
+    const honest = ["b", "c", "d"].map((by, i) => after(by, "a", times(40 + 20 * i, answered)));
+    const values = honest.map((one) => score("a", [one], { [one.by]: 1 }));
+    const lies = fc.tuple(observationBy(fc.constant("e")), observationBy(fc.constant("f")));
+    fc.assert(
+      fc.property(lies, (told) => {
+        const about = told.map((one) => ({ ...one, of: "a" }));
+        expect(score("a", [...honest, ...about], seeds)).to.be.within(Math.min(...values), Math.max(...values));
+      }),
+    );
+  });
+
+  it("leaves a client with its own experience, when all seeds lie", () => {
+    const liars = ["b", "c"].map((by) => after(by, "a", times(200, { kind: "wrong" })));
+    const own = after("me", "a", times(24 * 14, answered));
+    expect(score("a", liars, { b: 1, c: 1 })).to.be.below(TRUST_FLOOR);
+    expect(score("a", [own, ...liars], { b: 1, c: 1 })).to.be.above(TRUST_FLOOR);
+  });
+});

@@ -1,0 +1,116 @@
+/** A validator and two gateways that start as custodians while their chain cannot be reached. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { getBytes } from "ethers";
+import { network } from "hardhat";
+
+import type { Target } from "../../../src/custody/core/mandate.js";
+import { createClient } from "../../../src/base/net/client.js";
+import { parseEndpoint } from "../../../src/base/net/endpoint.js";
+import { freePorts } from "../../../src/base/net/free-ports.js";
+import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import { custodianText, newKeyOf } from "../../../src/custody/client/new-key.js";
+import { isSignature } from "../../../src/custody/client/signatures.js";
+import { PATH } from "../../../src/committee/core/api.js";
+import { FakeClock } from "../../../src/base/runtime/clock.js";
+import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
+import { type Logger, silentLogger } from "../../../src/base/runtime/log.js";
+import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { startValidator } from "../../../src/daemon/daemon.js";
+import { initialiseValidator, openKeys } from "../../../src/daemon/settings.js";
+import { startHolder } from "../../../src/daemon/holder.js";
+import { initialiseHolder, openHolder } from "../../../src/daemon/holder-folder.js";
+import { withLog } from "../../contracts/attestation-log-fixture.js";
+import { Proxy } from "../../base/ledger/support/proxy.js";
+import { serve } from "../../base/ledger/support/serve.js";
+import { deleteApproved } from "../client/approving.js";
+import { PASSPHRASE, codeOf, keysClient } from "../client/custodian-servers.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
+
+const MESSAGE = new TextEncoder().encode("a message");
+
+/** A log, and promises for its messages. */
+function watchedLog(): { readonly log: Logger; logged(message: string): Promise<void> } {
+  const events = new EventTarget();
+  const info = (...given: readonly unknown[]): void => void events.dispatchEvent(new Event(String(given.at(-1))));
+  return {
+    log: Object.assign(Object.create(silentLogger) as Logger, { info }),
+    logged: (message) => new Promise((resolve) => events.addEventListener(message, () => resolve())),
+  };
+}
+
+describe("custodians that start while the chain cannot be reached", function () {
+  this.timeout(180_000);
+  const stops: (() => unknown)[] = [];
+  after(async () => {
+    for (const stop of stops.toReversed()) await stop();
+    await removeScratchFolders();
+  });
+
+  it("create, use, rotate and delete keys, and go on when it is back", async () => {
+    const { mesh } = await withLog(await network.create());
+    const served = await serve(mesh.on.provider);
+    stops.push(() => served.close());
+    const proxy = await new Proxy(served.url).start();
+    stops.push(() => proxy.stop());
+    const anchor = await mesh.anchor.getAddress();
+    const file = { ...TEST_MESH, meshId: getBytes(mesh.meshId), anchor, deployedBlock: 0, rpc: [proxy.url] };
+    const path = await scratchFolder();
+    const client = await keysClient(join(path, "client"));
+    stops.push(() => client.close());
+    const ports = await freePorts(3);
+    await proxy.stop();
+
+    const clock = new FakeClock(Date.now());
+    const targets: Target[] = [];
+    const starting: Promise<{ stop(): Promise<void> }>[] = [];
+    const deleted: Promise<void>[] = [];
+    for (const [i, port] of ports.entries()) {
+      const endpoint = `127.0.0.1:${port}`;
+      const folder = await openDataFolder(join(path, `custodian-${i}`), i === 0 ? "validator" : "holder");
+      stops.push(() => folder.close());
+      const { log, logged } = watchedLog();
+      const serving = logged("serving custody keys without the ledger");
+      deleted.push(logged("custody keys deleted"));
+      const shared = { listen: endpoint, endpoint, customers: [client.pin] };
+      if (i === 0) {
+        const settings = { ...shared, scope: "geo:eu" };
+        await initialiseValidator(folder, PASSPHRASE, { settings, cost: LIGHT_KDF });
+        const keys = await openKeys(folder, PASSPHRASE);
+        starting.push(startValidator({ folder, keys, settings, mesh: file, log, clock }));
+        targets.push({ pin: keys.tls.pin, endpoint });
+      } else {
+        const { pin } = await initialiseHolder(folder, PASSPHRASE, { ...shared, quotaBytes: 1 }, LIGHT_KDF);
+        starting.push(startHolder({ folder, ...(await openHolder(folder, PASSPHRASE)), mesh: file, log, clock }));
+        targets.push({ pin, endpoint });
+      }
+      await Promise.race([serving, ...starting]);
+    }
+    let back: Promise<unknown> | undefined;
+    const returned = async () => {
+      await (back ??= proxy.start());
+      return Promise.all(starting);
+    };
+    stops.push(async () => Promise.all((await returned()).map((one) => one.stop())));
+
+    const key = newKeyOf({ custodians: targets.map(custodianText) }, client.folder.identity.pin);
+    await createKey(client, "kept", key);
+    const kept = await rotateKey(client, "kept", { without: [] });
+    expect(isSignature(kept, MESSAGE, await client.custodians.sign(kept, MESSAGE))).to.equal(true);
+    const { pin, endpoint } = targets[0] as Target;
+    const device = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin } });
+    stops.push(() => device.close());
+    expect(await codeOf(device.request({ method: "GET", path: PATH.status }))).to.equal("ledger-away");
+
+    const gone = await createKey(client, "gone", { ...key, policy: { ...key.policy, deletionDelay: 3_600 } });
+    await deleteApproved(client, "gone");
+    await clock.advance(3_700_000);
+    await Promise.all(deleted);
+    expect((await client.custodians.status(targets[0] as Target, gone.plan.keyId)).records).to.deep.equal([]);
+
+    await returned();
+    expect((await rotateKey(client, "kept", { without: [] })).plan.version).to.equal(3);
+  });
+});

@@ -1,0 +1,328 @@
+/** Sealed data through rotations, losses and revocation: on its device, with the master, and with a delegated key. */
+import { existsSync } from "node:fs";
+import { cp, link, readFile, readdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+
+import { expect } from "chai";
+import { getBytes, hexlify } from "ethers";
+
+import { type Holder, decodeHolders } from "../../../src/shards/core/shard-map.js";
+import { replaceHolders } from "../../../src/shards/client/registrar/shard-keeping.js";
+import { generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
+import { FIRST_ORDER } from "../../../src/shards/client/registrar/shard-settings.js";
+import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
+import { deviceShardKeys, shardId } from "../../../src/shards/keys/derivation.js";
+import { CHUNK_LENGTH, seal } from "../../../src/sealing/keys/deterministic-aead.js";
+import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
+import { type FleetKey, decodeFleetKey, openWithFleetKey } from "../../../src/sealing/keys/fleet-key.js";
+import { holdersOf } from "../../../src/shards/keys/placement.js";
+import { OPENING_INDEX } from "../../../src/shards/keys/retention.js";
+import { contextAt } from "../../../src/sealing/keys/sealed-data.js";
+import { when } from "../../../src/base/statements/time.js";
+import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { PASSPHRASE as DEVICE_PASSPHRASE, expectFailure } from "../../device/device-fixture.js";
+import { DAY, type SealingWorld, collect, openSealingWorld, textOf } from "./sealing-world.js";
+
+describe("sealed data", function () {
+  this.timeout(180_000);
+  let world: SealingWorld;
+  beforeEach(async () => {
+    world = await openSealingWorld();
+  });
+  afterEach(() => world.close());
+  after(removeScratchFolders);
+
+  const onDevice = (data: Uint8Array, offline = false): Promise<string> =>
+    textOf(world.shards.open([data], { offline }));
+  const byMaster = (data: Uint8Array, folder?: string): Promise<string> =>
+    world.withMaster((master) => textOf(master.open([data])), folder);
+  const byKey = (key: FleetKey, data: Uint8Array): Promise<string> => textOf(openWithFleetKey(key, [data]));
+  const delegate = async (replace = false): Promise<FleetKey> =>
+    decodeFleetKey(Buffer.from((await world.withMaster((master) => master.delegate(1, { replace }))).content));
+  const sealBare = (text: string): Promise<Uint8Array> =>
+    world.shards.withMessageKeys((keys, epoch, budget) => seal(keys, contextAt(epoch, {}), Buffer.from(text), budget));
+  const rootOf = async (): Promise<Uint8Array> => (await world.device.keystore.shardRoot?.()) as Uint8Array;
+  const retainedFile = (): string => join(world.device.path, "retained-keys.sealed");
+  const retained = async () => openDeviceKeys(await rootOf(), await readFile(retainedFile()));
+  const openingId = async (version: number): Promise<string> =>
+    hexlify(shardId(deviceShardKeys(await rootOf()).naming, version, OPENING_INDEX));
+
+  it("opens on a device that slept through versions, for 90 days, and for longer once it is resealed", async () => {
+    await world.generate();
+    const text = "x".repeat(CHUNK_LENGTH + 1);
+    const first = await world.seal(text);
+    const { validUntil, graceSeconds } = await world.shards.map();
+    expect(first).to.include({
+      version: 1,
+      retainedUntil: validUntil + graceSeconds + 90 * DAY,
+      endsWithVersion: false,
+    });
+    expect((await world.seal(text, { offline: true })).data.equals(first.data)).to.equal(true);
+    await world.generate();
+    await world.generate({ retainSeconds: 365 * DAY });
+    await world.generate();
+    expect(await onDevice(first.data)).to.equal(text);
+
+    let moved: Buffer = Buffer.alloc(0);
+    const resealed = await world.shards.reseal(
+      () => [first.data],
+      async (pieces) => void (moved = await collect(pieces)),
+    );
+    expect(resealed).to.include({ from: 1, version: 4 });
+    expect(resealed.retainedUntil).to.be.at.least(first.retainedUntil + 275 * DAY);
+    expect(await world.at(first.retainedUntil - 1, () => onDevice(first.data, true))).to.equal(text);
+    await world.at(first.retainedUntil, async () => {
+      await expectFailure(onDevice(first.data, true), "not-retained");
+      expect(await onDevice(moved, true)).to.equal(text);
+    });
+    expect(await onDevice(first.data), "a wrong clock has erased nothing").to.equal(text);
+    expect(await byMaster(first.data)).to.equal(text);
+    expect(world.warnings).to.deep.equal([]);
+  });
+
+  it("opens only while its version is in force if the retention is zero, and is erased after a warning", async () => {
+    await world.generate();
+    const lasting = await world.seal("lasting");
+    await world.generate({ retainSeconds: 0 });
+    const { data, endsWithVersion } = await world.seal("brief");
+    expect([endsWithVersion, await onDevice(data), await byMaster(data)]).to.deep.equal([true, "brief", "brief"]);
+    const before = await delegate();
+    let warned: unknown;
+    world.holders.onDelivery = () => void (warned ??= [...world.warnings]);
+    expect((await world.generate()).retainSeconds).to.equal(0);
+    expect(warned).to.deep.equal([
+      { fleetId: 1, erasedNow: [], erasedNext: [2] },
+      { fleetId: 1, erasedNow: [2], erasedNext: [3] },
+    ]);
+    await expectFailure(onDevice(data), "not-retained");
+    await expectFailure(byMaster(data), "not-retained");
+    await expectFailure(byKey(await delegate(), data), "not-retained");
+    expect((await retained()).map(({ version }) => version)).to.deep.equal([1, 3]);
+    expect(await readdir(join(world.registrar, "shards"))).to.not.include("1-0-2");
+    expect(await byKey(before, data)).to.equal("brief");
+    expect([await onDevice(lasting.data), await byMaster(lasting.data)]).to.deep.equal(["lasting", "lasting"]);
+  });
+
+  it("is erased by the registrar's first rotation after its date, which the one before announces", async () => {
+    await world.generate({ retainSeconds: 2 * DAY });
+    const { data } = await world.seal("old");
+    await world.passOnChain(3 * DAY);
+    await world.generate();
+    expect(await byMaster(data)).to.equal("old");
+    await world.passOnChain(DAY);
+    await world.generate();
+    await expectFailure(byMaster(data), "not-retained");
+    expect(world.warnings).to.deep.equal([
+      { fleetId: 1, erasedNow: [], erasedNext: [1] },
+      { fleetId: 1, erasedNow: [1], erasedNext: [] },
+    ]);
+  });
+
+  it("opens with an earlier delegated key or backup, until the key is replaced, and never in another fleet", async () => {
+    await world.generate();
+    const [key, backup] = [await delegate(), await world.backUp()];
+    await world.generate();
+    await world.generate();
+    const { data } = await world.seal("later");
+    expect([await byKey(key, data), await byMaster(data, backup)]).to.deep.equal(["later", "later"]);
+    expect(await openWithFleetKey(key, [data])).to.include({ fleetId: 1, device: world.index, version: 3 });
+    await expectFailure(openWithFleetKey(key, [data], { device: 2 }), "other-origin");
+    await expectFailure(openWithFleetKey(key, [data], { domain: "log" }), "not-sealed");
+
+    await rm(join(world.registrar, "shards"), { recursive: true });
+    await cp(join(backup, "shards"), join(world.registrar, "shards"), { recursive: true });
+    await world.generate();
+    expect(await byMaster(data), "a restored folder retains the versions that it missed").to.equal("later");
+
+    const replaced = await delegate(true);
+    await world.generate();
+    const newest = await world.seal("newest");
+    await expectFailure(byKey(key, newest.data), "not-sealed");
+    expect([await byKey(replaced, newest.data), await byKey(replaced, data)]).to.deep.equal(["newest", "later"]);
+
+    await world.withGenerator((generator) => generateShards(generator, { ...FIRST_ORDER, fleetId: 2, oneTimeKeys: 0 }));
+    const other = decodeFleetKey((await world.withMaster((master) => master.delegate(2))).content);
+    await expectFailure(byKey(other, data), "other-origin");
+    await expectFailure(byKey({ ...replaced, key: other.key }, data), "not-sealed");
+  });
+
+  it("does not replace a delegated key while a version is unfinished, which the earlier key would open", async () => {
+    await world.generate();
+    const key = await delegate();
+    world.holders.onDelivery = () => Promise.reject(new Error("interrupted"));
+    await world.generate().catch(() => undefined);
+    world.holders.onDelivery = () => undefined;
+    await expectFailure(delegate(true), "version-unfinished");
+    await world.generate();
+    expect(await byKey(key, (await world.seal("finished")).data)).to.equal("finished");
+    await delegate(true);
+    await world.generate();
+    await expectFailure(byKey(key, (await world.seal("next")).data), "not-sealed");
+  });
+
+  it("survives a clock at 1970 on a device whose folder is that of an earlier release", async () => {
+    await world.generateBare();
+    const bare = await sealBare("bare");
+    await rm(retainedFile());
+    expect(await world.at(60, () => onDevice(bare, true))).to.equal("bare");
+    await world.generate();
+    expect(await onDevice(bare)).to.equal("bare");
+  });
+
+  it("leaves no seed and no shard of an earlier version on the device or in a delegated key", async () => {
+    await world.generate();
+    const seed = await world.shards.withSeed((rebuilt) => Buffer.from(rebuilt));
+    const salt = await world.shards.withSeed((_, { entry }) => Buffer.from(entry.salt));
+    // A second name shows what becomes of the file's blocks.
+    const blocks = join(await scratchFolder(), "blocks");
+    await link(join(world.device.path, "shards.cbor"), blocks);
+    await world.generate();
+    await world.seal("data");
+    expect([...new Set(await readFile(blocks))]).to.deep.equal([0]);
+    const [first] = await retained();
+    expect(first).to.have.keys("version", "until", "message", "opening");
+    const { content } = await world.withMaster((master) => master.delegate(1));
+    const kept = Buffer.concat([first?.message, first?.opening, content] as Uint8Array[]);
+    const stored = await readFile(join(world.device.path, "shards.cbor"));
+    expect([seed, salt].some((secret) => kept.includes(secret) || stored.includes(secret))).to.equal(false);
+  });
+
+  it("opens again on a device that lost its folder or its keys, with keys that only it can read", async () => {
+    await world.generate();
+    const { data } = await world.seal("before");
+    await world.generate();
+    await world.replaceDevice();
+    await expectFailure(onDevice(data), "not-retained");
+    const keysOf = async (device: number) =>
+      (await world.withMaster((master) => master.keysOfDevice(1, device))).content;
+    await expectFailure(world.shards.restoreKeys(await keysOf(2)), "not-own-keys");
+    await expectFailure(keysOf(99), "unknown-device");
+    expect(await world.shards.restoreKeys(await keysOf(world.index))).to.deep.equal([1, 2]);
+    expect(await onDevice(data)).to.equal("before");
+
+    await writeFile(retainedFile(), "damaged");
+    await expectFailure(onDevice(data), "retained-keys-damaged");
+    await expectFailure(world.seal("more"), "retained-keys-damaged");
+    expect((await world.shards.signOnce(new Uint8Array(64))).signature.index).to.equal(0);
+    await world.shards.restoreKeys(await keysOf(world.index));
+    expect(await onDevice(data)).to.equal("before");
+  });
+
+  it("stays closed on a held device, and opens only for the owner of a revoked one", async () => {
+    await world.generate();
+    const { data } = await world.seal("evidence");
+    await world.generate();
+    world.exclusion = "held";
+    await expectFailure(onDevice(data), "revoked");
+    world.exclusion = undefined;
+    expect(await onDevice(data)).to.equal("evidence");
+    world.exclusion = "revoked";
+    await expectFailure(onDevice(data), "revoked");
+    await expectFailure(onDevice(data, true), "revoked");
+    expect(existsSync(retainedFile())).to.equal(false);
+    expect(await byMaster(data)).to.equal("evidence");
+  });
+
+  it("is not made without the opening key, which moves with the shards when a holder is replaced", async () => {
+    const run = await world.generate();
+    const { stores } = world.holders;
+    const id = await openingId(1);
+    const copies = stores.map((store) => store.get(id));
+    for (const store of stores) store.delete(id);
+    await expectFailure(world.seal("data"), "no-opening-key");
+    for (const [i, copy] of copies.entries()) if (copy !== undefined) stores[i]?.set(id, copy);
+    expect(await byMaster((await world.seal("data")).data)).to.equal("data");
+
+    const [failed] = holdersOf(getBytes(id), decodeHolders(getBytes(run.holders)), run.replicas);
+    await world.withGenerator((generator) => replaceHolders(generator, run, [failed as Holder]));
+    expect(stores.filter((store) => store.has(id))).to.have.length(3);
+  });
+
+  it("opens without a label, and under versions without opening keys, after their entries are removed", async () => {
+    await world.generateBare();
+    const [bare, labelled] = [await sealBare("bare"), (await world.seal("labelled")).data];
+    // The folder of a device that earlier releases used.
+    await rm(retainedFile());
+    await world.generate();
+    const newer = await sealBare("newer");
+    expect(await byMaster(newer)).to.equal("newer");
+    await world.generate();
+    expect(await readdir(join(world.registrar, "shards"))).to.not.include("1-0-1");
+    const key = await delegate();
+    for (const open of [onDevice, byMaster, (data: Uint8Array) => byKey(key, data)]) {
+      expect([await open(bare), await open(labelled)]).to.deep.equal(["bare", "labelled"]);
+    }
+    expect(await onDevice(newer)).to.equal("newer");
+    await world.replaceDevice();
+    await world.shards.restoreKeys((await world.withMaster((master) => master.keysOfDevice(1, world.index))).content);
+    expect(await onDevice(bare)).to.equal("bare");
+  });
+
+  it("is refused if any byte is changed or missing", async () => {
+    await world.generate();
+    const { data } = await world.seal("hi");
+    const key = await delegate();
+    const codeOf = (opening: Promise<string>) => opening.catch((error: { code: string }) => error.code);
+    for (const refused of [Buffer.alloc(200), Buffer.concat([data.subarray(0, 60), Buffer.alloc(200)])]) {
+      const stream = Readable.from([refused, refused]);
+      await codeOf(textOf(openWithFleetKey(key, stream)));
+      expect(stream.destroyed, "the source is closed").to.equal(true);
+    }
+    const refusals = ["not-sealed", "not-retained", "other-origin"];
+    for (let at = 0; at < data.length; at++) {
+      const changed = Buffer.from(data);
+      changed[at] = (data[at] as number) ^ 0x80;
+      expect(await codeOf(byKey(key, changed)), `byte ${at}`).to.be.oneOf(refusals);
+      expect(await codeOf(byKey(key, data.subarray(0, at))), `${at} bytes`).to.equal("not-sealed");
+      if (at % 16 === 0) expect(await codeOf(onDevice(changed, true)), `byte ${at}`).to.be.oneOf(refusals);
+    }
+    expect(
+      await textOf(
+        openWithFleetKey(
+          key,
+          [...data].map((byte) => Uint8Array.of(byte)),
+        ),
+      ),
+    ).to.equal("hi");
+  });
+
+  it("is sealed, resealed, opened and delegated by commands", async () => {
+    const folder = await scratchFolder();
+    const file = (name: string): string => join(folder, name);
+    const device = (...words: string[]) =>
+      world.whileClosed(() =>
+        swarmkeep(["device", ...words, "--offline", "--data", world.device.path], {
+          SWARMKEEP_PASSPHRASE: DEVICE_PASSPHRASE,
+        }),
+      );
+    const owner = (...words: string[]) =>
+      swarmkeep(["shards", ...words, "--data", world.registrar], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+    await world.generate();
+    const { retainedUntil } = await world.seal("");
+    await writeFile(file("plain"), "23.5 degrees");
+    const sealed = await device("seal", file("plain"), "--out", file("sealed"));
+    expect(sealed.stdout, sealed.stderr).to.contain(`opens until ${when(retainedUntil)}`);
+    await world.generate();
+    await world.shards.withSeed(() => undefined);
+    expect((await device("open", file("sealed"), "--out", "-")).stdout).to.equal("23.5 degrees");
+    expect(JSON.parse((await device("reseal", file("sealed"), "--json")).stdout)).to.include({ from: 1, version: 2 });
+
+    expect((await owner("open", file("sealed"), "--out", file("opened"))).stdout).to.contain("under version 2");
+    expect(await readFile(file("opened"), "utf8")).to.equal("23.5 degrees");
+    expect((await owner("delegate", "--fleet", "1", "--out", file("key"))).code).to.equal(0);
+    const withKey = (key: string) =>
+      swarmkeep(["shards", "open", file("sealed"), "--key", file(key), "--out", "-"], {});
+    expect((await withKey("key")).stdout).to.equal("23.5 degrees");
+    await owner("delegate", "--fleet", "1", "--device", "1", "--out", file("own"));
+    expectSentence(await withKey("own"), "usage", "bad-fleet-key");
+    expect((await device("restore-keys", file("own"))).stdout).to.contain("1, 2");
+    expectSentence(await owner("generate", "--fleet", "1", "--retain", "36501d"), "usage", "bad-duration");
+
+    await writeMeshFile(join(world.registrar, "mesh.json"), world.holders.file);
+    const generated = await owner("generate", "--fleet", "1", "--retain", "0");
+    expect(generated.stdout, generated.stderr).to.contain("opens until the next version");
+    expect(generated.stderr).to.match(/^warning: the next rotation may destroy .* version 3 of fleet 1$/m);
+  });
+});

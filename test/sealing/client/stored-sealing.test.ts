@@ -1,0 +1,69 @@
+/** A file that release 566d5392 sealed, with the folders of its device and registrar. */
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { execFile } from "node:child_process";
+
+import { expect } from "chai";
+
+import { openDevice } from "../../../src/device/open.js";
+import { openSharedRegistrar } from "../../../src/ca/client/registrar/registrar-folder.js";
+import { decodeFleetKey, openSealingMaster, openWithFleetKey } from "../../../src/api/sealing.js";
+import { chainFor, removeRun } from "../../../src/shards/client/registrar/shard-folder.js";
+import { openMaster } from "../../../src/shards/client/registrar/shard-master.js";
+import { textOf } from "./sealing-world.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+
+const ARCHIVE = fileURLToPath(new URL("../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
+
+describe("a file that release 566d5392 sealed", function () {
+  this.timeout(120_000);
+  let [folder, passphrase, text] = ["", "", ""];
+  let sealed: Uint8Array;
+
+  before(async function () {
+    if (!existsSync(ARCHIVE)) {
+      console.log(`      skipped: there is no ${ARCHIVE}`);
+      this.skip();
+    }
+    folder = await scratchFolder();
+    await promisify(execFile)("tar", ["-xJf", ARCHIVE, "-C", folder]);
+    passphrase = (await readFile(join(folder, "up", "passphrase"), "utf8")).trim();
+    text = await readFile(join(folder, "samples", "message.txt"), "utf8");
+    sealed = await readFile(join(folder, "samples", "message.sealed"));
+  });
+  after(removeScratchFolders);
+
+  it("opens on its device, whether or not the stored map has ended", async () => {
+    const { agent } = await openDevice(join(folder, "up", "devices", "lamp"), passphrase);
+    try {
+      expect(await textOf((await agent.shards()).open([sealed], { offline: true }))).to.equal(text);
+    } finally {
+      await agent.close();
+    }
+  });
+
+  it("opens with the master after the ratchet has moved, and with a delegated key", async () => {
+    const path = join(folder, "up", "registrar");
+    const [shards, name] = [join(path, "shards"), { fleetId: 1, subject: 0, version: 1 }];
+    const master = await openSealingMaster(path, passphrase);
+    const registrar = await openSharedRegistrar(path, passphrase);
+    try {
+      expect(await textOf(master.open([sealed]))).to.equal(text);
+      await chainFor(registrar.sealer, shards, await openMaster(registrar), registrar.mesh.meshId, {
+        ...name,
+        version: 2,
+      });
+      expect(await textOf(master.open([sealed]))).to.equal(text);
+      const key = decodeFleetKey((await master.delegate(1)).content);
+      expect(await textOf(openWithFleetKey(key, [sealed]))).to.equal(text);
+      await removeRun(shards, name);
+      expect(await textOf(master.open([sealed]))).to.equal(text);
+    } finally {
+      await registrar.close();
+      await master.close();
+    }
+  });
+});

@@ -1,0 +1,243 @@
+/** The daemon of a fleet's shards on a real chain: its settings, other commands beside it, and old backups. */
+import { cp, readdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import type { Call, TransactionSender } from "../../../../src/base/ledger/sender.js";
+import { SharedSender } from "../../../../src/base/ledger/shared-sender.js";
+import { openRegistrarFolder } from "../../../../src/ca/client/registrar/registrar-folder.js";
+import { withLedger, withSender } from "../../../../src/committee/client/ledger.js";
+import { type Run, readRun, saveRun } from "../../../../src/shards/client/registrar/shard-folder.js";
+import {
+  type GeneratorTurn,
+  type ShardEvent,
+  keepShards,
+} from "../../../../src/shards/client/registrar/shard-service.js";
+import {
+  FIRST_ORDER,
+  type OrderChanges,
+  nextOrder,
+  orderOfRun,
+} from "../../../../src/shards/client/registrar/shard-settings.js";
+import { limitAfter } from "../../../../src/shards/client/registrar/shard-terms.js";
+import { systemClock } from "../../../../src/base/runtime/clock.js";
+import { takeLock } from "../../../../src/base/runtime/lock.js";
+import { SCHEME } from "../../../../src/shards/keys/splitting.js";
+import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
+import { PASSPHRASE, swarmkeep } from "../../../cli/command-line.js";
+import { word } from "../../../contracts/mesh.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { REGISTRAR } from "../../../committee/client/mesh-ledger.js";
+import { type ShardWorld, openShardWorld } from "./shard-world.js";
+
+const YEAR = {
+  ...FIRST_ORDER,
+  fleetId: 1,
+  threshold: 5,
+  shards: 7,
+  replicas: 2,
+  oneTimeKeys: 3,
+  oneTimeType: KEY_TYPE.p256,
+  validSeconds: 365 * 86_400,
+  graceSeconds: 7_200,
+  retainSeconds: 400 * 86_400,
+};
+const SMALL = { fleetId: 1, oneTimeKeys: 1, replicas: 2 };
+
+/** Runs the daemon for some steps, and returns its events. */
+async function serve(turn: GeneratorTurn, steps = 1, changes: OrderChanges = { fleetId: 1 }): Promise<ShardEvent[]> {
+  const events: ShardEvent[] = [];
+  const stop = new AbortController();
+  let left = steps;
+  const clock = { now: systemClock.now, sleep: async () => void (--left === 0 && stop.abort()) };
+  await keepShards({ turn, changes, clock, intervalSeconds: 1, onEvent: (event) => events.push(event) }, stop.signal);
+  for (const event of events) if (event.event === "failed") throw event.error;
+  return events;
+}
+
+const namesOf = (events: readonly ShardEvent[]): string[] => events.map(({ event }) => event);
+const lastRun = (events: readonly ShardEvent[]): Run => (events.at(-1) as { run: Run }).run;
+
+describe("the daemon of a fleet's shards", function () {
+  this.timeout(120_000);
+  let world: ShardWorld;
+  beforeEach(async () => {
+    world = await openShardWorld();
+  });
+  afterEach(() => world.close());
+  after(removeScratchFolders);
+
+  const shards = () => world.mesh.shards.connect(world.mesh.registrar);
+  const addDevice = () => world.mesh.fleets.connect(world.mesh.registrar).appendBatch(1, word(3), 512, 1);
+  async function backup(): Promise<string> {
+    const path = join(await scratchFolder(), "backup");
+    await cp(world.path, path, { recursive: true });
+    return path;
+  }
+
+  it("keeps the settings of the version in force when a device is added, or that version is shortened", async () => {
+    const { validFrom } = await world.generate(YEAR);
+    const turn = await world.turns(1);
+    expect(await serve(turn)).to.deep.equal([]);
+    await addDevice();
+    const grown = lastRun(await serve(turn));
+    expect(orderOfRun(grown)).to.deep.equal(YEAR);
+    expect(grown.devices).to.deep.equal([
+      [0, 3],
+      [512, 1],
+    ]);
+    await shards().shorten(1, 0, 2, validFrom - 86_400, 0);
+    expect(orderOfRun(lastRun(await serve(turn, 1, { fleetId: 1, replicas: 3 })))).to.deep.equal({
+      ...YEAR,
+      replicas: 3,
+    });
+  });
+
+  it("recovers the version in force in an old backup, checks its holders, and continues with its settings", async () => {
+    await world.generate(SMALL);
+    const old = await backup();
+    const inForce = await world.generate(YEAR);
+    await addDevice();
+    const turn = await world.turns(1, old);
+    const events = await serve(turn);
+    expect(namesOf(events)).to.deep.equal(["version-recovered", "retention-ending", "rotated"]);
+    expect(events[0]).to.have.deep.property("run", inForce);
+    expect(orderOfRun(lastRun(events))).to.deep.equal(YEAR);
+
+    world.stores[0]?.clear();
+    expect(namesOf(await serve(await world.turns(1), 3))).to.deep.equal([
+      "version-recovered",
+      "holder-failed",
+      "holder-failed",
+      "holders-replaced",
+    ]);
+    expect(await serve(turn), "the other folder takes the new holders from the ledger").to.deep.equal([]);
+  });
+
+  it("does not judge holders by another attempt at the version in force", async () => {
+    const inForce = await world.generate(SMALL);
+    const path = join(world.path, "shards", "1-0-1");
+    await saveRun(path, { ...inForce, root: word(1), isOnLedger: false });
+    await writeFile(join(path, "devices.bin"), "of the other attempt");
+    expect(namesOf(await serve(await world.turns(1), 2))).to.deep.equal(["version-recovered"]);
+    expect(await readRun(path)).to.deep.equal(inForce);
+  });
+
+  it("reports once a version whose entries are gone, and continues with the settings on the ledger", async () => {
+    await world.generate(SMALL);
+    const turn = await world.turns(1, await backup());
+    await world.generate(YEAR);
+    for (const store of world.stores) store.clear();
+    expect(namesOf(await serve(turn, 2))).to.deep.equal(["version-unknown"]);
+    await shards().invalidate(1, 0, 2);
+    expect(orderOfRun(lastRun(await serve(turn)))).to.deep.equal({
+      ...YEAR,
+      oneTimeKeys: 1,
+      oneTimeType: KEY_TYPE.ed25519,
+      retainSeconds: 90 * 86_400,
+    });
+  });
+
+  it("lets commands and another fleet's daemon finish in the middle of its rotation", async () => {
+    await world.generate(SMALL);
+    await addDevice();
+    let resume = (): void => undefined;
+    const paused = new Promise<void>((resolve) => (resume = resolve));
+    const reached = new Promise<void>((resolve) => {
+      world.onDelivery = (fleetId) => (fleetId === 1 ? (resolve(), paused) : undefined);
+    });
+    // The delivery may time out while the commands run; the next step then continues it.
+    const turn = await world.turns(1);
+    const rotating = serve(turn).catch(() => []);
+    await reached;
+    const writing = join(world.path, "shards", "1-0-2", ".run.json.0123456789ab.tmp");
+    await writeFile(writing, "");
+    const commands = [
+      ["revoke", "--hold", "--index", "1"],
+      ["shards", "limit", "--device", "2"],
+      ["shards", "invalidate", "--fleet", "1", "--version", "1"],
+      ["fleet", "provision", "more", "--identity-keys", "1", "--scope", "geo:u33d"],
+    ];
+    const [other, ...outcomes] = await Promise.all([
+      serve(await world.turns(2), 1, { ...SMALL, fleetId: 2 }),
+      ...commands.map((words) => swarmkeep([...words, "--data", world.path])),
+    ]);
+    expect(await readdir(join(writing, "..")), "its unfinished file stays").to.include(".run.json.0123456789ab.tmp");
+    resume();
+    await rotating;
+    await serve(turn);
+    expect(outcomes.map(({ stderr }) => stderr)).to.deep.equal(["", "", "", ""]);
+    expect(namesOf(other)).to.deep.equal(["rotated"]);
+    expect(await world.mesh.revocations.isRevoked(1)).to.equal(true);
+    expect(await shards().deviceLimit(1, 2)).to.not.equal(0n);
+    expect((await shards().mapOf(1, 0, 1)).invalidated).to.equal(true);
+    expect(await shards().latestVersion(1, 0)).to.equal(2n);
+    expect(await readdir(join(writing, "..")), "its next turn removes it").to.not.include(".run.json.0123456789ab.tmp");
+  });
+
+  it("does not overtake a limit with a version that begins while the limit waits for its turn", async () => {
+    await world.generate(SMALL);
+    const overtaking = [() => world.mesh.on.networkHelpers.time.increase(10).then(() => world.generate(SMALL))];
+    const until = await withLedger(world.file, (ledger) =>
+      withSender(ledger.endpoint, REGISTRAR, (own) => {
+        const send = async (call: Call) => (await overtaking.shift()?.(), own.send(call));
+        return limitAfter({ ledger, sender: { send } as TransactionSender }, { device: 1 }, 1);
+      }),
+    );
+    expect(await shards().deviceLimit(1, 1)).to.equal(BigInt(until));
+    expect(until).to.be.above(Number((await shards().mapOf(1, 0, 2)).terms.validFrom));
+  });
+
+  it("creates one version with two daemons of a fleet, while a command has the folder's lock", async () => {
+    const provisioning = await openRegistrarFolder(world.path, PASSPHRASE);
+    const events = await Promise.all([1, 2].map(async () => serve(await world.turns(1), 1, SMALL)));
+    await provisioning.close();
+    expect(namesOf(events.flat())).to.deep.equal(["rotated"]);
+  });
+
+  it("takes turns with the account, so that no transaction replaces another", async () => {
+    const { provider } = world.mesh.on;
+    await provider.request({ method: "evm_setAutomine", params: [false] });
+    await provider.request({ method: "evm_setIntervalMining", params: [100] });
+    const turns = await Promise.all([1, 2, 3, 4].map((fleetId) => world.turns(fleetId)));
+    let begin = (): void => undefined;
+    const ready = new Promise<void>((resolve) => (begin = resolve));
+    let waiting = turns.length;
+    // Ends the other senders after a failure: they would wait for a block forever.
+    const over = new AbortController();
+    const receipts = await Promise.all(
+      turns.map((turn, i) =>
+        turn(async ({ sender }) => {
+          if (--waiting === 0) begin();
+          await ready;
+          return sender.send({ to: REGISTRAR.address, data: `0x0${i}`, action: "send", signal: over.signal });
+        }),
+      ),
+    ).finally(() => {
+      over.abort();
+      return provider.request({ method: "evm_setIntervalMining", params: [0] });
+    });
+    expect(new Set(receipts.map(({ transactionHash }) => transactionHash)).size).to.equal(4);
+  });
+
+  it("sends out of turn if the process whose turn it is hangs", async () => {
+    const turns = await scratchFolder();
+    await takeLock(turns);
+    const receipt = await withLedger(world.file, async ({ endpoint }) => {
+      const sender = new SharedSender({ endpoint, wallet: REGISTRAR, turns, patienceMs: 1 });
+      return sender.send({ to: REGISTRAR.address, data: "0x", action: "send" }).finally(() => sender.close());
+    });
+    expect(receipt.gasUsed).to.equal(21_000n);
+  });
+});
+
+describe("the settings of the next version", () => {
+  it("have all shards as the threshold of segments, and the first threshold after a return to Shamir shares", () => {
+    const segments = nextOrder(YEAR, { fleetId: 1, scheme: SCHEME.segments });
+    expect(segments.threshold).to.equal(7);
+    expect(nextOrder(segments, { fleetId: 1, shards: 4 }).threshold).to.equal(4);
+    expect(nextOrder(segments, { fleetId: 1, scheme: SCHEME.shamir }).threshold).to.equal(3);
+    expect(nextOrder(undefined, { fleetId: 1 })).to.deep.equal({ ...FIRST_ORDER, fleetId: 1 });
+  });
+});

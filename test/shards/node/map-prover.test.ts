@@ -1,0 +1,42 @@
+/**
+ * A shard map is proven again if it changed or after some blocks, once for concurrent requests, and again after a
+ * failure.
+ */
+import { expect } from "chai";
+
+import type { MapVersion } from "../../../src/base/ledger/shard-book.js";
+import type { VerifiedHeader } from "../../../src/base/ledger/state-proof.js";
+import { MapProver } from "../../../src/shards/node/map-prover.js";
+
+const version = (subject = 0n): MapVersion =>
+  ({ fleetId: 1n, subject, map: {}, holders: "0x80", invalidated: false }) as unknown as MapVersion;
+const at = (number: number): VerifiedHeader => ({ number }) as VerifiedHeader;
+
+describe("proofs of shard maps", () => {
+  it("are reused for some blocks, and created again for another or changed map, or later", async () => {
+    let proofs = 0;
+    const prover = new MapProver({ proveShardMaps: async () => void proofs++ });
+    const versions = [version()];
+    await Promise.all([1, 2, 3].map(() => prover.prove(versions, at(10))));
+    await prover.prove([...versions], at(13));
+    expect(proofs).to.equal(1);
+    await prover.prove([version(8n)], at(13));
+    expect(proofs).to.equal(2);
+    await prover.prove([version()], at(13));
+    expect(proofs).to.equal(3);
+    await prover.prove(versions, at(17));
+    expect(proofs).to.equal(4);
+  });
+
+  it("are not stored if they failed", async () => {
+    let isLying = true;
+    const prover = new MapProver({
+      proveShardMaps: () => (isLying ? Promise.reject(new Error("lie")) : Promise.resolve()),
+    });
+    const versions = [version()];
+    const failed = await prover.prove(versions, at(10)).catch((error: Error) => error.message);
+    expect(failed).to.equal("lie");
+    isLying = false;
+    await prover.prove(versions, at(10));
+  });
+});

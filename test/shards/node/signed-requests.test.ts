@@ -1,0 +1,61 @@
+/** Requests for shards by devices whose key cannot be used for TLS. */
+import { expect } from "chai";
+
+import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
+import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
+import { Projection } from "../../../src/base/ledger/projection.js";
+import type { Exchange } from "../../../src/base/net/server.js";
+import { PATH } from "../../../src/committee/core/api.js";
+import { encodeShardRequest, encodeSignedShardRequest, shardRequestToSign } from "../../../src/shards/core/messages.js";
+import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
+import { holderRoutes } from "../../../src/shards/node/holder-routes.js";
+import type { Holding } from "../../../src/shards/node/holding.js";
+import { NOW, certificateFields, meshId, p256Holder, seed, signX509, trust } from "../../ca/core/fixtures.js";
+import { context } from "../../ca/node/est/est-world.js";
+
+const INDEX = 700;
+const device = p256Holder();
+const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
+const request = encodeShardRequest([seed("id")]);
+const binding = seed("connection");
+
+/** Returns the index of the device that gets shards, or the code of the refusal. */
+async function askAs(
+  signer: typeof device,
+  { expires = NOW + 60, signed = binding }: { readonly expires?: number; readonly signed?: Uint8Array } = {},
+): Promise<number | string> {
+  const certified = certificateFields({ index: INDEX, key: device.key, notBefore: NOW - 100, expires });
+  const certificate = signX509(deviceCertificateToSign(certified, [], authority));
+  const signature = signer.sign(shardRequestToSign(meshId, signed, request));
+  let given: number | string = "none";
+  const holding = {
+    async give(body: Uint8Array, { index }: { index: number }) {
+      expect(body).to.deep.equal(request);
+      given = index;
+      return { shards: [], count: 0, bytes: 0 };
+    },
+  } as unknown as Holding;
+  const ledger = { projection: new Projection(), finalised: undefined, committee: { generation: 1, keys: trust.keys } };
+  const calling = { context, ledger, signatures: nativeSignatures, nowSeconds: () => NOW };
+  const route = holderRoutes(holding, calling).find(({ path }) => path === PATH.shardsSigned);
+  const body = encodeSignedShardRequest({ request, certificate, signature: await signature });
+  const exchange = { body, peer: { channelBinding: binding } } as unknown as Exchange;
+  try {
+    await route?.handle(exchange, { kind: "anyone" });
+    return given;
+  } catch (error) {
+    return (error as { code: string }).code;
+  }
+}
+
+describe("a signed request for shards", () => {
+  it("gets those of the device in its certificate, on this connection", async () => {
+    expect(await askAs(device)).to.equal(INDEX);
+    expect(await askAs(device, { signed: seed("another connection") })).to.equal("bad-signature");
+    expect(await askAs(p256Holder("other"))).to.equal("bad-signature");
+  });
+
+  it("gets nothing after the certificate has expired", async () => {
+    expect(await askAs(device, { expires: NOW })).to.equal("expired");
+  });
+});
