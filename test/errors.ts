@@ -1,5 +1,6 @@
 /** Errors of work that has to fail. */
 import { expect } from "chai";
+import type { Interface } from "ethers";
 
 import { SwarmkeepError } from "../src/base/statements/errors.js";
 
@@ -51,4 +52,10 @@ export function succeeds(work: () => unknown): boolean {
   } catch {
     return false;
   }
+}
+
+/** Returns the name of the contract's error with which a call failed. Its message has that only after a compilation. */
+export function revertName(contract: Interface, error: unknown): string | undefined {
+  const { data } = error as { readonly data?: unknown };
+  return typeof data === "string" && data.length >= 10 ? contract.parseError(data)?.name : undefined;
 }

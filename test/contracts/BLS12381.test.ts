@@ -8,6 +8,7 @@ import fc from "fast-check";
 import { network } from "hardhat";
 
 import type { BLS12381Harness, BLS12381ReduceHarness } from "../../typechain-types/index.js";
+import { revertName } from "../errors.js";
 
 // The independent implementation is @noble/curves; the published vectors are those of the IETF and of Ethereum.
 
@@ -203,7 +204,7 @@ describe("BLS12381", () => {
           const valid = await harness.verify(g1(publicKey), digest, DST, g2(signature), { gasLimit });
           outcomes.add(String(valid));
         } catch (error) {
-          outcomes.add(`${error}`.includes("InsufficientGas") ? "InsufficientGas" : "out of gas");
+          outcomes.add(revertName(harness.interface, error) === "InsufficientGas" ? "InsufficientGas" : "out of gas");
         }
       }
       expect([...outcomes].sort()).to.deep.equal(["InsufficientGas", "out of gas", "true"]);

@@ -12,7 +12,7 @@ import { sealedLeaves } from "../../src/base/crypto/sealing.js";
 import type { CeremonyHarness } from "../../typechain-types/index.js";
 import { makeReceivers, seeded } from "../base/crypto/ceremony-fixture.js";
 import { deployMesh, present, type CeremonyMesh } from "./ceremony-fixture.js";
-import { succeeds } from "../errors.js";
+import { revertName, succeeds } from "../errors.js";
 
 /**
  * Maximum gas of a refused dealing of 4 seats: one precompile call that uses its whole budget, another at its price,
@@ -42,9 +42,8 @@ describe("KeyCeremony under random input", () => {
     try {
       await mesh.as(mesh.memberAt(1)).deal.staticCall(1, 1, 1, bytes, [], { gasLimit: REFUSED_DEALING_GAS });
     } catch (error) {
-      expect(String(error)).to.match(
-        /reverted with custom error '(InvalidLength|ConstantMismatch|InvalidDealingProof|PrecompileRefused)\(/,
-      );
+      const own = ["InvalidLength", "ConstantMismatch", "InvalidDealingProof", "PrecompileRefused"];
+      expect(revertName(mesh.ceremony.interface, error), String(error)).to.be.oneOf(own);
       return;
     }
     expect.fail("the contract took a dealing that it must refuse");

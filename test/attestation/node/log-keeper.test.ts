@@ -16,6 +16,7 @@ import {
 import { AttestationLog__factory } from "../../../typechain-types/index.js";
 import { PARAMETERS } from "../../contracts/mesh.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
+import { errorOf, revertName } from "../../errors.js";
 import { LogWorld } from "./log-world.js";
 
 describe("the log of attestation records", function () {
@@ -194,11 +195,8 @@ describe("the log of attestation records", function () {
     expect(new Set(sent.map(({ data }) => data)).size).to.be.above(1);
     // Both were signed for number 1.
     await send(sent[0] as (typeof sent)[0]);
-    const refused = await send(sent.at(-1) as (typeof sent)[0]).then(
-      () => "0x",
-      ({ data }: { data: string }) => data,
-    );
-    expect(AttestationLog__factory.createInterface().parseError(refused)?.name).to.equal("WrongNumber");
+    const refused = await errorOf(send(sent.at(-1) as (typeof sent)[0]));
+    expect(revertName(AttestationLog__factory.createInterface(), refused)).to.equal("WrongNumber");
     world.send = send;
     await world.interval();
     await expectLogged([first, second]);
