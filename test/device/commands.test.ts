@@ -18,7 +18,7 @@ import { PRE_SHARED_KEY_LENGTH, preSharedKeyIdentity } from "../../src/ca/core/p
 import { type DeviceSecret, readShardRoot, sealShardRoot, writeDelivery } from "../../src/ca/client/device/keystore.js";
 import { initDevice } from "../../src/device/open.js";
 import { encodeProvisioning } from "../../src/ca/client/device/provisioning.js";
-import { EXCLUSION_FILE, shardStanding } from "../../src/shards/client/device/shard-standing.js";
+import { EXCLUSION_FILE, shardStanding } from "../../src/shards/client/device/shard-exclusion.js";
 import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/device/identity.js";

@@ -14,7 +14,7 @@ import { CHALLENGE_LENGTH } from "../../core/presentation.js";
 import { finalEnrolment } from "../../client/device/early-delivery.js";
 import { type OpenOptions, openDevice } from "../../../device/open.js";
 import { keyTypeName } from "../../client/device/provisioning.js";
-import { EXCLUSION_FILE, recordedExclusion } from "../../../shards/client/device/shard-standing.js";
+import { EXCLUSION_FILE, recordedExclusion } from "../../../shards/client/device/shard-exclusion.js";
 import { readDeviceFiles } from "../../client/device/store.js";
 import { type TlsFolderEvent, keepTlsFolder, runHook, writeTlsFolder } from "../../../device/tls-folder.js";
 import { PUBLIC_FILE } from "../../../base/runtime/atomic-file.js";

@@ -58,7 +58,7 @@ import { RETAINED_FILE, retainedKeys } from "../../../sealing/client/retained-ke
 import { type DeviceSealing, type InForce, type UseOptions, createSealing } from "../../../sealing/client/sealing.js";
 import { durableBudget, takeNumbers } from "./shard-counters.js";
 import { findRoot, noShardRoot } from "./shard-root.js";
-import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-standing.js";
+import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-exclusion.js";
 import type { DeviceStore } from "../../../ca/client/device/store.js";
 import { type SigningChecks, signByBls } from "../../../ca/client/device/swarm-signing.js";
 import { derOfPem } from "../../../ca/client/device/x509-files.js";
