@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { openGatewayFolder } from "../../../src/ca/coap/folder.js";
 import type { BatchFolder } from "../../../src/ca/client/registrar/batch-folder.js";
-import { provisionBatch } from "../../../src/ca/client/registrar/factory.js";
+import { provisionBatch, writeProvisioning } from "../../../src/ca/client/registrar/factory.js";
 import { batchesFolder, createRegistrarFolder } from "../../../src/ca/client/registrar/registrar-folder.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
@@ -63,7 +63,10 @@ describe("commands for CoAP gateways", function () {
           sealer: registrar.sealer,
           deviceCost: LIGHT_KDF,
         });
-        batches.push(await batch.save({ ...batch.facts, registered: { fleetId: 1, batch: batches.length } }));
+        const saved = await batch.save({ ...batch.facts, registered: { fleetId: 1, batch: batches.length } });
+        const context = { mesh, periodSeconds: 3_600, validators: [] };
+        await writeProvisioning(saved.file, await saved.records(), saved.facts, context, [0, 1, 2]);
+        batches.push(saved);
       }
     } finally {
       await registrar.close();
