@@ -90,7 +90,9 @@ describe("a device with a certificate", () => {
   it("keeps its certificate valid until it is stopped, enrolling again if a renewal is refused", async () => {
     const controller = new AbortController();
     const events: string[] = [];
-    later(20_000);
+    // From here on only an enrolment gives it a certificate.
+    later(LIFETIME_SECONDS + 8_000);
+    await expectFailure(device.agent.renew(), "grace-over");
     const running = device.agent.keepCertified(controller.signal, (event) => {
       events.push(event.event);
       if (events.length === 3) controller.abort(new Error("stopped"));
