@@ -46,7 +46,7 @@ export interface DirectoryOptions {
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
 
-/** What a client has of the versions before the one that it lists. */
+/** A client's records of the versions before the one that it lists. */
 export interface EarlierVersions {
   /** The version that the directory is expected to have. */
   readonly previous?: KeyRecord | undefined;

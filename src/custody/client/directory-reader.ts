@@ -105,7 +105,7 @@ export class DirectoryReader {
     return "current";
   }
 
-  /** What the directory has for the key of a record. @throws LedgerError as `listingOf` */
+  /** Returns the directory's entry for the key of a record. @throws LedgerError as `listingOf` */
   async entryOf(record: KeyRecord): Promise<DirectoryEntry | undefined> {
     const { customer, keyId } = record.plan;
     const state = await this.#recent(customer, FRESH_MILLISECONDS);
@@ -156,7 +156,7 @@ export class DirectoryReader {
     return short !== undefined && keepsListedTerms(record, short);
   }
 
-  /** What the ledger shows about a listed record; undefined if the endpoint does not have the event any more. @throws LedgerError */
+  /** Returns the ledger's evidence of a listed record; undefined if the endpoint does not have the event any more. @throws LedgerError */
   async shortRecordOf(customer: Uint8Array, entry: KeyEntry): Promise<ShortRecord | undefined> {
     const { keyId, digest } = entry;
     const stored = await this.records.shortOf(keyId, digest);

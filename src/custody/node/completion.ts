@@ -129,7 +129,7 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
 }
 
 /**
- * What a custodian keeps once a version is complete. A new customer's version also replaces all that the previous customer has withheld,
+ * Versions that a custodian keeps once a version is complete. A new customer's version also replaces all that the previous customer has withheld,
  * whatever their numbers and nonces. Requested changes outlast a refresh.
  * @param own the complete version with its receipts, if the custodian has shares of it
  * @param mayErase false while the ledger may still list an older version

@@ -44,7 +44,7 @@ export const MAXIMUM_VERSIONS = 8;
 /** Further places for versions with a new customer, which a thief of the previous one's client cannot fill. */
 export const HANDOVER_VERSIONS = 4;
 
-/** What the index in memory has of a key. */
+/** A key's entry in the index in memory. */
 export interface KnownKey {
   /** Pin in hexadecimal. */
   readonly customer: string;

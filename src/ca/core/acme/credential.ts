@@ -96,7 +96,7 @@ export function derivedSecret(credential: Uint8Array): Uint8Array {
   return sha256(tagged(TAG.acmeCredential, credential));
 }
 
-/** What the key of a secret signs: its capsule, and the canonical JSON of each account's key. */
+/** Messages that the key of a secret signs: its capsule, and the canonical JSON of each account's key. */
 type Bound = { readonly capsule: Uint8Array } | { readonly key: string };
 
 /** The Ed25519 public key of a secret, 32 bytes. */

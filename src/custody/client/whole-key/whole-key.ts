@@ -26,7 +26,7 @@ export class WholeKey {
   readonly name: string;
   /** The subkeys that the last method has covered. */
   covered: readonly string[] = [];
-  /** What the last method has left to do, as sentences. */
+  /** Steps that the last method has left to do, as sentences. */
   warnings: readonly string[] = [];
   readonly #access: KeyAccess;
   readonly #files: RecoveryFiles | undefined;
