@@ -1,4 +1,4 @@
-/** The error type for all objects that this folder decodes or verifies. */
+/** The error type for signed and encoded objects that fail to decode or verify. */
 import { SwarmkeepError } from "../statements/errors.js";
 
 /**

@@ -75,7 +75,7 @@ import {
   trust,
 } from "./fixtures.js";
 
-/** Every decoder of src/ca/core with valid inputs. */
+/** Decoders of certificates, their requests and encodings, with valid inputs. */
 export async function certificateTargets(): Promise<FuzzTarget[]> {
   const [device, other] = [ed25519Holder(), p256Holder()];
   const certificates = [issue({}, COSE_ALG.eddsa), issue({ key: other.key }, COSE_ALG.eddsa)];

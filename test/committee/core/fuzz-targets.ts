@@ -59,7 +59,7 @@ function target<T>(
   return fuzzTarget(name, values.map(encode), decode, encode);
 }
 
-/** Every decoder of src/committee/core with valid inputs. */
+/** Decoders of messages to and between validators, with valid inputs. */
 export const protocolTargets: readonly FuzzTarget[] = [
   target(
     "decodeStatus",
