@@ -9,6 +9,7 @@ import { attestationTargets } from "./attestation/evidence/fuzz-targets.js";
 import { certificateTargets } from "./ca/core/fuzz-targets.js";
 import { credentialTargets } from "./attestation/anonymous/fuzz-targets.js";
 import { custodyTargets } from "./custody/core/fuzz-targets.js";
+import { fleetIssuerTargets } from "./ca/core/issuer/fleet-issuer-targets.js";
 import { mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
 import { protocolTargets } from "./committee/core/fuzz-targets.js";
@@ -72,6 +73,7 @@ describe("decoders with hostile inputs", () => {
     targets = [
       ...(await certificateTargets()),
       ...protocolTargets,
+      ...fleetIssuerTargets,
       ...custodyTargets,
       ...shardTargets,
       ...credentialTargets,

@@ -54,6 +54,8 @@ export const STATEMENTS = {
     "uint64 number,bytes32 previousHead,bytes32 root,uint32 records,bytes32 deadlines,uint64 policyBlock",
   AttestedValidators: "uint64 fleetId,uint64 decision,uint64 expiry",
   CredentialKey: "uint64 number,uint64 epoch,bytes32 keyHash,bytes32 dealingsHash",
+  // Verified by validators alone: no contract has its type.
+  FleetIssuer: "uint64 fleetId,uint8 isP256,uint8 uriName,uint64 issued",
   // For contracts of release 1, instead of RekeyAfter and CommitteeResize.
   Rekey: "uint64 generation,uint64 expiry",
   Resize: "uint8 seats,uint64 expiry",

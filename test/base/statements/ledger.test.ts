@@ -22,6 +22,8 @@ const harness = await ethers.deployContract("StatementsHarness");
 
 /** Statements of release 1, which deployed contracts still accept. The current contracts replace them by others. */
 const OF_RELEASE_1: readonly StatementName[] = ["Rekey", "Resize"];
+/** Statements that no contract verifies or names. */
+const OFF_LEDGER: readonly StatementName[] = ["FleetIssuer"];
 
 describe("the ledger and the programs have the same", () => {
   it("every statement's type, and its hash", () => {
@@ -32,7 +34,9 @@ describe("the ledger and the programs have the same", () => {
       name,
       fields,
     ]);
-    const here = Object.entries(STATEMENTS).filter(([name]) => !OF_RELEASE_1.includes(name as StatementName));
+    const here = Object.entries(STATEMENTS).filter(
+      ([name]) => ![...OF_RELEASE_1, ...OFF_LEDGER].includes(name as StatementName),
+    );
     expect(onLedger).to.deep.equal(here);
     for (const [name, fields] of onLedger) {
       expect(hexlify(typeHash(name as StatementName)), name).to.equal(id(`${name}(${fields})`));

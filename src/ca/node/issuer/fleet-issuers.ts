@@ -1,0 +1,150 @@
+/**
+ * Fleets' choices of issuer (docs/protocol.md, section 27.6): for each fleet the newest that this validator has
+ * received, from the registrar or from other members.
+ */
+import { encodeCbor } from "../../../base/encoding/cbor.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import { indexParameter } from "../../../base/net/parameters.js";
+import type { Exchange, Route } from "../../../base/net/server.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import { overloaded } from "../../../base/net/server-errors.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { refused } from "../../../base/statements/errors.js";
+import { when } from "../../../base/statements/time.js";
+import type { Peers } from "../../../committee/node/network/peers.js";
+import { expectOfRegistrar } from "../../../committee/node/network/registrar-message.js";
+import {
+  FLEET_ISSUER_PATH,
+  type FleetIssuer,
+  type IssuerChoice,
+  MAXIMUM_FLEET_ISSUERS,
+  MAXIMUM_FLEET_ISSUERS_LENGTH,
+  MAXIMUM_FLEET_ISSUER_LENGTH,
+  decodeFleetIssuer,
+  decodeFleetIssuers,
+  encodeFleetIssuers,
+  fleetIssuerDigest,
+} from "../../core/issuer/fleet-issuer.js";
+
+export interface FleetIssuersOptions {
+  /** The file with all choices; it exists once there is one. */
+  readonly path: string;
+  /** Of the mesh's first FleetRegistry. */
+  readonly separator: Uint8Array;
+  readonly projection: Projection;
+  readonly nowSeconds: () => number;
+}
+
+export class FleetIssuers {
+  readonly #options: FleetIssuersOptions;
+  #newest: ReadonlyMap<number, FleetIssuer>;
+  readonly #writes = new WorkQueue(1, () => overloaded(1));
+
+  private constructor(options: FleetIssuersOptions, stored: readonly FleetIssuer[]) {
+    this.#options = options;
+    this.#newest = new Map(stored.map((choice) => [choice.fleetId, choice]));
+  }
+
+  /** @throws Refusal `malformed` for a damaged file */
+  static async open(options: FleetIssuersOptions): Promise<FleetIssuers> {
+    const stored = await readIfPresent(options.path, MAXIMUM_FLEET_ISSUERS_LENGTH);
+    return new FleetIssuers(options, stored === undefined ? [] : decodeFleetIssuers(stored));
+  }
+
+  /** Returns the newest choice of a device's fleet; undefined stands for `NO_CHOICE`. */
+  ofDevice(index: number): FleetIssuer | undefined {
+    if (this.#newest.size === 0) return undefined;
+    const batch = this.#options.projection.batchOf(BigInt(index));
+    return batch && this.#newest.get(Number(batch.fleetId));
+  }
+
+  /**
+   * Stores a choice signed by the fleet's registrar, unless a later one is known. @returns the newest
+   * @throws Refusal `malformed`; SwarmkeepError `clock-skew`, `too-many-fleet-issuers`, and those of `expectOfRegistrar`
+   */
+  async take(encoded: Uint8Array): Promise<FleetIssuer> {
+    const choice = this.#verified(decodeFleetIssuer(encoded));
+    await this.#store([choice]);
+    return this.#newest.get(choice.fleetId) as FleetIssuer;
+  }
+
+  /** Stores the newer choices of other members. Unavailable and dishonest ones change nothing. */
+  async learn(peers: Pick<Peers, "seats" | "get">, signal: AbortSignal): Promise<void> {
+    const limits = { signal, maximumAnswerBytes: MAXIMUM_FLEET_ISSUERS_LENGTH };
+    const ask = async (seat: number): Promise<void> => {
+      const theirs = decodeFleetIssuers(await peers.get(seat, FLEET_ISSUER_PATH.choices, limits));
+      // One for each fleet, and none after an invalid one: that bounds the signatures that a member can have checked.
+      const news = new Map(theirs.filter((choice) => this.#isNew(choice)).map((choice) => [choice.fleetId, choice]));
+      await this.#store([...news.values()].map((choice) => this.#verified(choice)));
+    };
+    await Promise.allSettled(peers.seats.map(ask));
+  }
+
+  /** @param limited throws for too many requests */
+  routes(limited: (exchange: Exchange) => void): Route[] {
+    const answer = (choices: Iterable<FleetIssuer>) => ({ body: encodeFleetIssuers([...choices]), maximumAge: 1 });
+    return [
+      {
+        method: "POST",
+        path: FLEET_ISSUER_PATH.choices,
+        bodyBytes: MAXIMUM_FLEET_ISSUER_LENGTH,
+        handle: async (exchange) => {
+          limited(exchange);
+          return { body: encodeCbor((await this.take(exchange.body)).issued) };
+        },
+      },
+      { method: "GET", path: FLEET_ISSUER_PATH.choices, handle: () => answer(this.#newest.values()) },
+      {
+        method: "GET",
+        path: `${FLEET_ISSUER_PATH.choices}/:fleet`,
+        handle: ({ parameters }) => {
+          const found = this.#newest.get(indexParameter(parameters["fleet"]));
+          return answer(found === undefined ? [] : [found]);
+        },
+      },
+    ];
+  }
+
+  #isNew(choice: FleetIssuer): boolean {
+    const known = this.#newest.get(choice.fleetId);
+    return known === undefined || isLater(choice, known);
+  }
+
+  #store(choices: readonly FleetIssuer[]): Promise<void> {
+    return this.#writes.run(async () => {
+      const news = choices.filter((choice) => this.#isNew(choice));
+      if (news.length === 0) return;
+      const all = new Map([...this.#newest, ...news.map((choice) => [choice.fleetId, choice] as const)]);
+      if (all.size > MAXIMUM_FLEET_ISSUERS) {
+        throw refused(
+          "too-many-fleet-issuers",
+          `${MAXIMUM_FLEET_ISSUERS} fleets have chosen an issuer, which is the limit`,
+          "Name the issuer on each device instead, with `device run --issuer`.",
+        );
+      }
+      await writeAtomically(this.#options.path, encodeFleetIssuers([...all.values()]));
+      this.#newest = all;
+    });
+  }
+
+  #verified(choice: FleetIssuer): FleetIssuer {
+    const { separator, projection, nowSeconds } = this.#options;
+    const { fleetId, issued, signature } = choice;
+    const digest = fleetIssuerDigest(separator, choice);
+    expectOfRegistrar(projection, { fleetId, digest, signature, devices: [] }, "issuer settings");
+    if (issued <= nowSeconds() + CLOCK_SKEW_SECONDS) return choice;
+    // Until that time, no later choice could replace it.
+    throw refused(
+      "clock-skew",
+      `the choice of issuer was signed at ${when(issued)}, but the current time is ${when(nowSeconds())}`,
+      "Correct the clock of the registrar's machine, and sign the choice again.",
+    );
+  }
+}
+
+/** Orders two choices of the same second by their content, so that all members keep the same one. */
+function isLater(a: FleetIssuer, b: FleetIssuer): boolean {
+  const rank = ({ issuer, uriName }: IssuerChoice): number => 2 * Number(issuer === "p256") + Number(uriName);
+  return a.issued === b.issued ? rank(a) > rank(b) : a.issued > b.issued;
+}
