@@ -6,7 +6,6 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import * as verify from "../src/api/verify.js";
-import { PATH } from "../src/committee/core/api.js";
 import { CLAIM, COSE_ALG, COSE_TYP, JOIN_METHOD, REVOCATION_REASON } from "../src/base/statements/cose.js";
 import { X509_OID } from "../src/base/statements/x509.js";
 import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
@@ -21,6 +20,14 @@ const ofParts = readdirSync(join(project, "src"))
   .map((part) => join("src", part, "README.md"))
   .filter((page) => existsSync(join(project, page)));
 const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => join("docs", name)), ...ofParts];
+
+/** Returns the values of all tables of paths in the cores of the parts: constants named `PATH` or `..._PATH`. */
+function pathsOfRoutes(): string[] {
+  return readdirSync(join(project, "src"), { recursive: true, encoding: "utf8" })
+    .filter((name) => /^\w+[\\/]core[\\/].*\.ts$/.test(name))
+    .flatMap((name) => [...read(join("src", name)).matchAll(/^export const (?:\w+_)?PATH = \{(.*?)\} as const/gms)])
+    .flatMap(([, table = ""]) => [...table.matchAll(/: "(\/[^"]*)"/g)].map(([, path = ""]) => path));
+}
 
 const read = (page: string): string => readFileSync(join(project, page), "utf8");
 const protocol = read("docs/protocol.md");
@@ -118,7 +125,7 @@ describe("docs/protocol.md", () => {
     );
     // A path with both GET and POST has two rows.
     const named = new Set(paths.map((path) => path?.replace(/\/$/, "")));
-    expect([...named].toSorted()).to.deep.equal(Object.values(PATH).toSorted());
+    expect([...named].toSorted()).to.deep.equal(pathsOfRoutes().toSorted());
   });
 });
 

@@ -11,7 +11,7 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
 import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
 import type { Validators } from "../../src/committee/client/swarm-signature.js";
-import { PATH } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
@@ -54,7 +54,7 @@ async function revokeUntilRefused(local: LocalMesh, registrar: Fleet["registrar"
 async function isRefused(validators: Validators, index: number): Promise<boolean> {
   const [member] = validators.members;
   if (member === undefined) throw new Error("the committee is empty");
-  const path = `${PATH.drlProof}/${index}?alg=bls`;
+  const path = `${CA_PATH.drlProof}/${index}?alg=bls`;
   const proof = decodeDrlProof((await validators.client(member).request({ method: "GET", path })).body);
   const memory = new HeadMemory(undefined, () => undefined);
   const checks = { bls: blstBls, device: nativeSignatures };

@@ -6,7 +6,7 @@ import type { HeadMark } from "../ca/core/head-memory.js";
 import { makePresentation } from "../ca/core/presentation.js";
 import { revokeDevices } from "../ca/client/registrar/revocation.js";
 import { withSender } from "../committee/client/ledger.js";
-import { PATH } from "../committee/core/api.js";
+import { CA_PATH } from "../ca/core/paths.js";
 import { readIfPresent, readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { REVOCATION_REASON } from "../base/statements/cose.js";
@@ -145,7 +145,7 @@ async function proofOf(local: LocalMesh, index: number): Promise<Uint8Array> {
   let last: unknown;
   for (const member of validators.members) {
     try {
-      const path = `${PATH.drlProof}/${index}?alg=bls`;
+      const path = `${CA_PATH.drlProof}/${index}?alg=bls`;
       return (await validators.client(member).request({ method: "GET", path })).body;
     } catch (error) {
       last = error;

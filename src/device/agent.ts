@@ -9,7 +9,7 @@ import { verifyCertificateRequest } from "../ca/core/x509/pkcs10.js";
 import { makePresentation } from "../ca/core/presentation.js";
 import { Refusal } from "../base/encoding/refusal.js";
 import { isSameKey } from "../base/encoding/same-key.js";
-import { PATH } from "../committee/core/api.js";
+import { CA_PATH } from "../ca/core/paths.js";
 import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
@@ -350,12 +350,12 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async head(signal) {
       await mesh.ensureCurrent([], signal);
-      return fetched(() => mesh.fetch(PATH.drlHead, readers.head, signal));
+      return fetched(() => mesh.fetch(CA_PATH.drlHead, readers.head, signal));
     },
 
     async crl(signal) {
       await mesh.ensureCurrent([], signal);
-      const newest = await fetched(() => mesh.fetch(PATH.crl, readers.crl, signal, CRL_LIMITS));
+      const newest = await fetched(() => mesh.fetch(CA_PATH.crl, readers.crl, signal, CRL_LIMITS));
       await newestCrl.raise(newest.time);
       return newest.body;
     },

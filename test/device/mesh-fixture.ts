@@ -42,12 +42,13 @@ import {
   type PartialAnswer,
   type ShareAnswer,
   decodeFrostSignRequest,
-  decodeRevokeRequest,
-  decodeSignedRevocation,
-  encodeIssueAnswer,
   encodePartialAnswer,
   encodeShareAnswer,
 } from "../../src/committee/core/api.js";
+import { decodeRevokeRequest, decodeSignedRevocation, encodeIssueAnswer } from "../../src/ca/core/messages.js";
+import { ATTESTATION_PATH } from "../../src/attestation/core/paths.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { SHARD_PATH } from "../../src/shards/core/paths.js";
 import { crlEntries } from "../../src/ca/core/crl.js";
 import { coseStatementDigest, evidenceDigest, evidenceDomain, frostDigest } from "../../src/committee/core/evidence.js";
 import type { IssuanceLedger } from "../../src/ca/core/issuance-rules.js";
@@ -183,7 +184,7 @@ export class Validator {
     this.onCall(call);
     if (this.misbehaviour === "busy") throw busy(7);
     if (this.misbehaviour === "busy-for-ever") throw busy(999_999);
-    if (this.misbehaviour === "hands-over" && call.path === PATH.issue)
+    if (this.misbehaviour === "hands-over" && call.path === CA_PATH.issue)
       throw new SwarmkeepError("it waits for the numbers of the committee before", {
         kind: "network",
         code: "counters-pending",
@@ -191,32 +192,32 @@ export class Validator {
       });
     if (this.misbehaviour === "garbage") return { body: Uint8Array.of(1, 2, 3) };
     if (this.misbehaviour === "refuses") throw refused("revoked", "device is revoked or held", {});
-    if (call.path === PATH.bundle && ahead !== undefined) {
+    if (call.path === CA_PATH.bundle && ahead !== undefined) {
       const bundle = search?.includes("bundle=none") === true ? undefined : this.#bundle();
       const commitments = Array.from({ length: Number(ahead) }, () => this.#commit());
       return { body: encodeIntroduction({ bundle, authority: this.#mesh.ownCertificate(), ahead: commitments }) };
     }
-    if (call.path === PATH.bundle) return { body: this.#bundle() };
-    if (call.path === PATH.drlHead) return { body: this.#mesh.signedHead() };
-    if (call.path.startsWith(PATH.drlProof)) {
+    if (call.path === CA_PATH.bundle) return { body: this.#bundle() };
+    if (call.path === CA_PATH.drlHead) return { body: this.#mesh.signedHead() };
+    if (call.path.startsWith(CA_PATH.drlProof)) {
       const proof = this.#mesh.proof(call.path);
       if (this.misbehaviour !== "garbles-signatures") return { body: proof };
       const decoded = decodeDrlProof(proof);
       return { body: encodeDrlProof({ ...decoded, signature: new Uint8Array(decoded.signature.length).fill(7) }) };
     }
-    if (call.path === PATH.authority) return { body: this.#mesh.ownCertificate() };
-    if (call.path === PATH.crl)
+    if (call.path === CA_PATH.authority) return { body: this.#mesh.ownCertificate() };
+    if (call.path === CA_PATH.crl)
       return { body: this.misbehaviour === "delta-crl" ? this.#mesh.deltaCrl() : this.#mesh.crl() };
-    if (call.path.startsWith(PATH.appraisalPolicy)) {
+    if (call.path.startsWith(ATTESTATION_PATH.appraisalPolicy)) {
       const { appraisal } = this.#mesh;
       if (appraisal !== undefined && call.path.endsWith(hexlify(sha256(appraisal)).slice(2)))
         return { body: appraisal };
       throw refused("unknown-policy", "no fleet has this appraisal policy now");
     }
-    if (call.path === PATH.issue) return { body: this.#issue(call, ahead) };
+    if (call.path === CA_PATH.issue) return { body: this.#issue(call, ahead) };
     if (call.path === PATH.frostSign) return { body: this.#frostSign(call.body) };
-    if (call.path === PATH.revoke) return { body: this.#revoke(call) };
-    if (call.path === PATH.revocations) return { body: this.#submit(call.body) };
+    if (call.path === CA_PATH.revoke) return { body: this.#revoke(call) };
+    if (call.path === CA_PATH.revocations) return { body: this.#submit(call.body) };
     throw refused("not-found", `nothing is at ${call.path}`, {});
   }
 
@@ -256,13 +257,13 @@ export class Validator {
 
   /** Handles the same requests as `handle`, and those of `holder`. */
   async answer(call: Call): Promise<Result> {
-    if (this.credentials !== undefined && call.path.startsWith(PATH.credential)) {
+    if (this.credentials !== undefined && call.path.startsWith(ATTESTATION_PATH.credential)) {
       this.calls.push(call.path);
       return { body: await this.credentials(call) };
     }
     const isHolders =
-      call.path.startsWith(PATH.shardMap) ||
-      [PATH.shards, PATH.attestation, PATH.tpmActivation].some((one) => one === call.path);
+      call.path.startsWith(SHARD_PATH.map) ||
+      [SHARD_PATH.shards, ATTESTATION_PATH.verdict, ATTESTATION_PATH.tpmActivation].some((one) => one === call.path);
     // Other misbehaviours are those of `handle`; `partOf` signs wrongly by itself.
     const isJudged = this.misbehaviour === undefined || this.misbehaviour.startsWith("wrong-");
     if (!isHolders || this.holder === undefined || !isJudged) return this.handle(call);

@@ -2,6 +2,9 @@
 import { MAXIMUM_ATTESTATION_LENGTH } from "../../src/attestation/core/attestation-request.js";
 import { AHEAD } from "../../src/ca/core/ahead.js";
 import { PATH } from "../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../src/attestation/core/paths.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { SHARD_PATH } from "../../src/shards/core/paths.js";
 import { type RunningServer, type Route, startServer } from "../../src/base/net/server.js";
 import { type TlsIdentity, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
@@ -32,10 +35,10 @@ function routesOf(validator: Validator): Route[] {
       const { index, fleet, subject, digest = "" } = parameters;
       const full =
         index !== undefined
-          ? `${PATH.drlProof}/${index}?alg=${query.get("alg")}`
+          ? `${CA_PATH.drlProof}/${index}?alg=${query.get("alg")}`
           : subject !== undefined
-            ? `${PATH.shardMap}/${fleet}/${subject}`
-            : query.has(AHEAD) || path === PATH.shardMapSign
+            ? `${SHARD_PATH.map}/${fleet}/${subject}`
+            : query.has(AHEAD) || path === SHARD_PATH.mapSign
               ? `${path}?${new URLSearchParams([...query]).toString()}`
               : path.replace(":digest", digest);
       const { channelBinding: binding, pskIdentity, certificate } = peer;
@@ -43,21 +46,21 @@ function routesOf(validator: Validator): Route[] {
     },
   });
   return [
-    route("GET", PATH.bundle),
-    route("GET", PATH.authority),
-    route("GET", PATH.crl),
-    route("GET", PATH.drlHead),
-    route("GET", `${PATH.appraisalPolicy}/:digest`),
-    route("GET", `${PATH.drlProof}/:index`),
-    route("POST", PATH.issue),
+    route("GET", CA_PATH.bundle),
+    route("GET", CA_PATH.authority),
+    route("GET", CA_PATH.crl),
+    route("GET", CA_PATH.drlHead),
+    route("GET", `${ATTESTATION_PATH.appraisalPolicy}/:digest`),
+    route("GET", `${CA_PATH.drlProof}/:index`),
+    route("POST", CA_PATH.issue),
     route("POST", PATH.frostSign),
-    route("POST", PATH.revoke),
-    route("POST", PATH.revocations),
-    route("GET", `${PATH.shardMap}/:fleet/:subject`),
-    route("POST", PATH.shardMapSign),
-    route("POST", PATH.shards),
-    route("POST", PATH.credentialClaims),
-    { ...route("POST", PATH.attestation), bodyBytes: MAXIMUM_ATTESTATION_LENGTH },
+    route("POST", CA_PATH.revoke),
+    route("POST", CA_PATH.revocations),
+    route("GET", `${SHARD_PATH.map}/:fleet/:subject`),
+    route("POST", SHARD_PATH.mapSign),
+    route("POST", SHARD_PATH.shards),
+    route("POST", ATTESTATION_PATH.credentialClaims),
+    { ...route("POST", ATTESTATION_PATH.verdict), bodyBytes: MAXIMUM_ATTESTATION_LENGTH },
   ];
 }
 

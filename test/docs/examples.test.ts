@@ -15,7 +15,7 @@ import { verifyBundle } from "../../src/ca/core/bundle.js";
 import { verifyPresentation } from "../../src/ca/core/verify.js";
 import { nobleBls } from "../../src/base/crypto/bls.js";
 import { parseDealing, verifyDealingProof } from "../../src/base/crypto/dealing.js";
-import { decodeSignedRevocation } from "../../src/committee/core/api.js";
+import { decodeSignedRevocation } from "../../src/ca/core/messages.js";
 import { examples, formatExample } from "./examples.js";
 
 const folder = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "docs", "examples");

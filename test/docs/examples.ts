@@ -51,8 +51,8 @@ import {
   encodeFrostSignRequest,
   encodePartialAnswer,
   encodeShareAnswer,
-  encodeSignedRevocation,
 } from "../../src/committee/core/api.js";
+import { encodeSignedRevocation } from "../../src/ca/core/messages.js";
 import { coseStatementDigest, frostDigest } from "../../src/committee/core/evidence.js";
 import {
   preSharedIdentitySeed,

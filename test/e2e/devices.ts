@@ -29,7 +29,8 @@ import {
   registerFleet,
   uploadChannelKeys,
 } from "../../src/ca/client/registrar/registrar.js";
-import { PATH, type PartialAnswer, decodePartialAnswer } from "../../src/committee/core/api.js";
+import { type PartialAnswer, decodePartialAnswer } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
@@ -120,7 +121,7 @@ async function untilListed(members: readonly CommitteeMember[], index: number): 
   const proven = async (member: CommitteeMember): Promise<true | undefined> => {
     const client = clientOf(member);
     try {
-      const { body } = await client.request({ method: "GET", path: `${PATH.drlProof}/${index}` });
+      const { body } = await client.request({ method: "GET", path: `${CA_PATH.drlProof}/${index}` });
       return decodeDrlProof(body).head.words > index / 256 ? true : undefined;
     } catch (error) {
       if (error instanceof RemoteError) throw error;
@@ -258,7 +259,7 @@ async function askOnce(member: CommitteeMember, order: Order, trust: MeshTrust):
   try {
     const body = (binding: Uint8Array): Promise<Uint8Array> =>
       signRequest(requestOf(order, binding), order.identity, trust.externalAad);
-    return decodePartialAnswer((await client.request({ method: "POST", path: PATH.issue, body })).body);
+    return decodePartialAnswer((await client.request({ method: "POST", path: CA_PATH.issue, body })).body);
   } finally {
     client.close();
   }

@@ -23,6 +23,7 @@ import {
 import { decodeState, encodeState } from "../../src/committee/core/ceremony/state.js";
 import { preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
 import { PATH } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { systemClock } from "../../src/base/runtime/clock.js";
 import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
@@ -143,7 +144,7 @@ describe("a swarm with failing members", function () {
         const signed = { message, digest: coseStatementDigest(message) };
         const invalid = await patiently(() => {
           const signal = AbortSignal.timeout(10_000);
-          return askPartial(asked, member, { path: PATH.issue, body, signed, signal }, checks);
+          return askPartial(asked, member, { path: CA_PATH.issue, body, signed, signal }, checks);
         });
         expect(blstBls.verify(member.blsKey, message, invalid)).to.equal(false);
         asked.close();
@@ -192,7 +193,7 @@ describe("a swarm with failing members", function () {
         const request = { ...requestOf(order, binding), joinMethod: JOIN_METHOD.preSharedKey, keyProof };
         return signRequest(request, conspirator, trust.externalAad);
       };
-      refusals.push(await codeOf(patiently(() => client.request({ method: "POST", path: PATH.issue, body }))));
+      refusals.push(await codeOf(patiently(() => client.request({ method: "POST", path: CA_PATH.issue, body }))));
       client.close();
     }
     sealer.wipe();

@@ -33,6 +33,7 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { readPublicKeys } from "../../src/ca/client/registrar/public-keys.js";
 import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
 import { PATH } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import type { DataFolder } from "../../src/base/runtime/data-folder.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { statementDigest } from "../../src/base/statements/eip712.js";
@@ -419,15 +420,15 @@ describe("interoperability", function () {
         (await client.request({ method: "GET", path, maximumAnswerBytes: MAXIMUM_CRL_LENGTH })).body;
       const numbers = new Set<number>();
       await eventually("two lists in a row are those of their heads", async () => {
-        const { head } = decodeSignedDrlHead(await get(PATH.drlHead));
-        const { number, thisUpdate, nextUpdate } = decodeCrl(await get(PATH.crl));
+        const { head } = decodeSignedDrlHead(await get(CA_PATH.drlHead));
+        const { number, thisUpdate, nextUpdate } = decodeCrl(await get(CA_PATH.crl));
         if (number !== head.number) return undefined;
         expect({ thisUpdate, nextUpdate }).to.deep.equal({ thisUpdate: head.issued, nextUpdate: head.expires });
         return numbers.add(number).size > 1 ? true : undefined;
       });
       const delta = await eventually(
         "there is a delta list",
-        async () => decodeCrl(await get(PATH.deltaCrl)),
+        async () => decodeCrl(await get(CA_PATH.deltaCrl)),
         // Scheduled heads are 10 s apart here, and the seventh is the first one with a delta CRL.
         120,
       );

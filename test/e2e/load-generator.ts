@@ -28,7 +28,8 @@ import {
 } from "../../src/ca/client/registrar/batch-folder.js";
 import { openMeshLedger } from "../../src/committee/client/ledger.js";
 import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
-import { PATH, decodePartialAnswer } from "../../src/committee/core/api.js";
+import { decodePartialAnswer } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
@@ -232,7 +233,7 @@ class Channels {
       try {
         const connection = await this.#connection(member);
         const bytes = await body(connection.channelBinding);
-        const answer = await connection.send("POST", PATH.issue, bytes, 65_536, AbortSignal.timeout(30_000));
+        const answer = await connection.send("POST", CA_PATH.issue, bytes, 65_536, AbortSignal.timeout(30_000));
         if (answer.status === 200) return answer.body;
         const error = decodeError(answer.status, answer.retryAfter, answer.body);
         if (error.kind !== "network") {

@@ -14,7 +14,7 @@ import { openDeviceStore } from "../../src/ca/client/device/store.js";
 import type { Transport } from "../../src/ca/client/device/transport.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
-import { PATH } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
@@ -69,7 +69,7 @@ describe("a swarm with outages", function () {
         async request(request) {
           if (left <= 0) throw gone;
           const answer = await client.request(request);
-          if (request.path.startsWith(PATH.issue) && left-- <= 0) throw gone;
+          if (request.path.startsWith(CA_PATH.issue) && left-- <= 0) throw gone;
           return answer;
         },
         close: () => client.close(),

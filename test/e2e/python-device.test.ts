@@ -15,7 +15,7 @@ import { decodePresentation, encodePresentation } from "../../src/ca/core/presen
 import { withSender } from "../../src/committee/client/ledger.js";
 import { readPublicKeys } from "../../src/ca/client/registrar/public-keys.js";
 import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
-import { PATH } from "../../src/committee/core/api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
 import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { type Ran, run } from "../tools.js";
 import { type Fleet, OfflineVerifier, SCOPE, makeFleet, openFrom } from "./devices.js";
@@ -122,7 +122,7 @@ describe("a device in Python", function () {
       );
       const client = clients.client(clients.members[0] as CommitteeMember);
       await eventually("a newer proof in the old answer is refused", async () => {
-        const { body } = await client.request({ method: "GET", path: `${PATH.drlProof}/${index}?alg=ed25519` });
+        const { body } = await client.request({ method: "GET", path: `${CA_PATH.drlProof}/${index}?alg=ed25519` });
         writeFileSync(neighbour(), encodePresentation({ ...before, drlProof: body }));
         return (await judge(challenge)).stderr.startsWith("revoked:") ? true : undefined;
       });

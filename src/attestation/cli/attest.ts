@@ -17,7 +17,7 @@ import { expectSatisfied } from "../client/attestation.js";
 import { sourceOf } from "../client/collectors/settings.js";
 import { generateDeviceKey, softwareIdentity } from "../../ca/client/device/identity.js";
 import { batchWith, withAttestationLog } from "../client/attestation-log.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { LEAVES_BYTES } from "../core/attestation-chain.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { readReplaced, writeOutput } from "../../base/runtime/output.js";
@@ -197,7 +197,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file?: st
       ? undefined
       : await withAttestationLog(await readMeshFile(options.log), (log) =>
           batchWith(log, record, payload, (number, read) =>
-            fetchFromAny(endpoints, `${PATH.attestationLeaves}/${number}`, read, LEAVES_BYTES),
+            fetchFromAny(endpoints, `${ATTESTATION_PATH.leaves}/${number}`, read, LEAVES_BYTES),
           ),
         );
   expectSatisfied(record);

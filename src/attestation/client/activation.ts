@@ -14,7 +14,7 @@ import {
 import { parsePublicArea } from "../evidence/tpm/structures.js";
 import { endorsementChain } from "../evidence/vendor-certificate.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -55,7 +55,7 @@ export async function activated(context: IssuanceContext, options: ActivationOpt
       const payload = activationPayload(activation);
       const message = activationToSign(externalAad, payload);
       const signed = { message, digest: coseStatementDigest(message) };
-      const path = PATH.tpmActivation;
+      const path = ATTESTATION_PATH.tpmActivation;
       const ask: AskPartial = async (member, stop) => {
         const challenged = encodeActivationRequest({ ...request, secret: null });
         const answer = await mesh.request(member, { method: "POST", path, body: challenged, signal: stop });

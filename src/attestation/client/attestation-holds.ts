@@ -5,7 +5,7 @@ import { ZeroHash, getBytes } from "ethers";
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { type DueWord, ENFORCED_AT_ONCE, dueWords, enforceCall } from "../ledger/attestation-holds.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { type DeadlineTable, readDeadlineTable } from "../core/attestation-deadlines.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, acceptingAddress } from "../../committee/client/ledger.js";
@@ -30,7 +30,7 @@ async function tableFrom(sources: readonly DeadlineSource[], root: Uint8Array, w
   for (const get of sources) {
     try {
       return await readDeadlineTable(root, words, (from) =>
-        get(`${PATH.attestationDeadlines}/${bytesToHex(root)}?from=${from}`),
+        get(`${ATTESTATION_PATH.deadlines}/${bytesToHex(root)}?from=${from}`),
       );
     } catch (error) {
       cause = error;

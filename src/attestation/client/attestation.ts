@@ -25,7 +25,7 @@ import {
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import type { SignedDrlHead } from "../../ca/core/drl.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { refused } from "../../base/statements/errors.js";
 import type { DeviceIdentity } from "../../ca/client/device/identity.js";
@@ -87,7 +87,7 @@ export async function obtainRecord(context: IssuanceContext, options: Attestatio
     };
     const message = attestationToSign(externalAad, payload);
     const signed = { message, digest: coseStatementDigest(message) };
-    const signature = await signByBls(mesh, PATH.attestation, { signed, body, signal }, checks);
+    const signature = await signByBls(mesh, ATTESTATION_PATH.verdict, { signed, body, signal }, checks);
     return { ...decodeAttestationPayload(payload), encoded: encodeAttestationRecord(payload, signature) };
   });
 }

@@ -5,7 +5,7 @@ import { policyDigest } from "../evidence/policy.js";
 import { ATTESTATION_REASON, type AttestationRecord, decodeAttestationRecord } from "../core/attestation-record.js";
 import type { SignedDrlHead } from "../../ca/core/drl.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -144,7 +144,11 @@ async function fetchPolicy(
   signal: AbortSignal | undefined,
 ): Promise<Uint8Array> {
   try {
-    return await mesh.fetch(`${PATH.appraisalPolicy}/${digest}`, (body) => expectPolicy(body, digest), signal);
+    return await mesh.fetch(
+      `${ATTESTATION_PATH.appraisalPolicy}/${digest}`,
+      (body) => expectPolicy(body, digest),
+      signal,
+    );
   } catch (error) {
     if (!(error instanceof GatherError)) throw error;
     const verdict = judgeFailures(error, mesh.quorum, 0);

@@ -5,7 +5,7 @@
 import { type PartialSignature, assembleSignature } from "../../base/crypto/threshold-bls.js";
 import type { Bls } from "../../base/crypto/bls.js";
 import { CryptoError } from "../../base/crypto/errors.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   type BatchAnswer,
   type BatchProposal,
@@ -83,7 +83,7 @@ export async function signBatch(
     const answers = await pollMembers<SeatAnswer>({
       seats: [...trusted],
       ask: async (seat, stop) => ({
-        ...decodeBatchAnswer(await peers.post(seat, PATH.attestationBatch, body, stop, LIMITS)),
+        ...decodeBatchAnswer(await peers.post(seat, ATTESTATION_PATH.batch, body, stop, LIMITS)),
         seat,
       }),
       needed,

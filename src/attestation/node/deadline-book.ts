@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { Refusal } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   DeadlineTable,
   PAGE_BYTES,
@@ -71,7 +71,7 @@ export class DeadlineBook {
     for (const peers of all) {
       for (const seat of peers.seats) {
         const page = (from: number): Promise<Uint8Array> =>
-          peers.get(seat, `${PATH.attestationDeadlines}/${bytesToHex(root)}?from=${from}`, options);
+          peers.get(seat, `${ATTESTATION_PATH.deadlines}/${bytesToHex(root)}?from=${from}`, options);
         const table = await readDeadlineTable(root, maximumWords, page).catch(() => signal.throwIfAborted());
         if (table !== undefined) return this.adopt(table, root);
       }

@@ -17,7 +17,7 @@ import { signatureStruct } from "../../base/ledger/points.js";
 import type { Office } from "../../base/ledger/projection.js";
 import type { TransactionSender } from "../../base/ledger/sender.js";
 import type { LedgerSource } from "../../base/ledger/source.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   BATCH_BYTES,
   type BatchProposal,
@@ -294,7 +294,7 @@ export class LogKeeper {
       for (const seat of peers.seats) {
         try {
           const options = { signal: this.#stop.signal, maximumAnswerBytes: BATCH_BYTES };
-          const answer = await peers.get(seat, `${PATH.attestationBatch}/${number}`, options);
+          const answer = await peers.get(seat, `${ATTESTATION_PATH.batch}/${number}`, options);
           const found = contentWith(answer, getBytes(root));
           if (found !== undefined) return found;
         } catch (error) {

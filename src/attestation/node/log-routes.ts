@@ -2,7 +2,7 @@
 import { addressKey } from "../../base/net/addresses.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { BATCH_BYTES, PENDING_PAGE_BYTES } from "../core/attestation-batches.js";
 import { seatOf } from "../../committee/node/office/committee.js";
 import { type CalledRoute, type Caller, expectMember, expectValidator } from "../../committee/node/network/caller.js";
@@ -30,7 +30,7 @@ export function attestationLogRoutes(
   return [
     {
       method: "GET",
-      path: `${PATH.attestationDeadlines}/:root`,
+      path: `${ATTESTATION_PATH.deadlines}/:root`,
       handle: ({ parameters: { root = "" }, query, peer }, caller) => {
         if (caller.kind !== "validator")
           expectToken(pages.take(addressKey(peer.address)), "for deadlines from this address");
@@ -39,7 +39,7 @@ export function attestationLogRoutes(
     },
     {
       method: "GET",
-      path: PATH.attestationPending,
+      path: ATTESTATION_PATH.pending,
       handle: ({ query }, caller) => {
         expectValidator(caller);
         return { body: keeper.pendingPage(indexParameter(query.get("from") ?? "0")) };
@@ -47,7 +47,7 @@ export function attestationLogRoutes(
     },
     {
       method: "POST",
-      path: PATH.attestationBatch,
+      path: ATTESTATION_PATH.batch,
       bodyBytes: BATCH_BYTES,
       admit: (_, caller) => void expectProposer(caller),
       handle: async ({ body }, caller) => {
@@ -58,7 +58,7 @@ export function attestationLogRoutes(
     },
     {
       method: "GET",
-      path: `${PATH.attestationLeaves}/:number`,
+      path: `${ATTESTATION_PATH.leaves}/:number`,
       handle: async ({ parameters }) => ({
         body: await keeper.leaves(indexParameter(parameters["number"])),
         maximumAge: 3_600,
@@ -66,7 +66,7 @@ export function attestationLogRoutes(
     },
     {
       method: "GET",
-      path: `${PATH.attestationBatch}/:number`,
+      path: `${ATTESTATION_PATH.batch}/:number`,
       handle: async ({ parameters }, caller) => {
         expectValidator(caller);
         return { body: await keeper.content(indexParameter(parameters["number"])) };

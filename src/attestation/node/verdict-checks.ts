@@ -11,7 +11,7 @@ import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { type VerdictCheck, decodeVerdictCheck, encodeVerdictCheck } from "../core/verdict-check.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -42,7 +42,7 @@ export function verdictCheckRoute({
   const quota = new TokenBuckets(CHECKS);
   return {
     method: "POST",
-    path: PATH.verdictCheck,
+    path: ATTESTATION_PATH.verdictCheck,
     bodyBytes: MAXIMUM_ATTESTATION_LENGTH,
     handle({ body }, caller) {
       const { account } = expectValidator(caller);
@@ -99,7 +99,7 @@ export class VerdictChecks {
     questions: readonly { readonly body: Uint8Array; readonly verdict: Uint8Array }[],
   ): Promise<void> {
     for (const { body, verdict } of questions) {
-      const answer = await peers.post(seat, PATH.verdictCheck, body).catch(() => undefined);
+      const answer = await peers.post(seat, ATTESTATION_PATH.verdictCheck, body).catch(() => undefined);
       if (answer !== undefined && equalBytes(answer, verdict)) continue;
       if (answer !== undefined) this.#options.log.warn({ seat }, "a member has another verdict on the same evidence");
       return participation.count("verdict", seat, false);

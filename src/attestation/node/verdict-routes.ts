@@ -6,7 +6,8 @@ import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { addressKey } from "../../base/net/addresses.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
-import { PATH, encodePartialAnswer } from "../../committee/core/api.js";
+import { encodePartialAnswer } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { refused } from "../../base/statements/errors.js";
 import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import type { CalledRoute } from "../../committee/node/network/caller.js";
@@ -30,7 +31,7 @@ export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteO
   return [
     {
       method: "POST",
-      path: PATH.attestation,
+      path: ATTESTATION_PATH.verdict,
       bodyBytes: MAXIMUM_ATTESTATION_LENGTH,
       handle: async ({ body, peer }) => ({
         body: encodePartialAnswer(await coSignAttestation(attesting, body, peer.channelBinding)),
@@ -39,7 +40,7 @@ export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteO
     verdictCheckRoute(issuing),
     {
       method: "GET",
-      path: `${PATH.appraisalPolicy}/:digest`,
+      path: `${ATTESTATION_PATH.appraisalPolicy}/:digest`,
       handle({ parameters: { digest = "" } }) {
         const found = signingStatus.projection.attestation.policyWith(`0x${digest.toLowerCase()}`);
         if (found !== undefined) return { body: getBytes(found.policy), maximumAge: 60 };
@@ -49,7 +50,7 @@ export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteO
     },
     {
       method: "POST",
-      path: PATH.tpmActivation,
+      path: ATTESTATION_PATH.tpmActivation,
       bodyBytes: MAXIMUM_ACTIVATION_REQUEST,
       handle: ({ body, peer }) => {
         expectToken(activations.take(addressKey(peer.address)), "to activate a TPM's key from this address");

@@ -5,7 +5,7 @@
 import { ZeroAddress } from "ethers";
 
 import type { Office, Projection } from "../../base/ledger/projection.js";
-import { PATH } from "../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
 import { PENDING_PAGE_BYTES, decodePendingPage } from "../core/attestation-batches.js";
 import type { Clock } from "../../base/runtime/clock.js";
 import { quorumOf } from "../../base/statements/quorum.js";
@@ -93,7 +93,7 @@ async function tallyOf(
     const reader = readers.get(seat);
     if (reader === undefined) return seat;
     for (; reader.pages < MAXIMUM_PAGES; reader.pages++) {
-      const path = `${PATH.attestationPending}?from=${reader.from}`;
+      const path = `${ATTESTATION_PATH.pending}?from=${reader.from}`;
       const page = decodePendingPage(
         await peers.get(seat, path, { signal: stop, maximumAnswerBytes: PENDING_PAGE_BYTES }),
       );

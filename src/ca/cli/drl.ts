@@ -5,7 +5,7 @@ import type { Command } from "commander";
 
 import { checkNotRevoked, decodeDrlProof, decodeSignedDrlHead, verifyDrlHead } from "../core/drl.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { PATH } from "../../committee/core/api.js";
+import { CA_PATH } from "../core/paths.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -45,7 +45,7 @@ export function register(group: Command): void {
           return signed;
         };
         const { head } =
-          file === undefined ? await fetchFromAny(endpoints, PATH.drlHead, read) : read(await readObject(file));
+          file === undefined ? await fetchFromAny(endpoints, CA_PATH.drlHead, read) : read(await readObject(file));
         context.print(describeHead(head));
       }),
     );
@@ -61,7 +61,7 @@ export function register(group: Command): void {
         const index = options.index === undefined ? own : parseCount(options.index, "--index");
         if (index === undefined) throw indexMissing();
         const algorithm = parseAlgorithm(options.alg);
-        const proof = await fetchFromAny(endpoints, `${PATH.drlProof}/${index}?alg=${options.alg}`, (body) => {
+        const proof = await fetchFromAny(endpoints, `${CA_PATH.drlProof}/${index}?alg=${options.alg}`, (body) => {
           const decoded = decodeDrlProof(body);
           if (decoded.algorithm !== algorithm) {
             throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);

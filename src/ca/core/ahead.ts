@@ -11,14 +11,12 @@ import { bytes, entry, list, map, nullable, tuple, uint } from "../../base/encod
 import {
   type CommitmentAnswer,
   type FrostSignRequest,
-  type IssueAnswer,
   type ShareAnswer,
-  decodeIssueAnswer,
-  encodeIssueAnswer,
   readCommitment,
   readFrostSign,
   readShare,
 } from "../../committee/core/api.js";
+import { type IssueAnswer, decodeIssueAnswer, encodeIssueAnswer } from "./messages.js";
 
 /** Name of the query parameter. */
 export const AHEAD = "ahead";

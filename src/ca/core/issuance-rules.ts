@@ -156,7 +156,7 @@ export function checkPolicy({
   if (request.isX509) checkX509Offered(policy, ledger);
 }
 
-/** The device finds the policy by its digest (`PATH.appraisalPolicy`). */
+/** The device finds the policy by its digest (docs/protocol.md, section 9). */
 function attestationNeeded(problem: string, appraisal: Uint8Array): Error {
   return refused(
     "attestation-needed",

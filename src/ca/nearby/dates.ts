@@ -3,7 +3,7 @@ import { decodeBundle } from "../core/bundle.js";
 import { decodeCommitteeList } from "../core/committee-list.js";
 import { decodeDrlProof, decodeSignedDrlHead } from "../core/drl.js";
 import { decodeCrl } from "../core/x509/x509-crl.js";
-import { PATH } from "../../committee/core/api.js";
+import { CA_PATH } from "../core/paths.js";
 
 /** Seconds since 1970. */
 export interface Dates {
@@ -13,12 +13,15 @@ export interface Dates {
 
 /** Whether neighbours hand over the data of this path. */
 export function isHandedOver(path: string): boolean {
-  return [PATH.bundle, PATH.drlHead, PATH.crl].some((one) => one === path) || path.startsWith(`${PATH.drlProof}/`);
+  return (
+    [CA_PATH.bundle, CA_PATH.drlHead, CA_PATH.crl].some((one) => one === path) ||
+    path.startsWith(`${CA_PATH.drlProof}/`)
+  );
 }
 
 /** Of a head, a proof or a certificate revocation list. @throws Refusal `malformed` */
 export function datesOf(path: string, body: Uint8Array): Dates {
-  if (path !== PATH.crl) return (path === PATH.drlHead ? decodeSignedDrlHead(body) : decodeDrlProof(body)).head;
+  if (path !== CA_PATH.crl) return (path === CA_PATH.drlHead ? decodeSignedDrlHead(body) : decodeDrlProof(body)).head;
   const { thisUpdate, nextUpdate } = decodeCrl(body);
   return { issued: thisUpdate, expires: nextUpdate };
 }
@@ -29,7 +32,7 @@ export function datesOf(path: string, body: Uint8Array): Dates {
  * @throws Refusal `malformed`
  */
 export function rankOf(path: string, body: Uint8Array): readonly [number, number] {
-  if (path !== PATH.bundle) return [datesOf(path, body).issued, 0];
+  if (path !== CA_PATH.bundle) return [datesOf(path, body).issued, 0];
   const { committeeList } = decodeBundle(body);
   if (committeeList === undefined) return [0, 0];
   const { generation, tick } = decodeCommitteeList(committeeList);

@@ -3,7 +3,7 @@ import { drlPosition } from "../core/drl.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
-import { PATH } from "../../committee/core/api.js";
+import { CA_PATH } from "../core/paths.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../base/statements/cose.js";
 import type { IssuanceContext } from "../client/device/issuance.js";
@@ -55,11 +55,11 @@ export class Handover {
   /** Answers a GET like a validator. @throws HttpError `not-found`, `bad-request`, `no-uplink` */
   async answer(url: string): Promise<Uint8Array> {
     const [path = "", query] = url.split("?", 2);
-    const bundle = path === PATH.bundle ? await this.#context.store.bundle() : undefined;
+    const bundle = path === CA_PATH.bundle ? await this.#context.store.bundle() : undefined;
     if (bundle !== undefined) return bundle;
-    if (path === PATH.drlHead) return this.#get({ key: path, path, verify: this.#readers.head });
-    if (path === PATH.crl) return this.#get({ key: path, path, verify: this.#readers.crl, limits: CRL_LIMITS });
-    if (!path.startsWith(`${PATH.drlProof}/`)) {
+    if (path === CA_PATH.drlHead) return this.#get({ key: path, path, verify: this.#readers.head });
+    if (path === CA_PATH.crl) return this.#get({ key: path, path, verify: this.#readers.crl, limits: CRL_LIMITS });
+    if (!path.startsWith(`${CA_PATH.drlProof}/`)) {
       throw new HttpError(`a neighbour has no ${path.slice(0, 100)}`, {
         status: 404,
         kind: "usage",
@@ -68,7 +68,7 @@ export class Handover {
       });
     }
     const algorithm = new URLSearchParams(query).get("alg") === "ed25519" ? COSE_ALG.eddsa : COSE_ALG.bls;
-    return this.proof(indexParameter(path.slice(PATH.drlProof.length + 1)), algorithm);
+    return this.proof(indexParameter(path.slice(CA_PATH.drlProof.length + 1)), algorithm);
   }
 
   /** @throws HttpError `no-uplink` */

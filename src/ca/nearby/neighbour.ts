@@ -7,7 +7,7 @@ import { formatEndpoint } from "../../base/net/endpoint.js";
 import { type Offer, keepAnnounced } from "./mdns/announcing.js";
 import { type Link, checkInterfaces } from "./mdns/links.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
-import { PATH } from "../../committee/core/api.js";
+import { CA_PATH } from "../core/paths.js";
 import type { IssuanceContext } from "../client/device/issuance.js";
 import type { RevocationReaders } from "../client/device/revocation-data.js";
 import { Handover } from "./handover.js";
@@ -49,7 +49,7 @@ export async function serveNeighbours(
     await mesh.refresh([], signal);
     const { word } = decodeDrlProof(await handover.proof(index, certificate.algorithm));
     isRevoked = isListed(word, drlPosition(index).bit);
-    await handover.answer(PATH.drlHead);
+    await handover.answer(CA_PATH.drlHead);
   }
 
   async function keepUpdated(): Promise<void> {

@@ -14,6 +14,7 @@ import {
   encodeShareAnswer,
   encodeStatus,
 } from "../../committee/core/api.js";
+import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { AcmeService } from "./acme/service.js";
@@ -63,7 +64,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "GET",
-      path: PATH.bundle,
+      path: CA_PATH.bundle,
       handle: async ({ query, peer }) => {
         const bundle = (): Promise<Uint8Array> => currentBundle(signingStatus.projection, rootCertificate, listPath);
         const ahead = query.get(AHEAD);
@@ -79,7 +80,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "GET",
-      path: PATH.drlHead,
+      path: CA_PATH.drlHead,
       handle: () => {
         if (heads.newest !== undefined) return { body: encodeSignedDrlHead(heads.newest), maximumAge: 1 };
         throw new SwarmkeepError("there is no signed revocation head yet", {
@@ -91,7 +92,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "GET",
-      path: `${PATH.drlProof}/:index`,
+      path: `${CA_PATH.drlProof}/:index`,
       handle: ({ parameters, query }) => ({
         body: heads.proof(
           indexParameter(parameters["index"]),
@@ -102,7 +103,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "POST",
-      path: PATH.issue,
+      path: CA_PATH.issue,
       handle: async ({ body, peer, query }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
         return { body: await issue(issuing, body, { binding: peer.channelBinding, device }, query.get(AHEAD)) };
@@ -119,7 +120,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "POST",
-      path: PATH.revoke,
+      path: CA_PATH.revoke,
       handle: (exchange) => {
         limited(exchange);
         return { body: encodePartialAnswer(coSignRevocation(revoking, exchange.body, exchange.peer.channelBinding)) };
@@ -127,7 +128,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "POST",
-      path: PATH.revocations,
+      path: CA_PATH.revocations,
       bodyBytes: LIST_BODY_BYTES,
       handle: async (exchange) => {
         limited(exchange);
@@ -136,7 +137,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "POST",
-      path: PATH.preSharedKeys,
+      path: CA_PATH.preSharedKeys,
       bodyBytes: LIST_BODY_BYTES,
       handle: async (exchange) => {
         limited(exchange);
@@ -145,7 +146,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "POST",
-      path: PATH.enrolmentCodes,
+      path: CA_PATH.enrolmentCodes,
       bodyBytes: LIST_BODY_BYTES,
       handle: async (exchange) => {
         limited(exchange);
@@ -159,7 +160,7 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     }),
     {
       method: "GET",
-      path: PATH.log,
+      path: CA_PATH.log,
       handle: ({ query }) => {
         // Its records may be incomplete if another process signed.
         signingStatus.expectPlace();
@@ -171,21 +172,21 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
     },
     {
       method: "GET",
-      path: PATH.logEntries,
+      path: CA_PATH.logEntries,
       handle: (exchange) => {
         limited(exchange);
         return { body: signedDigests(issuing.issued, indexParameter(exchange.query.get("period"))) };
       },
     },
-    { method: "GET", path: PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.place) }) },
+    { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.place) }) },
     {
       method: "POST",
-      path: PATH.acmeOpening,
+      path: CA_PATH.acmeOpening,
       handle: ({ body }, caller) => ({ body: encodePartialAnswer(acme.openCapsule(body, caller)) }),
     },
     {
       method: "POST",
-      path: PATH.acmeChallenge,
+      path: CA_PATH.acmeChallenge,
       handle: async ({ body }, caller) => {
         expectValidator(caller);
         await acme.proofs.prove(body);

@@ -10,7 +10,7 @@ import { loadChecks, tlsTransport } from "../../device/open.js";
 import type { Provisioning } from "../../ca/client/device/provisioning.js";
 import { readDeviceFiles } from "../../ca/client/device/store.js";
 import type { SigningChecks } from "../../ca/client/device/swarm-signing.js";
-import { PATH } from "../../committee/core/api.js";
+import { CA_PATH } from "../../ca/core/paths.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -90,7 +90,7 @@ function expectProvisioned({ chainId, anchor }: MeshTrust, provisioning: Provisi
 async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Array | undefined): Promise<Uint8Array> {
   if (bundle !== undefined) return readObject(bundle);
   if (stored !== undefined) return stored;
-  if (validator !== undefined) return fetchFromAny(validator, PATH.bundle, (body) => body);
+  if (validator !== undefined) return fetchFromAny(validator, CA_PATH.bundle, (body) => body);
   throw new SwarmkeepError("no trust bundle is available", {
     kind: "usage",
     code: "no-bundle",

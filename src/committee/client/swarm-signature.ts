@@ -13,7 +13,8 @@ import { type Client, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { MemberServers } from "./member-servers.js";
 import { RemoteError } from "../../base/net/error-body.js";
-import { PATH, type PartialAnswer } from "../core/api.js";
+import type { PartialAnswer } from "../core/api.js";
+import { CA_PATH } from "../../ca/core/paths.js";
 import { GatherError, gather } from "../core/gather.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
@@ -86,7 +87,7 @@ async function fetchBundle({ endpoint, tlsPin }: Contact): Promise<Uint8Array> {
   try {
     const { body } = await client.request({
       method: "GET",
-      path: PATH.bundle,
+      path: CA_PATH.bundle,
       maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES,
       timeoutMilliseconds: 5_000,
     });

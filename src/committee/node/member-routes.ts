@@ -1,6 +1,7 @@
 /** Routes of a validator for the other members, for operators and for candidates (docs/protocol.md, section 9). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { PATH, encodeCommitmentAnswer, encodePartialAnswer } from "../core/api.js";
+import { CA_PATH } from "../../ca/core/paths.js";
 import { decodeFrostCommitRequest, decodeFrostResult } from "../core/member-messages.js";
 import { MAXIMUM_REPAIR_BYTES } from "../core/repair.js";
 import type { MemberHost } from "./module.js";
@@ -43,7 +44,7 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     },
     {
       method: "POST",
-      path: PATH.candidacy,
+      path: CA_PATH.candidacy,
       handle: async (exchange) => {
         limited(exchange);
         return {
@@ -67,7 +68,7 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     },
     {
       method: "POST",
-      path: PATH.frostResult,
+      path: CA_PATH.frostResult,
       handle: async ({ body }, caller) => {
         expectValidator(caller);
         await office().maker.frost.take(decodeFrostResult(body));
@@ -76,7 +77,7 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     },
     {
       method: "POST",
-      path: PATH.counters,
+      path: CA_PATH.counters,
       handle: ({ body }, caller) => {
         const { account } = expectValidator(caller);
         return { body: inheritance.answer(body, account) };

@@ -36,7 +36,7 @@ import {
 } from "../core/subkeys.js";
 import type { Client, ClientOptions } from "../../base/net/client.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type ClientSettings, userOf } from "./client-settings.js";
@@ -110,7 +110,7 @@ export class CustodianClient {
         const signal = AbortSignal.timeout(RUN_MILLISECONDS);
         const limits = { timeoutMilliseconds: RUN_MILLISECONDS, maximumAnswerBytes: RUN_ANSWER_BYTES };
         // Dealing overloads a custodian, so each step is repeated until it has time; its answer stays the same.
-        return this.#connections.postPatiently(target, PATH.custodyRun, { body, signal, ...limits }, () => true);
+        return this.#connections.postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true);
       },
     };
   }
@@ -118,7 +118,7 @@ export class CustodianClient {
   /** Has a custodian erase shares that are older than the record's. */
   async finish(target: Target, record: KeyRecord, receipts: readonly Uint8Array[]): Promise<void> {
     const body = encodeFinishRequest({ record: encodeRecord(record), receipts });
-    await this.#connections.post(target, PATH.custodyFinish, { body });
+    await this.#connections.post(target, CUSTODY_PATH.finish, { body });
   }
 
   /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */
@@ -185,14 +185,17 @@ export class CustodianClient {
   async beacon(target: Target, padding = 0): Promise<BeaconAnswer> {
     const request = { body: encodeBeaconRequest(padding), timeoutMilliseconds: PART_MILLISECONDS };
     return decodeBeaconAnswer(
-      await this.#connections.post(target, PATH.custodyBeacon, { ...request, maximumAnswerBytes: BEACON_ANSWER_BYTES }),
+      await this.#connections.post(target, CUSTODY_PATH.beacon, {
+        ...request,
+        maximumAnswerBytes: BEACON_ANSWER_BYTES,
+      }),
     );
   }
 
   async status(target: Target, keyId: Uint8Array): Promise<CustodyStatus> {
     const timeoutMilliseconds = PART_MILLISECONDS;
     return decodeCustodyStatus(
-      await this.#manage(target, PATH.custodyStatus, {
+      await this.#manage(target, CUSTODY_PATH.status, {
         body: encodeStatusRequest(keyId),
         timeoutMilliseconds,
         maximumAnswerBytes: STATUS_ANSWER_BYTES,
@@ -207,7 +210,7 @@ export class CustodianClient {
     for (let page = 0; page < MAXIMUM_PAGES; page++) {
       const body = encodeSubkeysRequest({ keyId, after: held.at(-1)?.record.plan.keyId ?? null });
       const request = { body, signal, maximumAnswerBytes: SUBKEYS_ANSWER_BYTES };
-      const more = decodeSubkeys(await this.#connections.postPatiently(target, PATH.custodySubkeys, request));
+      const more = decodeSubkeys(await this.#connections.postPatiently(target, CUSTODY_PATH.subkeys, request));
       held.push(...more);
       if (more.length < SUBKEYS_PAGE) break;
     }
@@ -224,7 +227,7 @@ export class CustodianClient {
         head,
         first,
         entries: more,
-      } = decodeAuditAnswer(await this.#connections.postPatiently(target, PATH.custodyAudit, request));
+      } = decodeAuditAnswer(await this.#connections.postPatiently(target, CUSTODY_PATH.audit, request));
       start ??= first;
       entries.push(...more);
       const isAll = start + entries.length > head.sequence || more.length === 0;
@@ -241,12 +244,12 @@ export class CustodianClient {
   ): Promise<readonly OperationRequest[]> {
     const body = encodeApproveRequest({ keyId, record, subject });
     const request = { body, maximumAnswerBytes: REQUESTS_ANSWER_BYTES };
-    return decodeOperationRequests(await this.#connections.postPatiently(target, PATH.custodyApprove, request));
+    return decodeOperationRequests(await this.#connections.postPatiently(target, CUSTODY_PATH.approve, request));
   }
 
   /** Has a custodian delete its shares later, or keep them; gives the time of the deletion, 0 for none. */
   async delete(target: Target, keyId: Uint8Array, cancel: boolean): Promise<number> {
-    const answer = await this.#manage(target, PATH.custodyDelete, {
+    const answer = await this.#manage(target, CUSTODY_PATH.delete, {
       body: encodeDeleteRequest({ keyId, cancel }),
     });
     return uint()(decodeCbor(answer, "deletion"), "deletion");
@@ -270,12 +273,12 @@ export class CustodianClient {
     const shown = typeof known === "object" ? encodeComplete(known) : known;
     const body = encodeRecordRequest({ keyId, ...(shown !== undefined && { known: shown }) });
     const request = { body, timeoutMilliseconds: PART_MILLISECONDS };
-    return decodeComplete(await this.#manage(target, PATH.custodyRecord, request));
+    return decodeComplete(await this.#manage(target, CUSTODY_PATH.record, request));
   }
 
   /** Sends a custodian the proof that another one is dishonest. */
   async report(target: Target, report: Report): Promise<void> {
-    await this.#connections.post(target, PATH.custodyReport, { body: encodeReport(report) });
+    await this.#connections.post(target, CUSTODY_PATH.report, { body: encodeReport(report) });
   }
 
   /**
@@ -284,6 +287,6 @@ export class CustodianClient {
    */
   async change(target: Target, keyId: Uint8Array, plan: KeyPlan | undefined): Promise<number> {
     const body = encodeChangeRequest({ keyId, plan: plan === undefined ? null : encodePlan(plan) });
-    return uint()(decodeCbor(await this.#manage(target, PATH.custodyChange, { body }), "change"), "change");
+    return uint()(decodeCbor(await this.#manage(target, CUSTODY_PATH.change, { body }), "change"), "change");
   }
 }

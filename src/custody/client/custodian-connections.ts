@@ -4,7 +4,7 @@ import { parseEndpoint } from "../../base/net/endpoint.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import type { Target } from "../core/mandate.js";
 import { encodeEnvelope } from "../core/order.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
@@ -88,8 +88,8 @@ export class CustodianConnections {
   /** Adds the grant of an account. An order has it already. */
   #inNameOfUser(path: string, body: Uint8Array): { readonly path: string; readonly body: Uint8Array } {
     const { grant } = this.#user;
-    if (grant === undefined || path === PATH.custodyCoordinate) return { path, body };
-    return { path: PATH.custodyGranted, body: encodeEnvelope({ authority: grant, path, body }) };
+    if (grant === undefined || path === CUSTODY_PATH.coordinate) return { path, body };
+    return { path: CUSTODY_PATH.granted, body: encodeEnvelope({ authority: grant, path, body }) };
   }
 }
 

@@ -22,7 +22,8 @@ import { type CompleteRecord, isWithinMandate } from "../core/succession.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 import { signatureStruct } from "../../base/ledger/points.js";
 import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../base/net/tls-identity.js";
-import { PATH, decodePartialAnswer } from "../../committee/core/api.js";
+import { decodePartialAnswer } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import { type Clock, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
@@ -131,7 +132,7 @@ export class DirectoryClient {
   ): Promise<CompleteRecord> {
     const changes = [recordChange(KeyTree.of(state.entries.values()), complete.record, complete.receipts, previous)];
     const version = state.version + 1;
-    await this.#post(changeOf(this.#options.identity.pin, version, changes), PATH.custodyDirectory, (signed) =>
+    await this.#post(changeOf(this.#options.identity.pin, version, changes), CUSTODY_PATH.directory, (signed) =>
       encodeDirectoryUpdate({ ...signed, version, changes }),
     );
     return complete;
@@ -149,7 +150,7 @@ export class DirectoryClient {
         return anchor;
       });
       const change = changeOfAnchors(this.#options.identity.pin, { version, epoch, anchors });
-      await this.#post(change, PATH.custodyAnchor, (signed) =>
+      await this.#post(change, CUSTODY_PATH.anchor, (signed) =>
         encodeAnchorUpdate({ ...signed, version, epoch, anchors }),
       );
     });

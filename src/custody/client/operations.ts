@@ -26,7 +26,7 @@ import {
 import type { PartRounds } from "../core/share-parts.js";
 import { type PartProof, culpritOfPart, encodeReport } from "../core/signed-part.js";
 import { signWithShares } from "../core/signing.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import type { Connections } from "./custodian-connections.js";
@@ -50,11 +50,11 @@ export class Operations {
       signatures: nativeSignatures,
       commit: async (holder, abort) => {
         const body = encodeCommitRequest({ ...shareOf(holder), message });
-        const answer = await begin(holder, PATH.custodyCommit, body, message, abort);
+        const answer = await begin(holder, CUSTODY_PATH.commit, body, message, abort);
         return { ...decodeCommitAnswer(answer), seat: holder.seat };
       },
       share: async (holder, session, { commitments }) =>
-        decodeSignAnswer(await perform(holder, PATH.custodySign, encodeSignRequest({ session, commitments }))),
+        decodeSignAnswer(await perform(holder, CUSTODY_PATH.sign, encodeSignRequest({ session, commitments }))),
       ...given,
     });
   }
@@ -66,10 +66,10 @@ export class Operations {
       bls: blstBls,
       begin: async (holder, abort) => {
         const body = encodeCommitRequest({ ...shareOf(holder), message });
-        return decodeSession(await begin(holder, PATH.custodyMessage, body, message, abort));
+        return decodeSession(await begin(holder, CUSTODY_PATH.message, body, message, abort));
       },
       perform: async (holder, session) =>
-        decodePartialAnswer(await perform(holder, PATH.custodyPartial, encodeSession(session))),
+        decodePartialAnswer(await perform(holder, CUSTODY_PATH.partial, encodeSession(session))),
       ...given,
     });
   }
@@ -120,7 +120,7 @@ export class Operations {
     for (const [i, target] of plan.custodians.entries()) {
       if (seatsOf(plan)[i]?.includes(proof.seat)) continue;
       // Those that cannot be reached get the proof from the others.
-      this.#connections.post(target, PATH.custodyReport, { body }).catch(() => undefined);
+      this.#connections.post(target, CUSTODY_PATH.report, { body }).catch(() => undefined);
     }
   }
 }
@@ -132,10 +132,10 @@ function secretRounds(
   return {
     begin: async (holder, abort) => {
       const body = encodeBeginRequest({ ...shareOf(holder), publicKey });
-      return decodeSession(await begin(holder, PATH.custodyBegin, body, peerPoint(publicKey), abort));
+      return decodeSession(await begin(holder, CUSTODY_PATH.begin, body, peerPoint(publicKey), abort));
     },
     perform: async (holder, session) =>
-      decodeMultiplyAnswer(await perform(holder, PATH.custodyMultiply, encodeSession(session))),
+      decodeMultiplyAnswer(await perform(holder, CUSTODY_PATH.multiply, encodeSession(session))),
     ...given,
   };
 }
@@ -144,10 +144,10 @@ function evaluationRounds({ shareOf, begin, perform, given }: ShareRounds): Omit
   return {
     begin: async (holder, element, abort) => {
       const body = encodeBlindedRequest({ ...shareOf(holder), element });
-      return decodeSession(await begin(holder, PATH.custodyBlinded, body, element, abort));
+      return decodeSession(await begin(holder, CUSTODY_PATH.blinded, body, element, abort));
     },
     perform: async (holder, session) =>
-      decodeEvaluateAnswer(await perform(holder, PATH.custodyEvaluate, encodeSession(session))),
+      decodeEvaluateAnswer(await perform(holder, CUSTODY_PATH.evaluate, encodeSession(session))),
     ...given,
   };
 }

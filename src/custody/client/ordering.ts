@@ -26,7 +26,7 @@ import { expectKind, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest, verificationKeyOf } from "../core/record.js";
 import { decodeEvaluateAnswer, decodeMultiplyAnswer } from "../core/requests.js";
 import { signWithTlsKey } from "../../base/net/tls-identity.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
 import type { Connections } from "./custodian-connections.js";
@@ -115,7 +115,7 @@ export class Ordering {
       try {
         const body = encodeCoordinateRequest({ order: this.#signed(record, input, coordinator), input });
         const request = { body, timeoutMilliseconds: ORDER_MILLISECONDS, ...(signal && { signal }) };
-        const answer = await this.#connections.postPatiently(coordinator, PATH.custodyCoordinate, request);
+        const answer = await this.#connections.postPatiently(coordinator, CUSTODY_PATH.coordinate, request);
         const accepted = await accept(decodeOrderResult(answer));
         this.#failed.delete(bytesToHex(coordinator.pin));
         return accepted;

@@ -9,7 +9,7 @@ import { RECORD_REQUEST_BYTES, encodeComplete } from "../core/succession.js";
 import { REPORT_BYTES } from "../core/signed-part.js";
 import { encodeSubkeys } from "../core/subkeys.js";
 import type { Route } from "../../base/net/server.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import type { CallerOptions } from "../../committee/node/network/caller.js";
 import { type Identify, grantingAccount, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
@@ -19,15 +19,15 @@ type Answer = OperationHandler["answer"];
 
 /** Requests that exceed the server's usual limit. */
 const BODY_BYTES: Readonly<Record<string, number>> = {
-  [PATH.custodyRun]: RUN_BODY_BYTES,
-  [PATH.custodyFinish]: RUN_BODY_BYTES,
-  [PATH.custodyCommit]: COMMIT_BODY_BYTES,
-  [PATH.custodyMessage]: COMMIT_BODY_BYTES,
-  [PATH.custodyReport]: REPORT_BYTES,
-  [PATH.custodyRecord]: RECORD_REQUEST_BYTES,
-  [PATH.custodyGranted]: ENVELOPE_BYTES,
-  [PATH.custodyOrdered]: ENVELOPE_BYTES,
-  [PATH.custodyCoordinate]: ENVELOPE_BYTES,
+  [CUSTODY_PATH.run]: RUN_BODY_BYTES,
+  [CUSTODY_PATH.finish]: RUN_BODY_BYTES,
+  [CUSTODY_PATH.commit]: COMMIT_BODY_BYTES,
+  [CUSTODY_PATH.message]: COMMIT_BODY_BYTES,
+  [CUSTODY_PATH.report]: REPORT_BYTES,
+  [CUSTODY_PATH.record]: RECORD_REQUEST_BYTES,
+  [CUSTODY_PATH.granted]: ENVELOPE_BYTES,
+  [CUSTODY_PATH.ordered]: ENVELOPE_BYTES,
+  [CUSTODY_PATH.coordinate]: ENVELOPE_BYTES,
 };
 
 /** @param calling verifies the certificates of devices */
@@ -39,11 +39,11 @@ export function custodyRoutes(
   const ofUsers = requestsOfUsers(custodian);
   const answers = new Map<string, Answer>([
     ...ofUsers,
-    [PATH.custodyRun, (body, user) => custodian.run(body, user)],
-    [PATH.custodyFinish, (body, user) => custodian.finish(body, user).then(() => encodeCbor(null))],
-    [PATH.custodyOrdered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
+    [CUSTODY_PATH.run, (body, user) => custodian.run(body, user)],
+    [CUSTODY_PATH.finish, (body, user) => custodian.finish(body, user).then(() => encodeCbor(null))],
+    [CUSTODY_PATH.ordered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
     [
-      PATH.custodyGranted,
+      CUSTODY_PATH.granted,
       (encoded, client) => {
         const { authority, path, body } = decodeEnvelope(encoded);
         const answer = ofUsers.get(path);
@@ -60,7 +60,7 @@ export function custodyRoutes(
     ...[...answers].map(([path, answer]) =>
       route(path, async ({ body, peer }) => ({ body: await answer(body, identify(peer.certificate)) })),
     ),
-    route(PATH.custodyCoordinate, async ({ body, peer, signal }) => ({
+    route(CUSTODY_PATH.coordinate, async ({ body, peer, signal }) => ({
       body: encodeOrderResult(await custodian.orders.coordinate(body, peer.certificate, identify, signal)),
     })),
   ];
@@ -70,14 +70,14 @@ export function custodyRoutes(
 function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
   return new Map<string, Answer>([
     ...[...operationHandlers(custodian.operations)].map(([path, { answer }]) => [path, answer] as const),
-    [PATH.custodyReport, (body, user) => custodian.report(body, user).then(() => encodeCbor(null))],
-    [PATH.custodyRecord, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
-    [PATH.custodyBeacon, (body, user) => custodian.beacons.answer(body, user)],
-    [PATH.custodyStatus, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
-    [PATH.custodySubkeys, async (body, user) => encodeSubkeys(await custodian.subkeys.list(body, user))],
-    [PATH.custodyChange, async (body, user) => encodeCbor(await custodian.change(body, user))],
-    [PATH.custodyApprove, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
-    [PATH.custodyAudit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],
-    [PATH.custodyDelete, async (body, user) => encodeCbor(await custodian.delete(body, user))],
+    [CUSTODY_PATH.report, (body, user) => custodian.report(body, user).then(() => encodeCbor(null))],
+    [CUSTODY_PATH.record, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
+    [CUSTODY_PATH.beacon, (body, user) => custodian.beacons.answer(body, user)],
+    [CUSTODY_PATH.status, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
+    [CUSTODY_PATH.subkeys, async (body, user) => encodeSubkeys(await custodian.subkeys.list(body, user))],
+    [CUSTODY_PATH.change, async (body, user) => encodeCbor(await custodian.change(body, user))],
+    [CUSTODY_PATH.approve, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
+    [CUSTODY_PATH.audit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],
+    [CUSTODY_PATH.delete, async (body, user) => encodeCbor(await custodian.delete(body, user))],
   ]);
 }

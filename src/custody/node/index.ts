@@ -1,6 +1,7 @@
 /** Custody in a daemon: the custodian, if the process is one, and a validator's signatures for directories of keys. */
 import { DIRECTORY_BODY_BYTES } from "../core/directory.js";
-import { PATH, encodePartialAnswer } from "../../committee/core/api.js";
+import { encodePartialAnswer } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/module.js";
 import type { CalledRoute } from "../../committee/node/network/caller.js";
@@ -30,5 +31,5 @@ export async function openDirectorySigning(host: ValidatorHost): Promise<DaemonM
       return { body: encodePartialAnswer(answer) };
     },
   });
-  return { routes: withCaller([route(PATH.custodyDirectory, ofRecords), route(PATH.custodyAnchor, ofAnchors)]) };
+  return { routes: withCaller([route(CUSTODY_PATH.directory, ofRecords), route(CUSTODY_PATH.anchor, ofAnchors)]) };
 }

@@ -8,7 +8,7 @@ import {
   encodeSession,
 } from "../core/requests.js";
 import { encodeSignedPart } from "../core/signed-part.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import type { ShareOperations } from "./share-operations.js";
 
 export interface OperationHandler {
@@ -33,14 +33,14 @@ export function operationHandlers(operations: ShareOperations): ReadonlyMap<stri
     subjectOf: decodeCommitRequest,
   };
   return new Map([
-    [PATH.custodyCommit, commit],
-    [PATH.custodySign, second("sign")],
-    [PATH.custodyBegin, first("begin", senderKey)],
-    [PATH.custodyMultiply, second("multiply")],
-    [PATH.custodyBlinded, first("beginEvaluation", blindedInput)],
-    [PATH.custodyEvaluate, second("evaluate")],
-    [PATH.custodyMessage, first("beginBls", decodeCommitRequest)],
-    [PATH.custodyPartial, second("signBls")],
+    [CUSTODY_PATH.commit, commit],
+    [CUSTODY_PATH.sign, second("sign")],
+    [CUSTODY_PATH.begin, first("begin", senderKey)],
+    [CUSTODY_PATH.multiply, second("multiply")],
+    [CUSTODY_PATH.blinded, first("beginEvaluation", blindedInput)],
+    [CUSTODY_PATH.evaluate, second("evaluate")],
+    [CUSTODY_PATH.message, first("beginBls", decodeCommitRequest)],
+    [CUSTODY_PATH.partial, second("signBls")],
   ]);
 }
 

@@ -24,7 +24,7 @@ import { userOf } from "../client/client-settings.js";
 import { type Connections, CustodianConnections } from "../client/custodian-connections.js";
 import { Operations } from "../client/operations.js";
 import type { TrustBook } from "../client/trust-book.js";
-import { PATH } from "../../committee/core/api.js";
+import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { type Identify, grantingAccount } from "./callers.js";
@@ -99,7 +99,7 @@ export class Orders {
         const envelope = { authority, path, body: request.body };
         // This custodian may not be able to reach its own public address.
         if (equalBytes(target.pin, identity.pin)) return this.perform(envelope, identity.pin, identify);
-        return this.#connections[method](target, PATH.custodyOrdered, { ...request, body: encodeEnvelope(envelope) });
+        return this.#connections[method](target, CUSTODY_PATH.ordered, { ...request, body: encodeEnvelope(envelope) });
       };
     };
     const connections = { post: relay("post"), postPatiently: relay("postPatiently") };

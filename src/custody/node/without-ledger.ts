@@ -5,7 +5,6 @@
 import { parseListen } from "../../base/net/endpoint.js";
 import { type Route, type RunningServer, startServer } from "../../base/net/server.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
-import { PATH } from "../../committee/core/api.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { identifyWithoutLedger, ledgerAway } from "./callers.js";
 import type { Custodian } from "./custodian.js";
@@ -32,15 +31,11 @@ export class WithoutLedger {
     const { custodian, identity, listen, log } = this.#options;
     const custody = custodyRoutes(custodian, undefined, identifyWithoutLedger);
     // Clients try another member after this refusal, but not after `not-found`.
-    const others = Object.values(PATH)
-      .filter((path) => !custody.some((route) => route.path === path))
-      .flatMap((path) =>
-        (["GET", "POST"] as const).map((method): Route => ({
-          method,
-          path,
-          handle: () => Promise.reject(ledgerAway()),
-        })),
-      );
+    const others = (["GET", "POST"] as const).map((method): Route => ({
+      method,
+      path: "/*",
+      handle: () => Promise.reject(ledgerAway()),
+    }));
     this.#server ??= startServer({ ...parseListen(listen), identity, routes: [...custody, ...others], log }).then(
       (server) => {
         log.info({ listening: `${server.host}:${server.port}` }, "serving custody keys without the ledger");

@@ -1,5 +1,5 @@
 /** Reads the counters of answered certificate requests from a validator's metrics, in Prometheus' text format. */
-import { PATH } from "../../committee/core/api.js";
+import { CA_PATH } from "../../ca/core/paths.js";
 
 export interface Counters {
   /** Requests that were answered with a signature. */
@@ -17,7 +17,7 @@ export function countersIn(text: string): Counters {
   for (const line of text.split("\n")) {
     const [, name = "", labels = "", value = ""] = LINE.exec(line) ?? [];
     const number = Number(value);
-    if (!labels.includes(`route="${PATH.issue}"`) || !Number.isFinite(number) || number < 0) continue;
+    if (!labels.includes(`route="${CA_PATH.issue}"`) || !Number.isFinite(number) || number < 0) continue;
     if (name.endsWith("_sum")) sums.seconds += number;
     else if (name.endsWith("_count")) sums.timed += number;
     else if (labels.includes('status="200"')) sums.answers += number;

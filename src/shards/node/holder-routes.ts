@@ -3,7 +3,7 @@ import { encodeCbor } from "../../base/encoding/cbor.js";
 import { verifyByDevice } from "../../base/encoding/cose-key.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
-import { PATH } from "../../committee/core/api.js";
+import { SHARD_PATH } from "../core/paths.js";
 import { decodeSignedShardRequest, encodeShardAnswer, shardRequestToSign } from "../core/messages.js";
 import {
   type CalledRoute,
@@ -22,14 +22,14 @@ export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRo
   return [
     {
       method: "POST",
-      path: PATH.shards,
+      path: SHARD_PATH.shards,
       handle: async ({ body }, caller) => ({
         body: encodeShardAnswer(await holding.give(body, expectCertifiedDevice(caller))),
       }),
     },
     {
       method: "POST",
-      path: PATH.shardsSigned,
+      path: SHARD_PATH.signed,
       handle: async ({ body, peer }) => {
         const { request, caller } = signedBy(calling, body, peer.channelBinding);
         return { body: encodeShardAnswer(await holding.give(request, expectCertifiedDevice(caller))) };
@@ -37,13 +37,13 @@ export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRo
     },
     {
       method: "POST",
-      path: PATH.shardDelivery,
+      path: SHARD_PATH.delivery,
       bodyBytes: DELIVERY_BODY_BYTES,
       handle: async ({ body }) => ({ body: encodeCbor(await holding.take(body)) }),
     },
     {
       method: "POST",
-      path: PATH.shardSample,
+      path: SHARD_PATH.sample,
       handle: async ({ body }) => ({ body: encodeShardAnswer(await holding.show(body)) }),
     },
   ];

@@ -3,7 +3,8 @@ import { hexlify } from "ethers";
 
 import { MeshReader } from "../../base/ledger/mesh-reader.js";
 import { indexParameter } from "../../base/net/parameters.js";
-import { PATH, encodePartialAnswer } from "../../committee/core/api.js";
+import { encodePartialAnswer } from "../../committee/core/api.js";
+import { SHARD_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/module.js";
 import { holderRoutes } from "./holder-routes.js";
@@ -28,7 +29,7 @@ export async function openValidatorShards(
   const routes = withCaller([
     {
       method: "GET",
-      path: `${PATH.shardMap}/:fleet/:subject`,
+      path: `${SHARD_PATH.map}/:fleet/:subject`,
       handle: ({ parameters: { fleet, subject } }) => ({
         body: mapForSubject(issuing, indexParameter(fleet), indexParameter(subject)),
         maximumAge: 1,
@@ -36,7 +37,7 @@ export async function openValidatorShards(
     },
     {
       method: "POST",
-      path: PATH.shardMapSign,
+      path: SHARD_PATH.mapSign,
       handle: async ({ body, query }) => ({
         body: encodePartialAnswer(await signMap({ ...issuing, maps }, body, askingDevice(query))),
       }),

@@ -13,7 +13,7 @@ import { concatBytes } from "../../../src/base/crypto/bytes.js";
 import { G2_BASE } from "../../../src/attestation/core/anonymous/credential.js";
 import { storeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
 import type { AnonymousCredentials, CredentialEvent } from "../../../src/api/device.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import {
   type CredentialRequest,
   type PeriodOffer,
@@ -56,7 +56,7 @@ describe("anonymous credentials of a device", () => {
       checks.bls,
     );
   const requests = (): number =>
-    mesh.validators.flatMap(({ calls }) => calls).filter((path) => path === PATH.credential).length;
+    mesh.validators.flatMap(({ calls }) => calls).filter((path) => path === ATTESTATION_PATH.credential).length;
 
   before(async () => {
     mesh = await TestMesh.create(4);
@@ -146,12 +146,12 @@ describe("anonymous credentials of a device", () => {
   const offering =
     (change: (offer: PeriodOffer) => Partial<PeriodOffer>): Member["lie"] =>
     async (asked, honest) => {
-      if (asked.path === PATH.credential) return honest(asked);
+      if (asked.path === ATTESTATION_PATH.credential) return honest(asked);
       const offer = decodePeriodOffer(await honest(asked));
       return encodePeriodOffer({ ...offer, ...change(offer) });
     };
   const wrongPart: Member["lie"] = async (asked, honest) =>
-    asked.path === PATH.credential
+    asked.path === ATTESTATION_PATH.credential
       ? encodeCredentialPart(concatBytes(G2_BASE.toBytes(), G2_BASE.toBytes()))
       : honest(asked);
 
@@ -206,7 +206,7 @@ describe("anonymous credentials of a device", () => {
   it("are refused by a member for changed requests, and for too many", async () => {
     let seen!: CredentialRequest;
     world.member(1).lie = (asked, honest) => {
-      if (asked.path === PATH.credential) seen = decodeCredentialRequest(asked.body as Uint8Array);
+      if (asked.path === ATTESTATION_PATH.credential) seen = decodeCredentialRequest(asked.body as Uint8Array);
       return honest(asked);
     };
     await credentials.obtain();
@@ -219,7 +219,7 @@ describe("anonymous credentials of a device", () => {
         ...request,
         signature: await signer.sign(requestToSign(request, mesh.trust.externalAad)),
       });
-      return world.member(2).answer({ path: PATH.credential, body, binding: seen.channelBinding });
+      return world.member(2).answer({ path: ATTESTATION_PATH.credential, body, binding: seen.channelBinding });
     };
     const flipped = (bytes: Uint8Array): Uint8Array => bytes.with(bytes.length - 1, (bytes.at(-1) as number) ^ 1);
     expect(await codeOf(send({}, ed25519Holder("thief") as never))).to.equal("bad-signature");
@@ -247,7 +247,7 @@ describe("anonymous credentials of a device", () => {
     let dealing: Promise<void> | undefined;
     for (const member of world.members) {
       member.lie = async (asked, honest) => {
-        if (!asked.path.startsWith(PATH.credentialPeriod)) return honest(asked);
+        if (!asked.path.startsWith(ATTESTATION_PATH.credentialPeriod)) return honest(asked);
         return honest(asked).finally(() => (dealing ??= world.run()));
       };
     }

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { claimOf, decodeCredentialKey } from "../../../src/attestation/core/anonymous/credential.js";
 import { blind, unblind } from "../../../src/attestation/core/anonymous/credential-issuance.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import {
   type KeyRound,
   checkContribution,
@@ -65,7 +65,9 @@ describe("the key for anonymous credentials", () => {
 
   function letCheat(dealer: number, victim: number): void {
     world.member(dealer).lie = async (asked, honest) =>
-      asked.path.startsWith(PATH.credentialContribution) ? encodeContribution(cheating(dealer, victim)) : honest(asked);
+      asked.path.startsWith(ATTESTATION_PATH.credentialContribution)
+        ? encodeContribution(cheating(dealer, victim))
+        : honest(asked);
   }
 
   async function dealersOfNewest(seat: number) {
@@ -85,7 +87,7 @@ describe("the key for anonymous credentials", () => {
       dealings: encodeKeyDealings({ excluded, contributions }),
       complaint,
     });
-    return world.member(2).answer({ path: PATH.credentialKey, body }, world.member(1).caller);
+    return world.member(2).answer({ path: ATTESTATION_PATH.credentialKey, body }, world.member(1).caller);
   }
 
   it("is dealt once for each committee, and its dealings replace the previous ones", async () => {
@@ -190,7 +192,7 @@ describe("the key for anonymous credentials", () => {
   it("keeps a dealer about which a member complains falsely", async () => {
     const own = async () => world.member(3).keeper.contribution(1, 1);
     world.member(1).lie = async (asked, honest) => {
-      if (asked.path !== PATH.credentialKey) return honest(asked);
+      if (asked.path !== ATTESTATION_PATH.credentialKey) return honest(asked);
       return encodeProposalAnswer(falseComplaints(world.round(), decodeContribution(await own()), 1)[0] as Complaint);
     };
     await world.run(4);
@@ -227,10 +229,10 @@ describe("the key for anonymous credentials", () => {
 
   it("is dealt among members only, for the next number and the current epoch", async () => {
     await world.run(1);
-    const contribution = (query: string) => ({ path: `${PATH.credentialContribution}?${query}` });
-    const dealings = { path: `${PATH.credentialDealings}/${"0".repeat(64)}` };
+    const contribution = (query: string) => ({ path: `${ATTESTATION_PATH.credentialContribution}?${query}` });
+    const dealings = { path: `${ATTESTATION_PATH.credentialDealings}/${"0".repeat(64)}` };
     const [member, { caller }] = [world.member(2), world.member(1)];
-    for (const asked of [contribution("epoch=1&number=1"), dealings, { path: PATH.credentialKey }]) {
+    for (const asked of [contribution("epoch=1&number=1"), dealings, { path: ATTESTATION_PATH.credentialKey }]) {
       expect(await codeOf(member.answer(asked))).to.equal("not-a-validator");
       expect(await codeOf(member.answer(asked, { ...caller, account: "0x12" } as never))).to.equal("not-a-member");
     }
@@ -238,7 +240,9 @@ describe("the key for anonymous credentials", () => {
       expect(await codeOf(member.answer(asked, caller))).to.equal("credential-key-pending");
     }
     expect(await codeOf(member.answer(contribution("epoch=x"), caller))).to.equal("bad-request");
-    expect(await codeOf(member.answer({ path: `${PATH.credentialDealings}/../x` }, caller))).to.equal("malformed");
+    expect(await codeOf(member.answer({ path: `${ATTESTATION_PATH.credentialDealings}/../x` }, caller))).to.equal(
+      "malformed",
+    );
   });
 
   it("has a limit of stored proposals for each member", async () => {

@@ -7,7 +7,7 @@ import { commit, decodeScalar, g1 } from "../../../src/base/crypto/group.js";
 import type { NewestKey, SignedKey } from "../../../src/attestation/ledger/anonymous-credentials.js";
 import { HttpError } from "../../../src/base/net/error-body.js";
 import type { Exchange } from "../../../src/base/net/server.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import type { KeyRound } from "../../../src/attestation/core/anonymous/key-dealing.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
@@ -38,7 +38,9 @@ export type Answer = (asked: Asked) => Promise<Uint8Array>;
 export async function answerBy(routes: readonly CalledRoute[], asked: Asked, caller: Caller): Promise<Uint8Array> {
   const [path = "", search] = asked.path.split("?");
   const [, hash] = /dealings\/(.*)$/.exec(path) ?? [];
-  const route = routes.find((one) => one.path === (hash === undefined ? path : `${PATH.credentialDealings}/:hash`));
+  const route = routes.find(
+    (one) => one.path === (hash === undefined ? path : `${ATTESTATION_PATH.credentialDealings}/:hash`),
+  );
   const given = { body: asked.body, query: new URLSearchParams(search), parameters: { hash } };
   const exchange = { ...given, peer: { address: "127.0.0.1", channelBinding: asked.binding } } as unknown as Exchange;
   return (await (route as CalledRoute).handle(exchange, caller)).body as Uint8Array;

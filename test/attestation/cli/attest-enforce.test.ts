@@ -8,7 +8,7 @@ import { getBytes, sha256 } from "ethers";
 import { type RunningServer, startServer } from "../../../src/base/net/server.js";
 import { tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { createRegistrarFolder } from "../../../src/ca/client/registrar/registrar-folder.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { PARAMETERS } from "../../contracts/mesh.js";
@@ -47,7 +47,7 @@ describe("attest, as a registrar", function () {
       routes: [
         {
           method: "GET",
-          path: `${PATH.attestationDeadlines}/:root`,
+          path: `${ATTESTATION_PATH.deadlines}/:root`,
           handle: ({ parameters, query }) => ({
             body: world.member(1).deadlines.page(parameters["root"] ?? "", Number(query.get("from"))),
           }),

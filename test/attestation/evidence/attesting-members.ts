@@ -1,6 +1,7 @@
 /** Members of the test mesh that judge evidence with the code of a validator. */
 import { type TokenBucketOptions, TokenBuckets } from "../../../src/base/net/token-buckets.js";
-import { PATH, decodePartialAnswer, encodePartialAnswer } from "../../../src/committee/core/api.js";
+import { decodePartialAnswer, encodePartialAnswer } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { deviceRevoked } from "../../../src/base/statements/errors.js";
 import { tpmActivation } from "../../../src/attestation/node/activating.js";
 import {
@@ -45,7 +46,7 @@ export function letMembersAttest(mesh: TestMesh, quota?: TokenBucketOptions): vo
     const options = attestingOptions(mesh, member, quota);
     const activate = tpmActivation(options);
     member.holder = async ({ path, body, binding }) =>
-      path === PATH.tpmActivation
+      path === ATTESTATION_PATH.tpmActivation
         ? activate(body)
         : encodePartialAnswer(await coSignAttestation(options, body, binding));
   }

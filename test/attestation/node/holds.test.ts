@@ -6,7 +6,7 @@ import { getBytes, hexlify, sha256 } from "ethers";
 
 import { ATTESTATION_REASON, type AttestationRecord } from "../../../src/attestation/core/attestation-record.js";
 import { dueEnforcement } from "../../../src/attestation/client/attestation-holds.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { decodeBatchAnswer, encodeBatchProposal } from "../../../src/attestation/core/attestation-batches.js";
 import { DeadlineTable, encodeDeadlineWords } from "../../../src/attestation/core/attestation-deadlines.js";
 import { expectDevice } from "../../../src/ca/core/issuance-rules.js";
@@ -160,7 +160,7 @@ describe("holds because of attestations", function () {
     expect(roots()).to.deep.equal([root, root, root, hexlify(new Uint8Array(32))]);
     const wrong = new DeadlineTable().after([{ index: 1, fleetId: 1, term: 1, issued: 1, deadline: 2 ** 32 - 1 }]);
     world.member(1).lie = (honest) => async (path, body) =>
-      path.startsWith(PATH.attestationDeadlines) ? encodeDeadlineWords(wrong.words) : honest(path, body);
+      path.startsWith(ATTESTATION_PATH.deadlines) ? encodeDeadlineWords(wrong.words) : honest(path, body);
     await world.read();
     expect(roots()).to.deep.equal([root, root, root, root]);
 

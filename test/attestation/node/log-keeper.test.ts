@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
 import { attestationLeaf } from "../../../src/attestation/core/attestation-chain.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import {
   decodeBatchAnswer,
   decodeBatchContent,
@@ -80,7 +80,7 @@ describe("the log of attestation records", function () {
     await world.interval();
     for (const member of world.members) {
       member.lie = (honest) => async (path, body) =>
-        path.startsWith(PATH.attestationPending)
+        path.startsWith(ATTESTATION_PATH.pending)
           ? encodePendingPage({ payloads: [record], next: null })
           : honest(path, body);
     }
@@ -96,7 +96,7 @@ describe("the log of attestation records", function () {
     const liar = world.member(1);
     liar.lie = (honest) => async (path, body) => {
       const answer = await honest(path, body);
-      if (!path.startsWith(PATH.attestationPending)) return answer;
+      if (!path.startsWith(ATTESTATION_PATH.pending)) return answer;
       return encodePendingPage({ payloads: [invented, ...decodePendingPage(answer).payloads], next: null });
     };
     // It also proposes its invention itself.

@@ -5,7 +5,7 @@ import { request } from "node:https";
 
 import { expect } from "chai";
 
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { BATCH_BYTES } from "../../../src/attestation/core/attestation-batches.js";
 import type { LogKeeper } from "../../../src/attestation/node/log-keeper.js";
 import { attestationLogRoutes } from "../../../src/attestation/node/log-routes.js";
@@ -25,7 +25,7 @@ describe("routes of the attestation log", () => {
     const committee = { accounts: new Map([[3, MEMBER]]) };
     const status = { inOffice: () => ({ committee }) } as unknown as SigningStatus;
     const route = attestationLogRoutes({ keeper, deadlines: undefined as never }, status).find(
-      ({ method, path }) => method === "POST" && path === PATH.attestationBatch,
+      ({ method, path }) => method === "POST" && path === ATTESTATION_PATH.batch,
     );
     const ask = async (caller: object): Promise<unknown> =>
       route?.handle({ body: new Uint8Array() } as never, caller as Caller);
@@ -42,7 +42,7 @@ describe("routes of the attestation log", () => {
     );
     const { server } = await serve({ routes: routesWithCaller(routes, {} as CallerOptions) });
     const headers = { "content-type": "application/cbor", "content-length": BATCH_BYTES };
-    const target = { host: "127.0.0.1", port: server.port, path: PATH.attestationBatch };
+    const target = { host: "127.0.0.1", port: server.port, path: ATTESTATION_PATH.batch };
     const sent = request({ ...target, method: "POST", headers, rejectUnauthorized: false, agent: false });
     sent.on("error", () => undefined).flushHeaders();
     const [answer] = (await once(sent, "response")) as [IncomingMessage];

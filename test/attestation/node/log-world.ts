@@ -12,7 +12,7 @@ import { eventDecoder } from "../../../src/base/ledger/events.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
 import type { Call } from "../../../src/base/ledger/sender.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { type Clock, systemClock } from "../../../src/base/runtime/clock.js";
@@ -137,7 +137,7 @@ export class LogMember {
     const [, root, from] = /([0-9a-f]{64})?\?from=(\d+)$/.exec(path) ?? [];
     if (root !== undefined) return this.deadlines.page(root, Number(from));
     if (from !== undefined) return this.keeper.pendingPage(Number(from));
-    return this.keeper.content(Number(path.slice(PATH.attestationBatch.length + 1)));
+    return this.keeper.content(Number(path.slice(ATTESTATION_PATH.batch.length + 1)));
   }
 
   #peers(): Peers {

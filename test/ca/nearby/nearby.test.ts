@@ -21,6 +21,7 @@ import type { Found } from "../../../src/ca/nearby/mdns/browser.js";
 import { type Link, linksOf } from "../../../src/ca/nearby/mdns/links.js";
 import { openTunnel } from "../../../src/base/net/tunnel.js";
 import { PATH } from "../../../src/committee/core/api.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { eventually } from "../../e2e/waiting.js";
@@ -165,7 +166,7 @@ describe("a device on a local network", function () {
     });
     uplink = "refuses";
     expect((await (await newDevice({}, 100)).enrol()).index).to.equal(257);
-    expect(asked.filter((url) => url !== PATH.bundle)).to.deep.equal([]);
+    expect(asked.filter((url) => url !== CA_PATH.bundle)).to.deep.equal([]);
   });
 
   it("leaves a relay that completes the handshake and then loses requests", async () => {
@@ -187,7 +188,7 @@ describe("a device on a local network", function () {
     let answered = 0;
     for (let i = 0; i < 4; i++) {
       const client = transport(endpoint, { kind: "pin", pin });
-      answered += await client.request({ method: "GET", path: PATH.bundle }).then(
+      answered += await client.request({ method: "GET", path: CA_PATH.bundle }).then(
         () => 1,
         () => 0,
       );
@@ -210,7 +211,7 @@ describe("a device on a local network", function () {
 
   it("checks its peers with data that a neighbour fetches, and refuses forged and older data", async () => {
     const { mesh } = tls;
-    const old = mesh.proof(`${PATH.drlProof}/300?alg=bls`);
+    const old = mesh.proof(`${CA_PATH.drlProof}/300?alg=bls`);
     mesh.revoked.add(300);
     mesh.headNumber++;
     await eventually("the next head has a later time", async () =>
@@ -220,7 +221,7 @@ describe("a device on a local network", function () {
     // A neighbour that hands over data, and does not relay.
     found = [];
     await startLiar({ answer: (url) => get(neighbour, url) });
-    const current = decodeDrlProof(await get(neighbour, `${PATH.drlProof}/300`));
+    const current = decodeDrlProof(await get(neighbour, `${CA_PATH.drlProof}/300`));
     const forged = { ...decodeDrlProof(old), head: { ...decodeDrlProof(old).head, issued: current.head.issued + 9 } };
     for (const lie of [encodeDrlProof(forged), encodeDrlProof({ ...current, word: new Uint8Array(32) }), old]) {
       await startLiar({ answer: async () => lie });
@@ -241,19 +242,19 @@ describe("a device on a local network", function () {
       await tls.close();
       const agent = await newDevice();
       expect(decodeDrlProof(await agent.drlProof({ index: NEIGHBOUR + 1 })).head.number).to.equal(100);
-      await expectFailure(get(neighbour, `${PATH.drlProof}/1`), "no-uplink");
+      await expectFailure(get(neighbour, `${CA_PATH.drlProof}/1`), "no-uplink");
       tls.mesh.clock.now = () => Date.now() + 901_000;
-      await expectFailure(get(neighbour, `${PATH.drlProof}/${NEIGHBOUR}`), "no-uplink");
+      await expectFailure(get(neighbour, `${CA_PATH.drlProof}/${NEIGHBOUR}`), "no-uplink");
     });
 
     it("asks validators once for many neighbours, and hands over nothing that it has not verified", async () => {
       const neighbour = await startNeighbour();
       const { validators } = tls.mesh;
-      await Promise.all(Array.from({ length: 20 }, (_, index) => get(neighbour, `${PATH.drlProof}/${index}`)));
+      await Promise.all(Array.from({ length: 20 }, (_, index) => get(neighbour, `${CA_PATH.drlProof}/${index}`)));
       const asked = validators.flatMap(({ calls }) => calls).filter((path) => /proof\/\d\d?\?/.test(path));
       expect(new Set(asked).size).to.be.within(1, 3);
       for (const validator of validators) validator.misbehaviour = "garbles-signatures";
-      await expectFailure(get(neighbour, `${PATH.drlProof}/300`), "no-uplink");
+      await expectFailure(get(neighbour, `${CA_PATH.drlProof}/300`), "no-uplink");
     });
 
     it("is announced only while its certificate is valid and not revoked", async () => {
@@ -265,9 +266,9 @@ describe("a device on a local network", function () {
 
     it("refuses malformed, oversized and too many requests with the errors of a validator", async () => {
       const neighbour = await startNeighbour();
-      await expectFailure(get(neighbour, PATH.issue, "POST"), "method-not-allowed");
+      await expectFailure(get(neighbour, CA_PATH.issue, "POST"), "method-not-allowed");
       await expectFailure(get(neighbour, PATH.status), "not-found");
-      await expectFailure(get(neighbour, `${PATH.drlProof}/-1`), "bad-request");
+      await expectFailure(get(neighbour, `${CA_PATH.drlProof}/-1`), "bad-request");
       await expectFailure(get(neighbour, `/${"a".repeat(2_048)}`), "header-too-large");
       const socket = connectTls({ ...parseEndpoint(neighbour), rejectUnauthorized: false });
       closers.push(() => socket.destroy());
@@ -276,7 +277,7 @@ describe("a device on a local network", function () {
       const client = tlsTransport(neighbour, { kind: "unverified" });
       closers.push(() => client.close());
       const replay = async (): Promise<void> => {
-        for (let i = 0; i < 2_000; i++) await client.request({ method: "GET", path: PATH.bundle });
+        for (let i = 0; i < 2_000; i++) await client.request({ method: "GET", path: CA_PATH.bundle });
       };
       await expectFailure(replay(), "too-many-requests");
     });

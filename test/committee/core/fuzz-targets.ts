@@ -2,6 +2,7 @@ import * as ahead from "../../../src/ca/core/ahead.js";
 import * as acmeCredential from "../../../src/ca/core/acme/credential.js";
 import * as acme from "../../../src/ca/core/acme/acme.js";
 import * as attestation from "../../../src/attestation/core/attestation-batches.js";
+import * as caMessages from "../../../src/ca/core/messages.js";
 import * as api from "../../../src/committee/core/api.js";
 import { decodeCoapMessage, encodeCoapMessage } from "../../../src/ca/coap/messages.js";
 import {
@@ -196,21 +197,21 @@ export const protocolTargets: readonly FuzzTarget[] = [
     api.decodeFrostSignRequest,
   ),
   target("decodeShareAnswer", [{ seat: 1, share: word, evidence }], api.encodeShareAnswer, api.decodeShareAnswer),
-  target<api.RevokeRequest>(
+  target<caMessages.RevokeRequest>(
     "decodeRevokeRequest",
     [
       { by: "registrar", indexes: [1, 500], reason: 1, expiry: 9, signature: new Uint8Array(65) },
       { by: "device", request: word },
       { by: "server", request: word, expiry: 9 },
     ],
-    api.encodeRevokeRequest,
-    api.decodeRevokeRequest,
+    caMessages.encodeRevokeRequest,
+    caMessages.decodeRevokeRequest,
   ),
   target(
     "decodeSignedRevocation",
     [{ words: [1, 9], masks: [word, word], reason: 1, expiry: 9, signature: partial }],
-    api.encodeSignedRevocation,
-    api.decodeSignedRevocation,
+    caMessages.encodeSignedRevocation,
+    caMessages.decodeSignedRevocation,
   ),
   target<api.StatementRequest>(
     "decodeStatementRequest",
@@ -221,8 +222,8 @@ export const protocolTargets: readonly FuzzTarget[] = [
   target(
     "decodePreSharedKeys",
     [{ fleetId: 1, expiry: 9, keys: [{ index: 1, key: word }], signature: new Uint8Array(65) }],
-    api.encodePreSharedKeys,
-    api.decodePreSharedKeys,
+    caMessages.encodePreSharedKeys,
+    caMessages.decodePreSharedKeys,
   ),
   target<EnrolmentCodes>(
     "decodeEnrolmentCodes",
@@ -324,23 +325,23 @@ export const protocolTargets: readonly FuzzTarget[] = [
     member.encodeMemberRequest,
     member.decodeMemberRequest,
   ),
-  target<api.IssueAnswer>(
+  target<caMessages.IssueAnswer>(
     "decodeIssueAnswer",
     [
       { compact: { seat: 1, partial, evidence }, x509: commitment },
       { compact: commitment, x509: commitment },
     ],
-    api.encodeIssueAnswer,
-    (bytes) => api.decodeIssueAnswer(bytes, true),
+    caMessages.encodeIssueAnswer,
+    (bytes) => caMessages.decodeIssueAnswer(bytes, true),
   ),
-  target<api.IssueAnswer>(
+  target<caMessages.IssueAnswer>(
     "decodeIssueAnswer",
     [
       { compact: { seat: 1, partial, evidence }, x509: undefined },
       { compact: commitment, x509: undefined },
     ],
-    api.encodeIssueAnswer,
-    (bytes) => api.decodeIssueAnswer(bytes, false),
+    caMessages.encodeIssueAnswer,
+    (bytes) => caMessages.decodeIssueAnswer(bytes, false),
   ),
   fuzzTarget(
     "decodeIntroduction",

@@ -28,7 +28,7 @@ import {
 } from "../../../src/custody/client/custody-keys.js";
 import { type Successor, storeSuccessor } from "../../../src/custody/client/following.js";
 import type { DirectoryMesh } from "../../../src/custody/client/key-folder.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { CUSTODY_PATH } from "../../../src/custody/core/paths.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
@@ -62,7 +62,7 @@ describe("the ledger's directory of custody keys", function () {
     const { meshId, chainId } = mesh;
     const separatorOf = (verifyingContract: Uint8Array): Uint8Array =>
       domainSeparator({ chainId, meshId, verifyingContract });
-    const digestOf = path === PATH.custodyAnchor ? ofAnchors : ofRecords;
+    const digestOf = path === CUSTODY_PATH.anchor ? ofAnchors : ofRecords;
     return blstBls.sign(GROUP_SECRET, digestOf(body, separatorOf, nativeSignatures));
   };
 

@@ -30,7 +30,7 @@ import { CustodianConnections } from "../../../src/custody/client/custodian-conn
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { openData, sealData } from "../../../src/custody/client/sealed-data.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { CUSTODY_PATH } from "../../../src/custody/core/paths.js";
 import type { Orders } from "../../../src/custody/node/orders.js";
 import { flip } from "../../base/crypto/ceremony-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -197,8 +197,8 @@ describe("a custodian that coordinates for a client", function () {
         .finally(() => connections.close());
     };
     const commit = encodeCommitRequest({ ...share, message: MESSAGE });
-    const ask = (authority: Uint8Array, caller = coordinator, body = commit, path: string = PATH.custodyCommit) =>
-      post(caller, 1, PATH.custodyOrdered, encodeEnvelope({ authority, path, body }));
+    const ask = (authority: Uint8Array, caller = coordinator, body = commit, path: string = CUSTODY_PATH.commit) =>
+      post(caller, 1, CUSTODY_PATH.ordered, encodeEnvelope({ authority, path, body }));
 
     const order = signed();
     expect(await ask(order, other)).to.contain("another coordinator");
@@ -206,11 +206,11 @@ describe("a custodian that coordinates for a client", function () {
       "another operation",
     );
     const otherKey = { ...share, keyId: records.bls.plan.keyId, record: recordDigest(records.bls), message: MESSAGE };
-    expect(await ask(order, coordinator, encodeCommitRequest(otherKey), PATH.custodyMessage)).to.contain(
+    expect(await ask(order, coordinator, encodeCommitRequest(otherKey), CUSTODY_PATH.message)).to.contain(
       "another operation",
     );
     const deletion = encodeDeleteRequest({ keyId: share.keyId, cancel: false });
-    expect(await ask(order, coordinator, deletion, PATH.custodyDelete)).to.contain("nothing but its operation");
+    expect(await ask(order, coordinator, deletion, CUSTODY_PATH.delete)).to.contain("nothing but its operation");
     expect(await ask(signed({}, coordinator))).to.contain("not signed by its client");
     const { identity: outsider } = stranger.folder;
     expect(await ask(signed({ coordinator: outsider.pin }), outsider)).to.contain("not a custodian");
@@ -218,9 +218,9 @@ describe("a custodian that coordinates for a client", function () {
     expect(await ask(order)).to.contain("used already");
 
     const request = encodeCoordinateRequest({ order: signed(), input: MESSAGE });
-    expect(await post(other, 0, PATH.custodyCoordinate, request)).to.contain("of another client");
-    expect(await post(client.folder.identity, 0, PATH.custodyCoordinate, request)).to.equal("answered");
-    expect(await post(client.folder.identity, 0, PATH.custodyCoordinate, request)).to.contain("used already");
+    expect(await post(other, 0, CUSTODY_PATH.coordinate, request)).to.contain("of another client");
+    expect(await post(client.folder.identity, 0, CUSTODY_PATH.coordinate, request)).to.equal("answered");
+    expect(await post(client.folder.identity, 0, CUSTODY_PATH.coordinate, request)).to.contain("used already");
 
     const last = signed();
     ahead = 2_000;

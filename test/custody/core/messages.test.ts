@@ -14,7 +14,7 @@ import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.j
 import type { Client, ClientRequest } from "../../../src/base/net/client.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { CUSTODY_PATH } from "../../../src/custody/core/paths.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import type { Custodian } from "../../../src/custody/node/custodian.js";
@@ -124,26 +124,26 @@ describe("messages of custodians", function () {
   > = {
     "that sign": {
       kind: "ed25519",
-      rounds: [PATH.custodyCommit, PATH.custodySign],
+      rounds: [CUSTODY_PATH.commit, CUSTODY_PATH.sign],
       perform: async (client, record) =>
         nativeSignatures.verifyEd25519(record.keys.ed25519, MESSAGE, await client.sign(record, MESSAGE)),
     },
     "that sign with BLS": {
       kind: "bls",
-      rounds: [PATH.custodyMessage, PATH.custodyPartial],
+      rounds: [CUSTODY_PATH.message, CUSTODY_PATH.partial],
       perform: async (client, record) =>
         blstBls.verify(record.keys.bls, MESSAGE, await client.signBls(record, MESSAGE)),
     },
     "that decrypt": {
       kind: "x25519",
-      rounds: [PATH.custodyBegin, PATH.custodyMultiply],
+      rounds: [CUSTODY_PATH.begin, CUSTODY_PATH.multiply],
       // As decryption does, it recognises the right secret.
       perform: (client, record) =>
         client.decrypt(record, peer, (found) => (hex(found) === sharedSecret(record) ? true : undefined)),
     },
     "that derive": {
       kind: "prf",
-      rounds: [PATH.custodyBlinded, PATH.custodyEvaluate],
+      rounds: [CUSTODY_PATH.blinded, CUSTODY_PATH.evaluate],
       perform: async (client, record) => hex(await client.evaluate(record, MESSAGE)),
     },
   };

@@ -20,7 +20,7 @@ import { versionInForce } from "../../../src/shards/client/registrar/shard-recov
 import type { RetentionEnding } from "../../../src/sealing/client/shard-retention.js";
 import { type Generator, generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
 import { nextOrder } from "../../../src/shards/client/registrar/shard-settings.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { type Exclusion, excluded } from "../../../src/shards/core/exclusion.js";
 import { decodeShardRequest, encodeShardAnswer } from "../../../src/shards/core/messages.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
@@ -91,11 +91,11 @@ export async function openSealingWorld(): Promise<SealingWorld> {
 
   for (const validator of tls.mesh.validators) {
     validator.holder = async ({ path, body }) => {
-      if (path.startsWith(PATH.shardMapSign)) {
+      if (path.startsWith(SHARD_PATH.mapSign)) {
         if (world.exclusion !== undefined) throw excluded(INDEX, world.exclusion);
         return validator.partOf(shardMapToSign(externalAad, body));
       }
-      if (path !== PATH.shards) return shardMapPayload(terms as ShardMapTerms);
+      if (path !== SHARD_PATH.shards) return shardMapPayload(terms as ShardMapTerms);
       const find = (id: Uint8Array) => holders.stores.map((store) => store.get(hexlify(id))).find(Boolean) ?? null;
       return encodeShardAnswer({ shards: decodeShardRequest(body).map(find), count: 0, bytes: 0 });
     };

@@ -5,7 +5,7 @@ import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
 import type { Exchange } from "../../../src/base/net/server.js";
-import { PATH } from "../../../src/committee/core/api.js";
+import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { encodeShardRequest, encodeSignedShardRequest, shardRequestToSign } from "../../../src/shards/core/messages.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { holderRoutes } from "../../../src/shards/node/holder-routes.js";
@@ -37,7 +37,7 @@ async function askAs(
   } as unknown as Holding;
   const ledger = { projection: new Projection(), finalised: undefined, committee: { generation: 1, keys: trust.keys } };
   const calling = { context, ledger, signatures: nativeSignatures, nowSeconds: () => NOW };
-  const route = holderRoutes(holding, calling).find(({ path }) => path === PATH.shardsSigned);
+  const route = holderRoutes(holding, calling).find(({ path }) => path === SHARD_PATH.signed);
   const body = encodeSignedShardRequest({ request, certificate, signature: await signature });
   const exchange = { body, peer: { channelBinding: binding } } as unknown as Exchange;
   try {

@@ -16,7 +16,7 @@ import {
 import { concatBytes } from "../../../base/crypto/bytes.js";
 import { type Credential, claimOf, decodeCredentialKey, encodeCredential } from "../../core/anonymous/credential.js";
 import { blind, unblind, verifyCredentialPart } from "../../core/anonymous/credential-issuance.js";
-import { PATH } from "../../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 import {
   type PeriodOffer,
   decodeCredentialPart,
@@ -56,7 +56,7 @@ export async function requestPeriod(
   time: number,
   signal: AbortSignal | undefined,
 ): Promise<SignedPeriod> {
-  const path = `${PATH.credentialPeriod}?time=${time}`;
+  const path = `${ATTESTATION_PATH.credentialPeriod}?time=${time}`;
   const ask = async (member: CommitteeMember, stop: AbortSignal): Promise<PeriodOffer> => {
     const offer = decodePeriodOffer((await mesh.request(member, { method: "GET", path, signal: stop })).body);
     decodePeriodPayload(offer.payload);
@@ -98,7 +98,12 @@ export async function requestCredential(
     return encodeCredentialRequest({ ...request, signature });
   };
   const ask = async (member: CommitteeMember, stop: AbortSignal): Promise<Uint8Array> => {
-    const answer = await mesh.request(member, { method: "POST", path: PATH.credential, body, signal: stop });
+    const answer = await mesh.request(member, {
+      method: "POST",
+      path: ATTESTATION_PATH.credential,
+      body,
+      signal: stop,
+    });
     return decodeCredentialPart(answer.body);
   };
   let credential: Credential | undefined;

@@ -11,7 +11,7 @@ import {
   commitmentsToSign,
   encodeDisclosure,
 } from "../../core/anonymous/claim-disclosure.js";
-import { PATH } from "../../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 import { encodeClaimRequest, openingsOf } from "../../core/anonymous/claim-request.js";
 import { coseStatementDigest } from "../../../committee/core/evidence.js";
 import { seconds } from "../../../base/runtime/clock.js";
@@ -70,7 +70,7 @@ export async function discloseClaims(context: IssuanceContext, options: Disclosu
     const payload = commitmentsPayload(decodeAttestationRecord(record), openings);
     const message = commitmentsToSign(externalAad, payload);
     const signed = { message, digest: coseStatementDigest(message) };
-    const signature = await signByBls(mesh, PATH.credentialClaims, { signed, body, signal }, checks);
+    const signature = await signByBls(mesh, ATTESTATION_PATH.credentialClaims, { signed, body, signal }, checks);
     const chosen = openings.filter(({ name }) => names.includes(name));
     return encodeDisclosure(payload, signature, chosen);
   });

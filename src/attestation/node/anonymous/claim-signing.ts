@@ -9,7 +9,8 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { addressKey } from "../../../base/net/addresses.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
-import { PATH, encodePartialAnswer } from "../../../committee/core/api.js";
+import { encodePartialAnswer } from "../../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 import { decodeClaimRequest, openingsOf } from "../../core/anonymous/claim-request.js";
 import { refused } from "../../../base/statements/errors.js";
 import type { CalledRoute } from "../../../committee/node/network/caller.js";
@@ -44,7 +45,7 @@ export function claimRoute(options: RecordOptions): CalledRoute {
   const addresses = new TokenBuckets(QUOTA);
   return {
     method: "POST",
-    path: PATH.credentialClaims,
+    path: ATTESTATION_PATH.credentialClaims,
     handle({ body, peer }) {
       expectToken(addresses.take(addressKey(peer.address)), "for commitments to measurements from this address");
       return { body: signCommitments(options, body) };

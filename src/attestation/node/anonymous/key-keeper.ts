@@ -10,7 +10,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { NewestKey, SignedKey } from "../../ledger/anonymous-credentials.js";
-import { PATH } from "../../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 import {
   type CheckedContribution,
   type KeyHolder,
@@ -220,7 +220,7 @@ export class KeyKeeper {
   }
 
   async #fetch(round: KeyRound, { dealingsHash }: NewestKey, peers: Peers): Promise<Uint8Array> {
-    const path = `${PATH.credentialDealings}/${bytesToHex(dealingsHash)}`;
+    const path = `${ATTESTATION_PATH.credentialDealings}/${bytesToHex(dealingsHash)}`;
     const ask = async (seat: number, signal: AbortSignal): Promise<Uint8Array> => {
       const answer = await peers.get(seat, path, { signal, maximumAnswerBytes: DEALINGS_BYTES });
       if (equalBytes(sha256(answer), dealingsHash)) return answer;

@@ -12,7 +12,7 @@ import {
   verifyPartial,
 } from "../../../base/crypto/threshold-bls.js";
 import type { SignedKey } from "../../ledger/anonymous-credentials.js";
-import { PATH } from "../../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 import {
   type CheckedContribution,
   type KeyRound,
@@ -49,7 +49,7 @@ export interface Proposing {
 }
 
 async function collect({ round, members, groupKey, excluded, known, bls, signal }: Proposing) {
-  const path = `${PATH.credentialContribution}?epoch=${round.epoch}&number=${round.number}`;
+  const path = `${ATTESTATION_PATH.credentialContribution}?epoch=${round.epoch}&number=${round.number}`;
   const ask = async (seat: number, stop: AbortSignal): Promise<CheckedContribution> => {
     const before = known.get(seat);
     if (before) return before;
@@ -78,7 +78,7 @@ export async function proposeKey(proposing: Proposing): Promise<SignedKey> {
     const body = encodeKeyProposal({ number, epoch, dealings, complaint });
     const isConvicted = (): boolean => contributions.some(({ dealer }) => known.get(dealer) === null);
     const ask = async (seat: number, stop: AbortSignal): Promise<PartialSignature> => {
-      const answer = decodeProposalAnswer(await members.post(seat, PATH.credentialKey, body, stop));
+      const answer = decodeProposalAnswer(await members.post(seat, ATTESTATION_PATH.credentialKey, body, stop));
       if (answer instanceof Uint8Array) {
         if (verifyPartial(bls, groupKey, message, { seat, signature: answer })) return { seat, signature: answer };
       } else if (isJustified(round, contributions, answer)) {

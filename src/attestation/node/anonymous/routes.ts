@@ -4,7 +4,7 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
-import { PATH } from "../../../committee/core/api.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
 import { refused } from "../../../base/statements/errors.js";
 import { seatOf } from "../../../committee/node/office/committee.js";
@@ -26,7 +26,7 @@ const PROPOSALS = { perSecond: 1 / 30, burst: 12 } as const;
 export const ROUTES_WITHOUT_CREDENTIALS: readonly CalledRoute[] = [
   {
     method: "GET",
-    path: PATH.credentialPeriod,
+    path: ATTESTATION_PATH.credentialPeriod,
     handle() {
       throw refused(
         "credentials-off",
@@ -47,17 +47,17 @@ export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, st
   return [
     {
       method: "GET",
-      path: PATH.credentialPeriod,
+      path: ATTESTATION_PATH.credentialPeriod,
       handle: ({ query }) => ({ body: issuer.offer(indexParameter(query.get("time") ?? undefined)) }),
     },
     {
       method: "POST",
-      path: PATH.credential,
+      path: ATTESTATION_PATH.credential,
       handle: async ({ body, peer }) => ({ body: await issuer.issue(body, peer.channelBinding) }),
     },
     {
       method: "GET",
-      path: PATH.credentialContribution,
+      path: ATTESTATION_PATH.credentialContribution,
       handle({ query }, caller) {
         seatOfCaller(caller);
         const parameter = (name: string): number => indexParameter(query.get(name) ?? undefined);
@@ -66,7 +66,7 @@ export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, st
     },
     {
       method: "POST",
-      path: PATH.credentialKey,
+      path: ATTESTATION_PATH.credentialKey,
       bodyBytes: DEALINGS_BYTES,
       async handle({ body }, caller) {
         const seat = seatOfCaller(caller);
@@ -76,7 +76,7 @@ export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, st
     },
     {
       method: "GET",
-      path: `${PATH.credentialDealings}/:hash`,
+      path: `${ATTESTATION_PATH.credentialDealings}/:hash`,
       async handle({ parameters: { hash = "" } }, caller) {
         seatOfCaller(caller);
         if (!/^[0-9a-f]{64}$/.test(hash)) throw malformed("path.hash", "must be 64 lower-case hexadecimal digits");

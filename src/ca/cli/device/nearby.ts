@@ -7,7 +7,7 @@ import type { NeighbourOptions } from "../../nearby/nearby.js";
 import { type OpenOptions, loadChecks } from "../../../device/open.js";
 import { readDeviceFiles } from "../../client/device/store.js";
 import { parseInterfaces } from "../../nearby/mdns/links.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { parseCount } from "../../../base/runtime/option-values.js";
 import { type CommandContext, action, asSwarmkeepError, renderError } from "../../../cli/shared/command.js";
@@ -97,7 +97,7 @@ async function discover(context: CommandContext, _options: unknown, text = ""): 
   const read = (body: Uint8Array) => verifyBundle(body, { rootFingerprint, meshId, now: nowSeconds() }, checks);
   const servers = await Promise.all(
     found.map(({ role, local: address }) =>
-      fetchFromAny([address], PATH.bundle, read).then(
+      fetchFromAny([address], CA_PATH.bundle, read).then(
         ({ generation, committee }) => ({ role, address, generation, epoch: committee?.epoch }),
         (error: unknown) => ({ role, address, problem: asSwarmkeepError(error).code }),
       ),

@@ -3,7 +3,7 @@
  * gateway.
  */
 import { signCandidacy } from "../../core/candidacy.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { seconds } from "../../../base/runtime/clock.js";
 import { domainSeparator, statementDigest } from "../../../base/statements/eip712.js";
 import type { DeviceIdentity } from "./identity.js";
@@ -46,7 +46,7 @@ export async function obtainAdmission(context: IssuanceContext, request: Candida
     const message = statementDigest(separator, "DeviceAdmission", { account, index, expiry });
     const body = (channelBinding: Uint8Array): Promise<Uint8Array> =>
       signCandidacy({ account, expiry, channelBinding, certificate }, signer, externalAad);
-    return signByBls(mesh, PATH.candidacy, { signed: { message, digest: message }, body, signal }, checks);
+    return signByBls(mesh, CA_PATH.candidacy, { signed: { message, digest: message }, body, signal }, checks);
   });
   return { index, expiry, signature };
 }

@@ -6,7 +6,8 @@
 import type { Client, Trust } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { AHEAD, type Introduction, decodeIntroduction } from "../../core/ahead.js";
-import { type CommitmentAnswer, PATH } from "../../../committee/core/api.js";
+import type { CommitmentAnswer } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { systemClock, untilAborted } from "../../../base/runtime/clock.js";
 import type { Transport } from "./transport.js";
 
@@ -44,7 +45,7 @@ export class Introductions {
   begin(endpoints: readonly string[], messages: number, withBundle: number): void {
     this.#givesCommitments = true;
     for (const [place, endpoint] of endpoints.slice(0, MET_AT_ONCE).entries()) {
-      const path = `${PATH.bundle}?${AHEAD}=${messages}${place < withBundle ? "" : "&bundle=none"}`;
+      const path = `${CA_PATH.bundle}?${AHEAD}=${messages}${place < withBundle ? "" : "&bundle=none"}`;
       // An invalid endpoint is reported when its bundle is missing.
       if (isEndpoint(endpoint)) this.#meet(endpoint, path);
     }
@@ -54,13 +55,13 @@ export class Introductions {
    * Returns an unverified trust bundle of a validator. @throws SwarmkeepError; Refusal `malformed`; the signal's reason
    */
   async bundle(endpoint: string, signal: AbortSignal): Promise<Uint8Array> {
-    const { client, answer } = this.#contacts.get(endpoint) ?? this.#meet(endpoint, PATH.bundle);
+    const { client, answer } = this.#contacts.get(endpoint) ?? this.#meet(endpoint, CA_PATH.bundle);
     const { bundle } = await untilAborted(answer, signal);
     if (bundle !== undefined) return bundle;
     // A second request would occupy the connection, and cancelling it would close it: the request for a certificate
     // would need a new one.
     await systemClock.sleep(GRACE_MILLISECONDS, signal);
-    const request = { method: "GET", path: PATH.bundle, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES, signal } as const;
+    const request = { method: "GET", path: CA_PATH.bundle, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES, signal } as const;
     return (await client.request(request)).body;
   }
 

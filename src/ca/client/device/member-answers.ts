@@ -10,6 +10,7 @@ import {
   decodeShareAnswer,
   encodeFrostSignRequest,
 } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import type { SigningSession } from "../../../base/crypto/frost.js";
 import { AHEAD, decodeAheadAnswer } from "../../core/ahead.js";
 import type { Committed } from "../../../committee/core/frost-combiner.js";
@@ -106,7 +107,7 @@ export async function askIssue(
   checks: SignatureChecks,
 ): Promise<IssuePart> {
   const { body, compact, x509, signed, plan, as, signal } = request;
-  const path = `${PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`;
+  const path = `${CA_PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`;
   const reply = await mesh.request(member, { method: "POST", path, body, signal }, as);
   const { answer, shares: given, next } = decodeAheadAnswer(reply.body, x509 !== undefined);
   const shares = given.map((one, which) => {

@@ -11,7 +11,8 @@ import { type MeshTrust, verifyBundle } from "../../core/bundle.js";
 import type { CommitteeList, CommitteeMember } from "../../core/committee-list.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
-import { type CommitmentAnswer, PATH } from "../../../committee/core/api.js";
+import type { CommitmentAnswer } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { type GatherOptions, GatherError, type Gathered, gather } from "../../../committee/core/gather.js";
 import { preSharedKeyIdentity, validatorPreSharedKey } from "../../core/pre-shared-key.js";
 import { type Clock, seconds } from "../../../base/runtime/clock.js";
@@ -229,7 +230,7 @@ export class Mesh {
     const accept = async (bundle: Uint8Array): Promise<boolean> =>
       (await this.adopt(bundle, recovered)) && this.#trust?.committee !== undefined;
     const attempts = sources.length === 0 ? FIRST_LOOKUPS : 1;
-    const problems = nearby === undefined ? [] : await nearby.fetch(PATH.bundle, accept, { signal, attempts });
+    const problems = nearby === undefined ? [] : await nearby.fetch(CA_PATH.bundle, accept, { signal, attempts });
     if (problems === undefined) return true;
     if (sources.length === 0) {
       if (this.#trust === undefined) throw noBundleFound(problems);

@@ -10,7 +10,7 @@ import type { HeadMemory } from "../../core/head-memory.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { meshAuthority } from "../../core/x509/x509-authority.js";
 import { MAXIMUM_CRL_LENGTH, verifyCrl } from "../../core/x509/x509-crl.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { seconds } from "../../../base/runtime/clock.js";
 import type { HighMark } from "../../../base/runtime/high-mark.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../../base/statements/cose.js";
@@ -21,7 +21,7 @@ import type { IssuanceContext } from "./issuance.js";
 export const CRL_LIMITS = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
 
 export function proofPath(index: number, algorithm: GroupAlgorithm): string {
-  return `${PATH.drlProof}/${index}?alg=${algorithm === COSE_ALG.bls ? "bls" : "ed25519"}`;
+  return `${CA_PATH.drlProof}/${index}?alg=${algorithm === COSE_ALG.bls ? "bls" : "ed25519"}`;
 }
 
 /** Each function throws a Refusal for data that is invalid, expired, or older than what the device has seen. */

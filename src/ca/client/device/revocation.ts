@@ -1,6 +1,7 @@
 /** Revokes the device itself: the swarm signs the device's request, and validators submit it to the ledger. */
 import { signDeviceRevocation } from "../../core/revocation-request.js";
-import { PATH, encodeRevokeRequest, encodeSignedRevocation } from "../../../committee/core/api.js";
+import { encodeRevokeRequest, encodeSignedRevocation } from "../../core/messages.js";
+import { CA_PATH } from "../../core/paths.js";
 import { revocationDigest, revocationEntries } from "../../core/revocation.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { seconds } from "../../../base/runtime/clock.js";
@@ -50,7 +51,7 @@ export async function revokeSelf(context: IssuanceContext, request: SelfRevocati
     };
     const signature = await signByBls(
       mesh,
-      PATH.revoke,
+      CA_PATH.revoke,
       { signed: { message, digest: message }, body, as: "itself", signal },
       checks,
     );
@@ -68,7 +69,7 @@ async function submit(mesh: Mesh, statement: Uint8Array, signal: AbortSignal | u
   await mesh.ask(
     mesh.quorum.f + 1,
     async (member, stop) => {
-      const request = { method: "POST", path: PATH.revocations, body: statement, signal: stop } as const;
+      const request = { method: "POST", path: CA_PATH.revocations, body: statement, signal: stop } as const;
       try {
         await mesh.request(member, { ...request, timeoutMilliseconds: SUBMISSION_MILLISECONDS });
       } catch (error) {

@@ -5,7 +5,7 @@ import type { Bls } from "../../../base/crypto/bls.js";
 import { CryptoError } from "../../../base/crypto/errors.js";
 import { type SharedEdKey, aggregateShares } from "../../../base/crypto/frost.js";
 import { type SharedBlsKey, assembleSignature } from "../../../base/crypto/threshold-bls.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { combineFrost } from "../../../committee/core/frost-combiner.js";
 import type { Gathered } from "../../../committee/core/gather.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../../base/statements/cose.js";
@@ -121,7 +121,7 @@ export async function signIssuance(
 ): Promise<IssuedSignatures> {
   const byBls = compact.algorithm === COSE_ALG.bls;
   if (byBls && x509 === undefined) {
-    const signature = await signByBls(mesh, PATH.issue, { signed: compact, body, as, signal }, checks);
+    const signature = await signByBls(mesh, CA_PATH.issue, { signed: compact, body, as, signal }, checks);
     return { compact: signature, x509: undefined };
   }
   const { n, t } = mesh.quorum;

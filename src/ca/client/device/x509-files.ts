@@ -7,7 +7,7 @@ import { verifyAuthority } from "../../core/x509/x509-authority.js";
 import { decodeDeviceCertificate } from "../../core/x509/x509-leaf.js";
 import { deviceNames, meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { GatherError } from "../../../committee/core/gather.js";
 import { REFUSED, certifiedNames } from "../../core/est/host-names.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -68,7 +68,7 @@ export async function keepAuthority(
       return body;
     };
     const introduced = mesh.introducedAuthorities.find((body) => isGood(() => read(body)));
-    const authority = introduced ?? (await mesh.fetch(PATH.authority, read, signal));
+    const authority = introduced ?? (await mesh.fetch(CA_PATH.authority, read, signal));
     await store.savePemFile("ca", pem("CERTIFICATE", authority));
   } catch (error) {
     if (!(error instanceof GatherError)) throw error;

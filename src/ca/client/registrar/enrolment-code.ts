@@ -8,7 +8,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import type { BaseWallet } from "ethers";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import {
   type EnrolmentCode,
   MAXIMUM_CODE_LIFETIME,
@@ -119,6 +119,6 @@ export async function giveCode(
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const signature = signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
-  const given = await deliver(validators, PATH.enrolmentCodes, body, "code");
+  const given = await deliver(validators, CA_PATH.enrolmentCodes, body, "code");
   return { index, code, expiry, validators: given };
 }

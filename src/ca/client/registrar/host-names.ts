@@ -6,7 +6,7 @@ import { type BaseWallet, hexlify, recoverAddress } from "ethers";
 
 import { createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import {
   type HostNameRule,
   decodeHostNameRule,
@@ -44,7 +44,7 @@ export async function giveHostNames(
   const signature = signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
   const rule = { ...hostNames, fleetId, issued, signature };
   const body = encodeHostNameRule(rule);
-  const given = await deliver(validators, PATH.hostNames, body, "rule on host names");
+  const given = await deliver(validators, CA_PATH.hostNames, body, "rule on host names");
   await giveToCandidates(ledger, new Set(given.map(({ account }) => account.toLowerCase())), body);
   return { rule, validators: given };
 }
@@ -65,7 +65,7 @@ async function giveToCandidates(
         trust: { kind: "pin", pin: new Uint8Array(Buffer.from(tlsPin.slice(2), "hex")) },
         timeoutMilliseconds: TIMEOUT_MILLISECONDS,
       });
-      await client.request({ method: "POST", path: PATH.hostNames, body }).finally(() => client.close());
+      await client.request({ method: "POST", path: CA_PATH.hostNames, body }).finally(() => client.close());
     }),
   );
 }
@@ -82,7 +82,7 @@ export async function hostNamesOf(
 ): Promise<HostNames & { readonly issued: number | undefined }> {
   const answers = await Promise.allSettled(
     validators.members.map(async (member) => {
-      const path = `${PATH.hostNames}/${fleetId}`;
+      const path = `${CA_PATH.hostNames}/${fleetId}`;
       const rule = decodeHostNameRule((await validators.client(member).request({ method: "GET", path })).body);
       const values = { fleetId, ruleHash: keccak_256(encodeHostNames(rule)), issued: rule.issued };
       const digest = statementDigest(ledger.separator("fleets"), "HostNameRule", values);

@@ -6,7 +6,8 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { type BaseWallet, getBytes, hexlify } from "ethers";
 
 import type { CommitteeMember } from "../../core/committee-list.js";
-import { PATH, encodeKeyList, encodePreSharedKeys } from "../../../committee/core/api.js";
+import { encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
+import { CA_PATH } from "../../core/paths.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -226,7 +227,7 @@ export async function uploadChannelKeys(
           expiry,
         });
         const body = encodePreSharedKeys({ fleetId, expiry, keys: part, signature });
-        await validators.client(member).request({ method: "POST", path: PATH.preSharedKeys, body });
+        await validators.client(member).request({ method: "POST", path: CA_PATH.preSharedKeys, body });
       }
       return { account, keys: keys.size, error: undefined };
     } catch (error) {

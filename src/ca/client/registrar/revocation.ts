@@ -4,12 +4,9 @@
  */
 import { type BaseWallet, getBytes, hexlify, solidityPackedKeccak256, toBigInt } from "ethers";
 
-import {
-  MAXIMUM_REVOKED_AT_ONCE,
-  PATH,
-  decodePartialAnswer,
-  encodeRevokeRequest,
-} from "../../../committee/core/api.js";
+import { MAXIMUM_REVOKED_AT_ONCE, encodeRevokeRequest } from "../../core/messages.js";
+import { decodePartialAnswer } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { revocationDigest, revocationEntries, revocationParts } from "../../core/revocation.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
@@ -75,7 +72,7 @@ export async function revokeDevices(
   const entries = revocationEntries(indexes);
   const digest = revocationDigest(ledger.separator("revocations"), entries, reason, expiry);
   const swarm = await gatherSwarmSignature(validators, digest, async (client, signal) => {
-    const request = { method: "POST", path: PATH.revoke, body, signal } as const;
+    const request = { method: "POST", path: CA_PATH.revoke, body, signal } as const;
     return decodePartialAnswer((await askPatiently(() => client.request(request), signal)).body);
   });
   const signedAfter = performance.now() - begun;

@@ -14,7 +14,8 @@ import {
   isBound,
   publicKeyOf,
 } from "../../core/acme/credential.js";
-import { PATH, decodePartialAnswer } from "../../../committee/core/api.js";
+import { decodePartialAnswer } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { gather } from "../../../committee/core/gather.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { InOfficeParts } from "../../../committee/node/office/office.js";
@@ -103,7 +104,7 @@ export class Bindings {
     const body = encodeAcmeOpening({ seat: signer.seat, capsule });
     const own = { seat: signer.seat, signature: signer.partial(identity).partial };
     const ask = async (seat: number, given: AbortSignal): Promise<typeof own> => {
-      const { partial } = decodePartialAnswer(await peers.post(seat, PATH.acmeOpening, body, given));
+      const { partial } = decodePartialAnswer(await peers.post(seat, CA_PATH.acmeOpening, body, given));
       if (verifyPartial(bls, committee.blsKey, identity, { seat, signature: partial }))
         return { seat, signature: partial };
       throw new Error(`the signature part of seat ${seat} is invalid`);

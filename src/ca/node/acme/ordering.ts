@@ -3,7 +3,7 @@ import { requestedNames } from "../../core/x509/csr-names.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { overloaded, typed } from "../../../base/net/server-errors.js";
 import { encodeAcmeChallenge, encodeAcmeOrder } from "../../core/acme/acme.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { checkPolicy, expectDevice } from "../../core/issuance-rules.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import type { Clock } from "../../../base/runtime/clock.js";
@@ -131,7 +131,7 @@ export class Ordering {
       const ask = async (seat: number): Promise<void> => {
         try {
           if (seat === own) await this.#options.proofs.prove(challenge);
-          else await peers.post(seat, PATH.acmeChallenge, challenge, signal);
+          else await peers.post(seat, CA_PATH.acmeChallenge, challenge, signal);
           proven.add(seat);
           if (isProven()) setTimeout(resolve, STRAGGLER_MILLISECONDS).unref();
         } catch (error) {

@@ -5,7 +5,7 @@
 import { decodeCbor } from "../../../base/encoding/cbor.js";
 import { text } from "../../../base/encoding/reader.js";
 import { HttpError } from "../../../base/net/error-body.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import type { Peers } from "../../../committee/node/network/peers.js";
 
 /** Time for which an answer is reused, so that not every client causes requests to members. */
@@ -42,7 +42,7 @@ export class OrderingPlace {
   async #ask(): Promise<string> {
     const peers = this.#options.members();
     const ask = async (seat: number): Promise<string> =>
-      readPlace(decodeCbor(await peers.get(seat, PATH.acmePlace, { maximumAnswerBytes: 1_024 }), "place"), "place");
+      readPlace(decodeCbor(await peers.get(seat, CA_PATH.acmePlace, { maximumAnswerBytes: 1_024 }), "place"), "place");
     try {
       return await Promise.any(peers.seats.map(ask));
     } catch (cause) {

@@ -1,11 +1,7 @@
 /** Has the committee revoke the device of a server's certificate, for ACME clients of this validator. */
-import {
-  PATH,
-  type PartialAnswer,
-  decodePartialAnswer,
-  encodeRevokeRequest,
-  encodeSignedRevocation,
-} from "../../../committee/core/api.js";
+import { type PartialAnswer, decodePartialAnswer } from "../../../committee/core/api.js";
+import { encodeRevokeRequest, encodeSignedRevocation } from "../../core/messages.js";
+import { CA_PATH } from "../../core/paths.js";
 import { revocationDigest, revocationEntries } from "../../core/revocation.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { assembleSignature } from "../../../base/crypto/threshold-bls.js";
@@ -31,7 +27,7 @@ export async function revokeServer(
   const expiry = nowSeconds() + EXPIRY_SECONDS;
   const body = encodeRevokeRequest({ by: "server", request, expiry });
   const ask = async (seat: number): Promise<PartialAnswer> =>
-    decodePartialAnswer(await peers.post(seat, PATH.revoke, body, signal));
+    decodePartialAnswer(await peers.post(seat, CA_PATH.revoke, body, signal));
   const answers = await Promise.allSettled(peers.seats.map(ask));
   const others = answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   const partials = [coSignRevocation(options, body, new Uint8Array()), ...others].map(({ seat, partial }) => ({

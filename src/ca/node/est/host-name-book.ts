@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import type { Projection } from "../../../base/ledger/projection.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import {
   type HostNameRule,
   MAXIMUM_HOST_NAME_RULE_LENGTH,
@@ -112,7 +112,7 @@ export class HostNameBook {
     this.#asked.set(fleetId, checks.now);
     const before = this.find(fleetId);
     const ask = async (seat: number): Promise<unknown> =>
-      this.take(await peers.get(seat, `${PATH.hostNames}/${fleetId}`, { signal }), checks);
+      this.take(await peers.get(seat, `${CA_PATH.hostNames}/${fleetId}`, { signal }), checks);
     // Members without a rule, unavailable or dishonest ones change nothing.
     await Promise.allSettled(peers.seats.map(ask));
     return this.find(fleetId) !== before;

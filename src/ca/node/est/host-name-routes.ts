@@ -5,7 +5,7 @@
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Exchange } from "../../../base/net/server.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import type { CalledRoute } from "../../../committee/node/network/caller.js";
 import type { HostNameBook, RuleChecks } from "./host-name-book.js";
 
@@ -20,7 +20,7 @@ export function hostNameRoutes({ book, checks, limited }: HostNameRouteOptions):
   return [
     {
       method: "POST",
-      path: PATH.hostNames,
+      path: CA_PATH.hostNames,
       handle: async (exchange) => {
         limited(exchange);
         return { body: encodeCbor((await book.take(exchange.body, checks())).issued) };
@@ -28,7 +28,7 @@ export function hostNameRoutes({ book, checks, limited }: HostNameRouteOptions):
     },
     {
       method: "GET",
-      path: `${PATH.hostNames}/:fleet`,
+      path: `${CA_PATH.hostNames}/:fleet`,
       handle: ({ parameters: { fleet = "" } }) => {
         const found = book.find(Number(fleet));
         if (found !== undefined) return { body: found.encoded, maximumAge: 1 };

@@ -12,12 +12,8 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import type { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { decodeAhead, encodeAheadAnswer } from "../../core/ahead.js";
-import {
-  type CommitmentAnswer,
-  type FrostSignRequest,
-  type ShareAnswer,
-  encodeIssueAnswer,
-} from "../../../committee/core/api.js";
+import type { CommitmentAnswer, FrostSignRequest, ShareAnswer } from "../../../committee/core/api.js";
+import { encodeIssueAnswer } from "../../core/messages.js";
 import { type IssuanceOrder, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
 import { type IssuanceLedger, type RegisteredDevice } from "../../core/issuance-rules.js";
 import { knownAuthority } from "./authority.js";

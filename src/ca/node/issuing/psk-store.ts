@@ -9,12 +9,7 @@ import { join } from "node:path";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import {
-  type PreSharedKeys,
-  decodePreSharedKeys,
-  encodeKeyList,
-  encodePreSharedKeys,
-} from "../../../committee/core/api.js";
+import { type PreSharedKeys, decodePreSharedKeys, encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
 import { indexOfIdentity } from "../../core/pre-shared-key.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { statementDigest } from "../../../base/statements/eip712.js";

@@ -14,12 +14,8 @@ import { LedgerError } from "../../../base/ledger/errors.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
-import {
-  type PartialAnswer,
-  type RevokeRequest,
-  decodeRevokeRequest,
-  decodeSignedRevocation,
-} from "../../../committee/core/api.js";
+import type { PartialAnswer } from "../../../committee/core/api.js";
+import { type RevokeRequest, decodeRevokeRequest, decodeSignedRevocation } from "../../core/messages.js";
 import { MAXIMUM_WORDS, revocationDigest, revocationEntries } from "../../core/revocation.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";

@@ -1,14 +1,14 @@
 /** Routes of the mesh certificate and the revocation lists, as expected by RFC 5280 (section 4.2.1.13) and caches. */
 import type { FileRequest, FileRoute } from "../../../base/net/plain-server.js";
 import type { Answer, Route } from "../../../base/net/server.js";
-import { PATH } from "../../../committee/core/api.js";
+import { CA_PATH } from "../../core/paths.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { FileName, PublishedFile, X509Files } from "./x509-files.js";
 
 const PLACES: readonly { readonly path: string; readonly name: FileName; readonly type: string }[] = [
-  { path: PATH.authority, name: "authority", type: "application/pkix-cert" },
-  { path: PATH.crl, name: "crl", type: "application/pkix-crl" },
-  { path: PATH.deltaCrl, name: "deltaCrl", type: "application/pkix-crl" },
+  { path: CA_PATH.authority, name: "authority", type: "application/pkix-cert" },
+  { path: CA_PATH.crl, name: "crl", type: "application/pkix-crl" },
+  { path: CA_PATH.deltaCrl, name: "deltaCrl", type: "application/pkix-crl" },
 ];
 
 /** Lifetime in caches in seconds, independent of the file's validity: an urgent head may follow at any tick. */

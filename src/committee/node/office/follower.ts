@@ -8,7 +8,7 @@ import { decodeCommitteeList, verifyCommitteeList } from "../../../ca/core/commi
 import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../../ca/core/drl.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
 import type { Projection } from "../../../base/ledger/projection.js";
-import { PATH } from "../../core/api.js";
+import { CA_PATH } from "../../../ca/core/paths.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
@@ -82,7 +82,7 @@ export class Following {
   async #takeList(seat: number): Promise<void> {
     const { context, committee, listPath, checks } = this.#options;
     const { signal } = this.#stop;
-    const answer = await this.#peers.get(seat, PATH.bundle, { signal, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES });
+    const answer = await this.#peers.get(seat, CA_PATH.bundle, { signal, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES });
     const { committeeList } = decodeBundle(answer);
     const { generation, keys } = committee;
     const trust = { externalAad: context.separators.anchor, meshId: context.meshId, generation, keys };
@@ -101,7 +101,7 @@ export class Following {
 
   async #takeHead(seat: number): Promise<void> {
     const { context, committee, heads, checks } = this.#options;
-    const signed = decodeSignedDrlHead(await this.#peers.get(seat, PATH.drlHead, { signal: this.#stop.signal }));
+    const signed = decodeSignedDrlHead(await this.#peers.get(seat, CA_PATH.drlHead, { signal: this.#stop.signal }));
     const { head, bls, ed25519 } = signed;
     const { anchor, revocations } = context.separators;
     const trust: HeadTrust = { revocations, externalAad: anchor, keys: committee.keys };

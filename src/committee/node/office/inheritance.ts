@@ -7,7 +7,7 @@ import { ZeroAddress } from "ethers";
 
 import { malformed } from "../../../base/encoding/refusal.js";
 import type { Office } from "../../../base/ledger/projection.js";
-import { PATH } from "../../core/api.js";
+import { CA_PATH } from "../../../ca/core/paths.js";
 import {
   type SerialsReport,
   type IssuedRecord,
@@ -238,7 +238,7 @@ export class Inheritance {
       const from: number = offset;
       const body = encodeSerialsRequest({ ceremony, offset: from });
       const answer = decodeSerialsAnswer(
-        await peers.post(seat, PATH.counters, body, signal, { maximumAnswerBytes: MAXIMUM_SERIALS_BYTES }),
+        await peers.post(seat, CA_PATH.counters, body, signal, { maximumAnswerBytes: MAXIMUM_SERIALS_BYTES }),
       );
       for (const record of answer.records) records.push(record);
       ({ next: offset, known } = answer);

@@ -8,7 +8,7 @@ import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { signedBySwarm } from "../../../ca/core/x509/x509-authority.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { PATH } from "../../core/api.js";
+import { CA_PATH } from "../../../ca/core/paths.js";
 import { FROST_KIND, type FrostResult, encodeFrostResult } from "../../core/member-messages.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -126,7 +126,7 @@ export class FrostObjects {
     for (const seat of peers.seats) {
       if (this.#hasAuthority()) return;
       try {
-        const content = await peers.get(seat, PATH.authority, { signal });
+        const content = await peers.get(seat, CA_PATH.authority, { signal });
         await this.take({ kind, number: generation, signature: decodeX509Certificate(content, "authority").signature });
       } catch (error) {
         signal.throwIfAborted();
@@ -143,7 +143,7 @@ export class FrostObjects {
       const { signature } = await signByCommittee({ ...this.#options, topics: this.topics }, order, signal);
       await this.take({ kind, number, signature });
       const body = encodeFrostResult({ kind, number, signature });
-      await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, PATH.frostResult, body, signal)));
+      await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, CA_PATH.frostResult, body, signal)));
     });
   }
 

@@ -27,7 +27,7 @@ import {
 } from "../../core/shard-map.js";
 import { decodeDeviceCertificate } from "../../../ca/core/x509/x509-leaf.js";
 import type { Client, ClientCredentials } from "../../../base/net/client.js";
-import { PATH } from "../../../committee/core/api.js";
+import { SHARD_PATH } from "../../core/paths.js";
 import { coseStatementDigest } from "../../../committee/core/evidence.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { GatherError } from "../../../committee/core/gather.js";
@@ -178,13 +178,13 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
         expectOwn(decodeShardMapPayload(body));
         return body;
       };
-      const payload = await mesh.fetch(`${PATH.shardMap}/${enrolment.fleetId}/${own}`, read, signal);
+      const payload = await mesh.fetch(`${SHARD_PATH.map}/${enrolment.fleetId}/${own}`, read, signal);
       const message = shardMapToSign(mesh.trust.externalAad, payload);
       const signed = { message, digest: coseStatementDigest(message) };
       const request = { signed, body: async () => payload, signal };
       const certificate = await store.certificate();
       const { scope } = certificate === undefined ? store.provisioning : decodeCertificate(certificate);
-      const path = `${PATH.shardMapSign}?${new URLSearchParams({ device: String(index), scope })}`;
+      const path = `${SHARD_PATH.mapSign}?${new URLSearchParams({ device: String(index), scope })}`;
       return encodeShardMap(payload, await signByBls(mesh, path, request, checks));
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
@@ -250,7 +250,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
       clients.set(name, client);
     }
     const body = encodeShardRequest(ids);
-    const request = signing === undefined ? { path: PATH.shards, body } : signedRequest(body, signing);
+    const request = signing === undefined ? { path: SHARD_PATH.shards, body } : signedRequest(body, signing);
     const answer = await client.request({ method: "POST", ...request, ...(signal && { signal }) });
     return decodeShardAnswer(answer.body).shards;
   };
@@ -268,7 +268,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     return { certificate, identity: await keystore.find(decodeDeviceCertificate(certificate).key) };
   };
   const signedRequest = (request: Uint8Array, { certificate, identity }: SigningDevice) => ({
-    path: PATH.shardsSigned,
+    path: SHARD_PATH.signed,
     body: async (channelBinding: Uint8Array): Promise<Uint8Array> => {
       const signature = await identity.sign(shardRequestToSign(meshId, channelBinding, request));
       return encodeSignedShardRequest({ request, certificate, signature });

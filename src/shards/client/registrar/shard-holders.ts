@@ -6,6 +6,7 @@ import { type Client, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { PATH } from "../../../committee/core/api.js";
+import { SHARD_PATH } from "../../core/paths.js";
 import {
   type MapName,
   type ShardAnswer,
@@ -112,7 +113,7 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
     for (const shards of portions(rows)) {
       const body = sign(fleetId, deliveryContent({ fleetId, subject, version, shards }));
       try {
-        await patiently(() => openClient(holder).request({ method: "POST", path: PATH.shardDelivery, body }));
+        await patiently(() => openClient(holder).request({ method: "POST", path: SHARD_PATH.delivery, body }));
       } catch (cause) {
         throw notTaken(holder, cause);
       }
@@ -131,7 +132,7 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
     async sample(holder, { fleetId, subject, version }, ids) {
       const body = sign(fleetId, sampleContent({ fleetId, subject, version, ids }));
       const timeoutMilliseconds = CHALLENGE_MILLISECONDS;
-      const request = { method: "POST", path: PATH.shardSample, body, timeoutMilliseconds } as const;
+      const request = { method: "POST", path: SHARD_PATH.sample, body, timeoutMilliseconds } as const;
       const answer = await patiently(() => openClient(holder).request(request));
       return decodeShardAnswer(answer.body);
     },

@@ -7,6 +7,7 @@ import type { CommitteeMember } from "../../../../src/ca/core/committee-list.js"
 import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { tlsTransport } from "../../../../src/device/open.js";
 import { PATH } from "../../../../src/committee/core/api.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import type { GatherError } from "../../../../src/committee/core/gather.js";
 import { preSharedKeyIdentity } from "../../../../src/ca/core/pre-shared-key.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../../../src/base/statements/cose.js";
@@ -67,19 +68,19 @@ describe("a device's channel to validators", () => {
   it("uses no certificate to join, then its certificate to renew and to revoke itself, and the new one from then on", async () => {
     await born();
     const joined = await shown(() => device.agent.enrol());
-    expect([...(joined.get(PATH.issue) ?? [])]).to.deep.equal(["nothing"]);
+    expect([...(joined.get(CA_PATH.issue) ?? [])]).to.deep.equal(["nothing"]);
     const first = await serial();
     // Without commitments in advance there is a second round.
     for (const validator of tls.mesh.validators) validator.forget();
     const renewed = await shown(() => device.agent.renew({ newKey: KEY_TYPE.p256 }));
-    expect([...(renewed.get(PATH.issue) ?? [])]).to.deep.equal([first]);
+    expect([...(renewed.get(CA_PATH.issue) ?? [])]).to.deep.equal([first]);
     expect([...(renewed.get(PATH.frostSign) ?? [])]).to.deep.equal([first]);
     const second = await serial();
     const again = await shown(() => device.agent.renew());
-    expect([...(again.get(PATH.issue) ?? [])]).to.deep.equal([second]);
+    expect([...(again.get(CA_PATH.issue) ?? [])]).to.deep.equal([second]);
     const third = await serial();
     const revoked = await shown(() => device.agent.revoke(REVOCATION_REASON.keyCompromise));
-    expect([...(revoked.get(PATH.revoke) ?? [])]).to.deep.equal([third]);
+    expect([...(revoked.get(CA_PATH.revoke) ?? [])]).to.deep.equal([third]);
     expect(new Set([first, second, third]).size).to.equal(3);
   });
 
@@ -99,10 +100,10 @@ describe("a device's channel to validators", () => {
     tls.mesh.sharePreSharedKey(preSharedKeyIdentity(meshId, 257), preSharedKey);
     await born({ secret: { kind: "pre-shared-key", preSharedKey } });
     const joined = await shown(() => device.agent.enrol());
-    expect([...(joined.get(PATH.issue) ?? [])]).to.deep.equal(["psk"]);
+    expect([...(joined.get(CA_PATH.issue) ?? [])]).to.deep.equal(["psk"]);
     const first = await serial();
-    expect([...((await shown(() => device.agent.renew())).get(PATH.issue) ?? [])]).to.deep.equal([first]);
-    expect([...((await shown(() => device.agent.enrol())).get(PATH.issue) ?? [])], "again").to.deep.equal(["psk"]);
+    expect([...((await shown(() => device.agent.renew())).get(CA_PATH.issue) ?? [])]).to.deep.equal([first]);
+    expect([...((await shown(() => device.agent.enrol())).get(CA_PATH.issue) ?? [])], "again").to.deep.equal(["psk"]);
   });
 
   it("accepts a self-issued certificate until it has seen the swarm's for that validator, also after a restart", async () => {
@@ -137,11 +138,11 @@ describe("a device's channel to validators", () => {
     tls.mesh.offersX509 = false;
     await device.agent.enrol();
     const bare = await shown(() => device.agent.renew());
-    expect([...(bare.get(PATH.issue) ?? [])]).to.deep.equal(["nothing"]);
+    expect([...(bare.get(CA_PATH.issue) ?? [])]).to.deep.equal(["nothing"]);
     tls.mesh.offersX509 = true;
     await device.agent.renew();
     await device.store.savePemFile("certificate", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
     const damaged = await shown(() => device.agent.renew());
-    expect([...(damaged.get(PATH.issue) ?? [])]).to.deep.equal(["nothing"]);
+    expect([...(damaged.get(CA_PATH.issue) ?? [])]).to.deep.equal(["nothing"]);
   });
 });

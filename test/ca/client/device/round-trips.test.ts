@@ -5,6 +5,7 @@
 import { expect } from "chai";
 
 import { PATH } from "../../../../src/committee/core/api.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../../../device/device-fixture.js";
@@ -42,7 +43,7 @@ describe("round trips of a device", () => {
 
   it("for a first enrolment are one for the bundle and one for the certificate, in both forms", async () => {
     for (const algorithm of [COSE_ALG.bls, COSE_ALG.eddsa]) {
-      await expectPaths([PATH.bundle, PATH.issue], async () => {
+      await expectPaths([CA_PATH.bundle, CA_PATH.issue], async () => {
         const { agent, store } = await newDevice();
         await agent.enrol({ algorithm });
         for (const name of ["certificate", "chain", "ca"] as const) {
@@ -58,7 +59,7 @@ describe("round trips of a device", () => {
     asked();
     const { agent } = await openTestDevice(mesh, path, (endpoint, trust) => {
       const client = mesh.transport(endpoint, trust);
-      const isWhole = (asking: string): boolean => asking.startsWith(PATH.bundle) && !asking.includes("bundle=none");
+      const isWhole = (asking: string): boolean => asking.startsWith(CA_PATH.bundle) && !asking.includes("bundle=none");
       return {
         ...client,
         async request(request) {
@@ -69,14 +70,14 @@ describe("round trips of a device", () => {
       };
     });
     await agent.enrol();
-    for (const calls of asked()) expect(calls.filter((call) => call === PATH.bundle)).to.have.lengthOf(1);
+    for (const calls of asked()) expect(calls.filter((call) => call === CA_PATH.bundle)).to.have.lengthOf(1);
   });
 
   it("for a renewal are one, also in another process", async () => {
     const { agent, path } = await newDevice();
     await agent.enrol();
     await agent.close();
-    await expectPaths([PATH.issue], async () => {
+    await expectPaths([CA_PATH.issue], async () => {
       const again = await openTestDevice(mesh, path);
       await again.agent.renew();
       await again.agent.close();

@@ -14,7 +14,8 @@ import {
 import type { Validators } from "../../../../src/committee/client/swarm-signature.js";
 import type { ClientRequest } from "../../../../src/base/net/client.js";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
-import { decodeRevokeRequest, encodePartialAnswer } from "../../../../src/committee/core/api.js";
+import { decodeRevokeRequest } from "../../../../src/ca/core/messages.js";
+import { encodePartialAnswer } from "../../../../src/committee/core/api.js";
 import { revocationDigest, revocationEntries } from "../../../../src/ca/core/revocation.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";

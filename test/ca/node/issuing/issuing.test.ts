@@ -3,7 +3,8 @@ import { expect } from "chai";
 
 import { type IssuingValidator, openIssuingValidator } from "../../../../bench/offchain/issuing-validator.js";
 import { decodeAheadAnswer, encodeAhead } from "../../../../src/ca/core/ahead.js";
-import { type CommitmentAnswer, decodeIssueAnswer } from "../../../../src/committee/core/api.js";
+import type { CommitmentAnswer } from "../../../../src/committee/core/api.js";
+import { decodeIssueAnswer } from "../../../../src/ca/core/messages.js";
 import { Refusal } from "../../../../src/base/encoding/refusal.js";
 
 describe("a validator that gets a certificate request", () => {

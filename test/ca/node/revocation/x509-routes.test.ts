@@ -11,7 +11,7 @@ import { meshAuthority, signedBySwarm } from "../../../../src/ca/core/x509/x509-
 import { crlToSign, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import type { HttpListener } from "../../../../src/base/net/http-listener.js";
 import { startPlainServer } from "../../../../src/base/net/plain-server.js";
-import { PATH } from "../../../../src/committee/core/api.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
@@ -56,7 +56,7 @@ describe("revocation lists over HTTP", () => {
 
   it("have an expiry and a cache lifetime, and are the DER that the swarm signed", async () => {
     await files.put("crl", list(7));
-    const answer = await get(PATH.crl);
+    const answer = await get(CA_PATH.crl);
     expect(answer.status).to.equal(200);
     expect(Object.fromEntries(answer.headers)).to.include({
       "content-type": "application/pkix-crl",
@@ -66,16 +66,16 @@ describe("revocation lists over HTTP", () => {
     });
     expect(answer.headers.get("etag")).to.match(/^"[A-Za-z0-9_-]{22}"$/);
     expect(new Uint8Array(await answer.arrayBuffer())).to.deep.equal(list(7));
-    const head = await get(PATH.crl, {}, "HEAD");
+    const head = await get(CA_PATH.crl, {}, "HEAD");
     expect([head.status, (await head.arrayBuffer()).byteLength]).to.deep.equal([200, 0]);
     expect(head.headers.get("content-length")).to.equal(String(list(7).length));
   });
 
   it("are sent again only if they changed: by entity tag, or by date", async () => {
     await files.put("crl", list(7));
-    const etag = (await get(PATH.crl)).headers.get("etag") as string;
+    const etag = (await get(CA_PATH.crl)).headers.get("etag") as string;
     const statusOf = async (headers: Record<string, string>): Promise<number> => {
-      const answer = await get(PATH.crl, headers);
+      const answer = await get(CA_PATH.crl, headers);
       const body = await answer.arrayBuffer();
       expect(body.byteLength === 0, "a body").to.equal(answer.status === 304);
       expect(answer.headers.get("etag")).to.be.a("string");
@@ -97,7 +97,7 @@ describe("revocation lists over HTTP", () => {
     await files.put("crl", list(7));
     const { server } = await serve({ routes: x509Routes(files) });
     const ask = (more: string): Promise<string> =>
-      raw(server, `GET ${PATH.crl} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n${more}\r\n`);
+      raw(server, `GET ${CA_PATH.crl} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n${more}\r\n`);
     const answer = await ask("");
     expect(answer).to.match(/^HTTP\/1.1 200/);
     expect(answer).to.contain(`last-modified: ${date(NOW + 7)}`);
@@ -106,13 +106,13 @@ describe("revocation lists over HTTP", () => {
   });
 
   it("have a separate path for their changes, with the list to which they apply", async () => {
-    const missing = await get(PATH.deltaCrl);
+    const missing = await get(CA_PATH.deltaCrl);
     expect(missing.status).to.equal(503);
     expect(Number(missing.headers.get("retry-after"))).to.be.above(0);
     await files.put("deltaCrl", list(12, 6));
-    const delta = new Uint8Array(await (await get(PATH.deltaCrl)).arrayBuffer());
+    const delta = new Uint8Array(await (await get(CA_PATH.deltaCrl)).arrayBuffer());
     expect(decodeCrl(delta)).to.include({ number: 12, base: 6 });
-    expect((await get(PATH.crl)).status, "the complete one is not there yet").to.equal(503);
+    expect((await get(CA_PATH.crl)).status, "the complete one is not there yet").to.equal(503);
   });
 
   it("are never replaced by older ones, and kept after a restart; damaged ones are reported", async () => {
@@ -131,9 +131,9 @@ describe("revocation lists over HTTP", () => {
   it("are the only content of the plain port, which has no other path or method, and limits requests", async () => {
     await files.put("crl", list(7));
     expect((await get("/v1/status")).status).to.equal(404);
-    expect((await get(PATH.crl, {}, "DELETE")).status).to.equal(405);
+    expect((await get(CA_PATH.crl, {}, "DELETE")).status).to.equal(405);
     const statuses = new Set<number>();
-    for (let tries = 0; tries < 500 && !statuses.has(429); tries++) statuses.add((await get(PATH.crl)).status);
+    for (let tries = 0; tries < 500 && !statuses.has(429); tries++) statuses.add((await get(CA_PATH.crl)).status);
     expect([...statuses]).to.deep.equal([200, 429]);
   });
 });

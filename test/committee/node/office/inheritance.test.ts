@@ -8,7 +8,7 @@ import { hexlify } from "ethers";
 import type { Office, Projection } from "../../../../src/base/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { MemberServers } from "../../../../src/committee/client/member-servers.js";
-import { PATH } from "../../../../src/committee/core/api.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import {
   type IssuedRecord,
   MAXIMUM_SERIALS,
@@ -71,7 +71,7 @@ describe("counters taken over by a committee", function () {
         routes: [
           {
             method: "POST",
-            path: PATH.counters,
+            path: CA_PATH.counters,
             handle: () => {
               asked[i] = (asked[i] ?? 0) + 1;
               return { body };

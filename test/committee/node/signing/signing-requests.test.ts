@@ -15,8 +15,8 @@ import {
   encodePreSharedKeys,
   encodeRevokeRequest,
   encodeSignedRevocation,
-  encodeStatementRequest,
-} from "../../../../src/committee/core/api.js";
+} from "../../../../src/ca/core/messages.js";
+import { encodeStatementRequest } from "../../../../src/committee/core/api.js";
 import { MAXIMUM_WORDS, revocationEntries } from "../../../../src/ca/core/revocation.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";

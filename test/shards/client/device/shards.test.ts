@@ -21,7 +21,7 @@ import type { DeviceShards } from "../../../../src/shards/client/device/shards.j
 import { RevocationBitmap, type RevocationWord } from "../../../../src/base/ledger/bitmap.js";
 import type { Projection } from "../../../../src/base/ledger/projection.js";
 import { ShardBook, type ShardEvent } from "../../../../src/base/ledger/shard-book.js";
-import { PATH } from "../../../../src/committee/core/api.js";
+import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import {
   contentHash,
   decodeShardAnswer,
@@ -191,7 +191,7 @@ describe("a device and the holders of its shards", () => {
       const holding = new Holding({ ...options(), ledger: signingStatus(), store });
       holdings.set(validator.seat, { holding, store });
       validator.holder = async ({ path, body, certificate }) => {
-        if (path.startsWith(PATH.shardMapSign)) {
+        if (path.startsWith(SHARD_PATH.mapSign)) {
           const part = { seat: 0, partial: new Uint8Array(), evidence: new Uint8Array() };
           const signer = { partial: () => part };
           const inOffice = () => ({ signer, projection: signingStatus().projection });
@@ -203,7 +203,7 @@ describe("a device and the holders of its shards", () => {
           );
           return validator.partOf(shardMapToSign(externalAad, body));
         }
-        if (path !== PATH.shards)
+        if (path !== SHARD_PATH.shards)
           return mapForSubject(options(), ...(path.split("/").slice(-2).map(Number) as [number, number]));
         const { index, scope } = decodeDeviceCertificate(certificate as Uint8Array);
         if (tls.mesh.revoked.has(index)) throw deviceRevoked(index);
@@ -239,7 +239,7 @@ describe("a device and the holders of its shards", () => {
     await Promise.all(tls.servers.map((server) => server.close(0)));
     asked.length = 0;
     expect(await seed()).to.equal(first);
-    expect(asked.filter((path) => path.startsWith(PATH.shardMap))).to.have.length(tls.servers.length);
+    expect(asked.filter((path) => path.startsWith(SHARD_PATH.map))).to.have.length(tls.servers.length);
   });
 
   it("uses the next version, and never an older one", async () => {

@@ -20,6 +20,7 @@ import { generateShards } from "../../../../src/shards/client/registrar/shard-ru
 import { type GeneratorTurn, generatorTurns } from "../../../../src/shards/client/registrar/shard-service.js";
 import { type OrderChanges, nextOrder } from "../../../../src/shards/client/registrar/shard-settings.js";
 import { PATH } from "../../../../src/committee/core/api.js";
+import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import {
   decodeDeliveryContent,
   decodeSampleContent,
@@ -122,7 +123,7 @@ function routesOf(world: ShardWorld, store: Map<string, Uint8Array>): Route[] {
     { method: "GET", path: PATH.status, handle: () => ({ body: encodeCbor(0) }) },
     {
       method: "POST",
-      path: PATH.shardDelivery,
+      path: SHARD_PATH.delivery,
       async handle({ body }) {
         const { fleetId, shards } = decodeDeliveryContent(decodeSignedContent(body).content);
         await world.onDelivery(fleetId);
@@ -132,7 +133,7 @@ function routesOf(world: ShardWorld, store: Map<string, Uint8Array>): Route[] {
     },
     {
       method: "POST",
-      path: PATH.shardSample,
+      path: SHARD_PATH.sample,
       handle({ body }) {
         const shards = decodeSampleContent(decodeSignedContent(body).content).ids.map(
           (id) => store.get(hexlify(id)) ?? null,

@@ -1,0 +1,159 @@
+/** Bodies of the CA's routes (docs/protocol.md, section 9): deterministic CBOR with strict decoders. */
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type Reader, bytes, expectAscending, list, map, optional, tuple, uint } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { type CommitmentAnswer, type PartialAnswer, readCommitment, readPartial } from "../../committee/core/api.js";
+
+const SMALL: CborLimits = { maximumLength: 16_384, maximumDepth: 4 };
+const LARGE: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
+const U32 = 0xffff_ffff;
+
+/** Response to a certificate request: a part of the compact form, and of the X.509 form if it was requested. */
+export interface IssueAnswer {
+  readonly compact: PartialAnswer | CommitmentAnswer;
+  readonly x509: CommitmentAnswer | undefined;
+}
+
+const readCompact: Reader<PartialAnswer | CommitmentAnswer> = (value, field) =>
+  Array.isArray(value) && value.length === 3 ? readPartial(value, field) : readCommitment(value, field);
+const readIssueAnswer = tuple({ compact: readCompact, x509: readCommitment });
+
+/** Without an X.509 form only the compact part. */
+export function encodeIssueAnswer({ compact, x509 }: IssueAnswer): Uint8Array {
+  const part = (answer: PartialAnswer | CommitmentAnswer): CborValue =>
+    "partial" in answer
+      ? [answer.seat, answer.partial, answer.evidence]
+      : [answer.seat, answer.session, answer.hiding, answer.binding];
+  return encodeCbor(x509 === undefined ? part(compact) : [part(compact), part(x509)]);
+}
+
+/** @param hasX509 whether the X.509 form was requested */
+export function decodeIssueAnswer(encoded: Uint8Array, hasX509: boolean): IssueAnswer {
+  const value = decodeCbor(encoded, "issueAnswer", SMALL);
+  if (hasX509) return readIssueAnswer(value, "issueAnswer");
+  return { compact: readCompact(value, "issueAnswer"), x509: undefined };
+}
+
+/** Maximum number of devices in one revocation request. */
+export const MAXIMUM_REVOKED_AT_ONCE = 1_024;
+
+/** A revocation request by the fleet's registrar (RevocationRequest, section 2.1) or by the device itself (COSE). */
+export type RevokeRequest =
+  | {
+      readonly by: "registrar";
+      /** Ascending. */
+      readonly indexes: readonly number[];
+      readonly reason: number;
+      readonly expiry: number;
+      /** secp256k1, r | s | v, 65 bytes. */
+      readonly signature: Uint8Array;
+    }
+  | { readonly by: "device"; readonly request: Uint8Array }
+  /** An ACME client's signed request (section 23.4), and the expiry that its validator chose. */
+  | { readonly by: "server"; readonly request: Uint8Array; readonly expiry: number };
+
+const readRevoke = map({
+  registrar: optional(
+    1,
+    tuple({
+      indexes: list(uint(), 1, MAXIMUM_REVOKED_AT_ONCE),
+      reason: uint(0xff),
+      expiry: uint(),
+      signature: bytes(65),
+    }),
+  ),
+  device: optional(2, bytes(1, 8_192)),
+  server: optional(3, tuple({ request: bytes(1, 10_000), expiry: uint() })),
+});
+
+export function encodeRevokeRequest(request: RevokeRequest): Uint8Array {
+  if (request.by === "device") return encodeCbor(new Map([[2, request.request]]));
+  if (request.by === "server") return encodeCbor(new Map([[3, [request.request, request.expiry]]]));
+  const { indexes, reason, expiry, signature } = request;
+  return encodeCbor(new Map([[1, [indexes, reason, expiry, signature]]]));
+}
+
+export function decodeRevokeRequest(encoded: Uint8Array): RevokeRequest {
+  const { registrar, device, server } = readRevoke(decodeCbor(encoded, "revoke", SMALL), "revoke");
+  if ([registrar, device, server].filter((one) => one !== undefined).length !== 1) {
+    throw malformed("revoke", "must have one of the keys 1 (registrar), 2 (device) and 3 (server)");
+  }
+  if (registrar !== undefined) {
+    expectAscending(registrar.indexes, "revoke.registrar.indexes");
+    return { by: "registrar", ...registrar };
+  }
+  if (device !== undefined) return { by: "device", request: device };
+  return { by: "server", ...(server as NonNullable<typeof server>) };
+}
+
+/** A revocation for the ledger: words and masks of the bitmap, signed by the swarm. */
+export interface SignedRevocation {
+  /** Ascending. */
+  readonly words: readonly number[];
+  /** One for each word, 32 bytes, big-endian. */
+  readonly masks: readonly Uint8Array[];
+  readonly reason: number;
+  readonly expiry: number;
+  /** 96 bytes. */
+  readonly signature: Uint8Array;
+}
+
+const readSignedRevocation = tuple<SignedRevocation>({
+  words: list(uint(U32), 1, MAXIMUM_REVOKED_AT_ONCE),
+  masks: list(bytes(32), 1, MAXIMUM_REVOKED_AT_ONCE),
+  reason: uint(0xff),
+  expiry: uint(),
+  signature: bytes(96),
+});
+
+export function encodeSignedRevocation(revocation: SignedRevocation): Uint8Array {
+  const { words, masks, reason, expiry, signature } = revocation;
+  return encodeCbor([words, masks, reason, expiry, signature]);
+}
+
+export function decodeSignedRevocation(encoded: Uint8Array): SignedRevocation {
+  const revocation = readSignedRevocation(decodeCbor(encoded, "revocation", LARGE), "revocation");
+  expectAscending(revocation.words, "revocation.words");
+  if (revocation.words.length !== revocation.masks.length)
+    throw malformed("revocation.masks", "must have one entry for each word");
+  return revocation;
+}
+
+/** Maximum number of keys in one request. */
+export const MAXIMUM_PRE_SHARED_KEYS = 16_384;
+
+/** One validator's keys for devices of a fleet, from the fleet's registrar. */
+export interface PreSharedKeys {
+  readonly fleetId: number;
+  readonly expiry: number;
+  /** Ascending by index; keys for this validator (`validatorPreSharedKey`), 32 bytes. */
+  readonly keys: readonly { readonly index: number; readonly key: Uint8Array }[];
+  /** By the registrar's account over PreSharedKeys, 65 bytes. */
+  readonly signature: Uint8Array;
+}
+
+const readKeys = list(tuple({ index: uint(), key: bytes(32) }), 1, MAXIMUM_PRE_SHARED_KEYS);
+const readPreSharedKeys = tuple<PreSharedKeys>({
+  fleetId: uint(),
+  expiry: uint(),
+  keys: readKeys,
+  signature: bytes(65),
+});
+
+/** Encodes the signed part: its keccak256 is `keysHash` of the statement PreSharedKeys. */
+export function encodeKeyList(keys: PreSharedKeys["keys"]): Uint8Array {
+  return encodeCbor(keys.map(({ index, key }) => [index, key]));
+}
+
+export function encodePreSharedKeys({ fleetId, expiry, keys, signature }: PreSharedKeys): Uint8Array {
+  return encodeCbor([fleetId, expiry, keys.map(({ index, key }) => [index, key]), signature]);
+}
+
+export function decodePreSharedKeys(encoded: Uint8Array): PreSharedKeys {
+  const message = readPreSharedKeys(decodeCbor(encoded, "preSharedKeys", LARGE), "preSharedKeys");
+  expectAscending(
+    message.keys.map(({ index }) => index),
+    "preSharedKeys.keys",
+  );
+  return message;
+}

@@ -1,0 +1,26 @@
+/** Paths of the CA's routes (docs/protocol.md, section 9). */
+export const CA_PATH = {
+  bundle: "/v1/bundle",
+  drlHead: "/v1/drl/head",
+  drlProof: "/v1/drl/proof",
+  issue: "/v1/issue",
+  revoke: "/v1/revoke",
+  revocations: "/v1/revocations",
+  candidacy: "/v1/candidacy",
+  preSharedKeys: "/v1/psk",
+  enrolmentCodes: "/v1/codes",
+  hostNames: "/v1/host-names",
+  log: "/v1/log",
+  logEntries: "/v1/log/entries",
+  /** Between members (`issued-serials.ts`, src/committee/core/member-messages.ts). */
+  counters: "/v1/counters",
+  frostResult: "/v1/frost/result",
+  /** `acme/acme.ts`. */
+  acmeChallenge: "/v1/acme/challenge",
+  acmeOpening: "/v1/acme/opening",
+  acmePlace: "/v1/acme/place",
+  /** For TLS software: files in DER. */
+  authority: "/x509/mesh.crt",
+  crl: "/crl/mesh.crl",
+  deltaCrl: "/crl/mesh-delta.crl",
+} as const;

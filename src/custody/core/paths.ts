@@ -1,0 +1,30 @@
+/** Paths of custody's routes (docs/protocol.md, section 9). */
+export const CUSTODY_PATH = {
+  /** Keys in shares (`requests.ts`). */
+  run: "/v1/custody/run",
+  finish: "/v1/custody/finish",
+  commit: "/v1/custody/commit",
+  sign: "/v1/custody/sign",
+  begin: "/v1/custody/begin",
+  multiply: "/v1/custody/multiply",
+  blinded: "/v1/custody/blinded",
+  evaluate: "/v1/custody/evaluate",
+  message: "/v1/custody/message",
+  partial: "/v1/custody/partial",
+  status: "/v1/custody/status",
+  beacon: "/v1/custody/beacon",
+  delete: "/v1/custody/delete",
+  change: "/v1/custody/change",
+  report: "/v1/custody/report",
+  record: "/v1/custody/record",
+  approve: "/v1/custody/approve",
+  audit: "/v1/custody/audit",
+  subkeys: "/v1/custody/subkeys",
+  /** Requests in the name of others (`order.ts`). */
+  granted: "/v1/custody/granted",
+  coordinate: "/v1/custody/coordinate",
+  ordered: "/v1/custody/ordered",
+  /** Answered by members in office (`directory.ts`, `audit-anchor.ts`). */
+  directory: "/v1/custody/directory",
+  anchor: "/v1/custody/anchor",
+} as const;

@@ -1,0 +1,9 @@
+/** Paths of the routes for shards (docs/protocol.md, section 9). Their bodies are in `messages.ts`. */
+export const SHARD_PATH = {
+  map: "/v1/shard-map",
+  mapSign: "/v1/shard-map/sign",
+  shards: "/v1/shards",
+  signed: "/v1/shards/signed",
+  delivery: "/v1/shards/deliver",
+  sample: "/v1/shards/sample",
+} as const;
