@@ -21,6 +21,7 @@ export const TAG = {
   serial: "swarmkeep/serial/v1",
   memberSerial: "swarmkeep/member-serial/v1",
   authoritySerial: "swarmkeep/authority-serial/v1",
+  issuerChain: "swarmkeep/issuer-chain/v1",
   certifiedKey: "swarmkeep/certified-key/v1",
   renewedKey: "swarmkeep/renewed-key/v1",
   preSharedKey: "swarmkeep/psk/v1",

@@ -157,14 +157,20 @@ export function readNumber(reader: DerReader): number {
  * The names that an authority may certify: DNS names within `domains`, e-mail addresses and URIs at the first of them,
  * and single addresses. All other addresses are excluded, so that the mesh's authority is limited to the mesh.
  * @param ip 4 or 16 bytes each
+ * @param profile `portable` is not critical and has no URI part, which mbed TLS and wolfSSL would refuse
  */
-export function nameConstraints(domains: readonly [string, ...string[]], ip: readonly Uint8Array[]): Uint8Array {
+export function nameConstraints(
+  domains: readonly [string, ...string[]],
+  ip: readonly Uint8Array[],
+  profile: "strict" | "portable" = "strict",
+): Uint8Array {
+  const isStrict = profile === "strict";
   const subtree = (name: Uint8Array): Uint8Array => derSequence(name);
   const single = (address: Uint8Array): Uint8Array => concatBytes(address, new Uint8Array(address.length).fill(0xff));
   const permitted = [
     ...domains.map((domain) => subtree(text(GENERAL_NAME.dns, domain))),
     subtree(text(GENERAL_NAME.email, domains[0])),
-    subtree(text(GENERAL_NAME.uri, domains[0])),
+    ...(isStrict ? [subtree(text(GENERAL_NAME.uri, domains[0]))] : []),
     ...ip.map((address) => subtree(der(GENERAL_NAME.ip, single(address)))),
   ];
   const families = [4, 16].filter((length) => !ip.some((address) => address.length === length));
@@ -174,7 +180,7 @@ export function nameConstraints(domains: readonly [string, ...string[]], ip: rea
     der(DER.context(0), ...permitted),
     ...(excluded.length === 0 ? [] : [der(DER.context(1), ...excluded)]),
   ];
-  return extension(OID.nameConstraints, true, derSequence(...lists));
+  return extension(OID.nameConstraints, isStrict, derSequence(...lists));
 }
 
 /** DNS names and single addresses that a NameConstraints value permits. @throws Refusal `malformed` */
