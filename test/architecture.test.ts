@@ -10,7 +10,7 @@ const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
 const PARTS = [...REQUIRED_PARTS, ...OPTIONAL_PARTS];
 /** Folders that combine parts. */
 const PROGRAMS = ["daemon", "device", "local", "explorer", "cli", "demo", "api"];
-const PURE_BASE = ["statements", "crypto", "encoding"];
+const PURE_BASE = ["statements", "crypto", "encoding", "collections"];
 
 /** Files of the required parts that still use an optional one, other than commands. The list may only shrink. */
 const USE_OPTIONAL_PARTS = [

@@ -14,6 +14,7 @@ import {
   createSecureContext,
 } from "node:tls";
 
+import { BoundedMap } from "../base/collections/bounded-map.js";
 import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 import {
   type DeviceCertificate,
@@ -25,7 +26,6 @@ import { parsePem, pem } from "../base/encoding/pem.js";
 import { peerCertificate } from "../base/net/peer-certificate.js";
 import { type Clock, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { Recent } from "../base/runtime/recent.js";
 import { scopeContains } from "../base/statements/scope.js";
 import type { Agent } from "./agent.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
@@ -275,11 +275,12 @@ export function peerDevice(socket: TLSSocket, scope?: string): DeviceCertificate
 }
 
 /** Decoding takes longer than the peer's signature in the handshake, and devices connect to the same peers again. */
-const decoded = new Recent<DeviceCertificate>(256);
+const decoded = new BoundedMap<string, DeviceCertificate>(256);
 
 /** Decodes a certificate that TLS has verified in this handshake. */
 function decodedOnce(certificate: Uint8Array): DeviceCertificate {
-  return decoded.of(certificate, () => decodeDeviceCertificate(Uint8Array.from(certificate)));
+  const name = Buffer.from(certificate).toString("latin1");
+  return decoded.remember(name, () => decodeDeviceCertificate(Uint8Array.from(certificate)));
 }
 
 function expectScope(device: DeviceCertificate, scope: string | undefined): void {

@@ -4,6 +4,7 @@
  */
 import { type EventFragment, type FunctionFragment, type ParamType, getAddress } from "ethers";
 
+import { BoundedMap } from "../base/collections/bounded-map.js";
 import type { Args, Json } from "./json.js";
 
 /** How values are written to the index. */
@@ -33,13 +34,12 @@ const WORD = 64;
 const ADDRESS = 40;
 const MAXIMUM_SPELLINGS = 20_000;
 const MAXIMUM_TYPES = 4_096;
-const spellings = new Map<string, string>();
+const spellings = new BoundedMap<string, string>(MAXIMUM_SPELLINGS);
 
 /** The checksummed spelling (EIP-55), which takes a hash: most addresses occur many times. */
 function spelled(address: string): string {
   const known = spellings.get(address);
   if (known !== undefined) return known;
-  if (spellings.size >= MAXIMUM_SPELLINGS) spellings.clear();
   const spelling = getAddress(`0x${address}`);
   spellings.set(address, spelling);
   return spelling;
@@ -81,14 +81,11 @@ class Data {
 }
 
 /** Compiled types, which are few: those of the contracts' ABIs. */
-const compiled = new Map<ParamType, Type | undefined>();
+const compiled = new BoundedMap<ParamType, Type | undefined>(MAXIMUM_TYPES);
 
 /** @returns undefined for a type that this file does not read */
 function typeOf(type: ParamType): Type | undefined {
-  if (!compiled.has(type)) {
-    if (compiled.size >= MAXIMUM_TYPES) compiled.clear();
-    compiled.set(type, compile(type));
-  }
+  if (!compiled.has(type)) compiled.set(type, compile(type));
   return compiled.get(type);
 }
 

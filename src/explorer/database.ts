@@ -2,6 +2,7 @@
  * An SQLite database in one file with a write-ahead log: the index, or the record of certificate requests. The index can
  * be rebuilt from the chain, so a file with another format, mesh or chain is emptied.
  */
+import { BoundedMap } from "../base/collections/bounded-map.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Sqlite, type SqliteStatement, type Value, openSqlite } from "./sqlite.js";
 
@@ -18,7 +19,7 @@ const CACHE_KIB = 65_536;
 
 export class Database {
   readonly #database: Sqlite;
-  readonly #statements = new Map<string, SqliteStatement>();
+  readonly #statements = new BoundedMap<string, SqliteStatement>(MAXIMUM_STATEMENTS);
 
   private constructor(database: Sqlite) {
     this.#database = database;
@@ -106,11 +107,6 @@ export class Database {
   }
 
   #prepared(sql: string): SqliteStatement {
-    const known = this.#statements.get(sql);
-    if (known !== undefined) return known;
-    const statement = this.#database.prepare(sql);
-    if (this.#statements.size >= MAXIMUM_STATEMENTS) this.#statements.clear();
-    this.#statements.set(sql, statement);
-    return statement;
+    return this.#statements.remember(sql, () => this.#database.prepare(sql));
   }
 }

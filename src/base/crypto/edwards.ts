@@ -8,6 +8,7 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { sha512 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../collections/bounded-map.js";
 import { concatBytes } from "./bytes.js";
 
 /** Points are 32 bytes (RFC 8032), scalars below the order of the prime-order subgroup. */
@@ -36,7 +37,7 @@ type EdPoint = InstanceType<typeof Point>;
  * Size of the cache of valid points: a session's points are checked by the combiner, and again when it adds the shares.
  */
 const MAXIMUM_KNOWN = 512;
-const known = new Map<string, EdPoint>();
+const known = new BoundedMap<string, EdPoint>(MAXIMUM_KNOWN);
 
 function decoded(encoded: Uint8Array): EdPoint {
   return known.get(bytesToHex(encoded)) ?? Point.fromBytes(encoded);
@@ -49,7 +50,6 @@ export const nobleEdwards: Edwards = {
     try {
       const point = Point.fromBytes(encoded);
       if (point.is0() || !point.isTorsionFree()) return false;
-      if (known.size >= MAXIMUM_KNOWN) known.clear();
       known.set(name, point);
       return true;
     } catch {

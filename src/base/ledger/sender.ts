@@ -4,6 +4,7 @@
  */
 import { Transaction, getAddress, type BaseWallet, type TransactionRequest } from "ethers";
 
+import { WorkQueue } from "../runtime/work-queue.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError, isPassing } from "./errors.js";
 import { HeadSignal } from "./heads.js";
@@ -66,7 +67,7 @@ export class TransactionSender {
   readonly #heads: HeadSignal;
   readonly #waiting = new Set<() => void>();
   /** Broadcasts are sequential, so that nonces are assigned in order. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #broadcasts = new WorkQueue();
   /** Nonces below this are in mined blocks. */
   #settled = 0;
   /** Nonces of pending transactions, which are repeated until they are mined. */
@@ -91,7 +92,7 @@ export class TransactionSender {
    * errors of the endpoint, after which it may or may not be pending
    */
   async send(call: Call): Promise<Receipt> {
-    const first = await this.#inTurn(() => this.#broadcastFirst(call));
+    const first = await this.#broadcasts.run(() => this.#broadcastFirst(call));
     try {
       return await this.#settle(call, first);
     } finally {
@@ -108,12 +109,6 @@ export class TransactionSender {
     this.#closed = true;
     this.#heads.close();
     for (const wake of this.#waiting) wake();
-  }
-
-  async #inTurn<T>(action: () => Promise<T>): Promise<T> {
-    const turn = this.#turn.then(action);
-    this.#turn = turn.catch(() => undefined);
-    return turn;
   }
 
   async #broadcastFirst(call: Call): Promise<Sent> {
@@ -166,8 +161,8 @@ export class TransactionSender {
         );
       }
       if (performance.now() >= replaceAt) {
-        const place = await this.#inTurn(() => this.#placeOf(Number(sent.request.nonce)));
-        if (place === "next") sent = await this.#inTurn(() => this.#replace(sent, call.action));
+        const place = await this.#broadcasts.run(() => this.#placeOf(Number(sent.request.nonce)));
+        if (place === "next") sent = await this.#broadcasts.run(() => this.#replace(sent, call.action));
         // Behind a load balancer, one node may know the block while another does not have the receipt yet.
         if (place === "taken" && isTaken) throw superseded(sent, call.action);
         isTaken = place === "taken";

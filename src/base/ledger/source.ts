@@ -5,6 +5,7 @@
  */
 import { toBeHex } from "ethers";
 
+import { BoundedMap } from "../collections/bounded-map.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
@@ -47,7 +48,7 @@ export class LedgerSource {
   /** Changes if the mesh moves to contracts with another value. */
   finalityBlocks: number;
   /** By number, the last read ones last. */
-  readonly #headers = new Map<number, VerifiedHeader>();
+  readonly #headers = new BoundedMap<number, VerifiedHeader>(REMEMBERED_HEADERS);
 
   constructor(options: SourceOptions) {
     const { endpoints, ownNode } = options;
@@ -154,10 +155,7 @@ export class LedgerSource {
   }
 
   #remember(header: VerifiedHeader): VerifiedHeader {
-    this.#headers.delete(header.number);
     this.#headers.set(header.number, header);
-    const [oldest] = this.#headers.keys();
-    if (this.#headers.size > REMEMBERED_HEADERS && oldest !== undefined) this.#headers.delete(oldest);
     return header;
   }
 

@@ -3,6 +3,7 @@
  * at T_k = start + k * tickSeconds. Its reference block B(k) is the last block with timestamp <= T_k, which is known
  * once a finalised block is later than T_k. The machine's clock is not used.
  */
+import { BoundedMap } from "../collections/bounded-map.js";
 
 export interface TickParameters {
   /** Timestamp of the genesis block of the mesh, seconds. */
@@ -61,7 +62,7 @@ export class TickClock {
   readonly parameters: TickParameters;
   readonly #genesisBlock: number;
   readonly #read: (blockNumber: number) => Promise<TimedBlock>;
-  readonly #cache = new Map<number, number>();
+  readonly #cache = new BoundedMap<number, number>(CACHE_SIZE);
 
   /**
    * @param genesisBlock number of the block of the genesis, whose timestamp is `start`: it is B(0)
@@ -98,7 +99,7 @@ export class TickClock {
       if (block.timestamp <= time) low = middle;
       else high = middle;
     }
-    this.#remember(k, low);
+    this.#cache.set(k, low);
     return low;
   }
 
@@ -121,13 +122,5 @@ export class TickClock {
       }
     }
     return undefined;
-  }
-
-  #remember(k: number, blockNumber: number): void {
-    this.#cache.set(k, blockNumber);
-    if (this.#cache.size > CACHE_SIZE) {
-      const oldest = this.#cache.keys().next();
-      if (!oldest.done) this.#cache.delete(oldest.value);
-    }
   }
 }

@@ -1,4 +1,5 @@
 /** Rate limits for many callers, in bounded memory. */
+import { BoundedMap } from "../collections/bounded-map.js";
 
 export interface TokenBucketOptions {
   /** Tokens added each second. */
@@ -14,15 +15,14 @@ export interface TokenBucketOptions {
 export class TokenBuckets {
   readonly #perSecond: number;
   readonly #burst: number;
-  readonly #maximumKeys: number;
   readonly #now: () => number;
   /** Ordered by last use, the oldest first. */
-  readonly #buckets = new Map<string, { tokens: number; at: number }>();
+  readonly #buckets: BoundedMap<string, { tokens: number; at: number }>;
 
   constructor({ perSecond, burst, maximumKeys = 10_000, now = () => performance.now() }: TokenBucketOptions) {
     this.#perSecond = perSecond;
     this.#burst = burst;
-    this.#maximumKeys = maximumKeys;
+    this.#buckets = new BoundedMap(maximumKeys);
     this.#now = now;
   }
 
@@ -42,9 +42,7 @@ export class TokenBuckets {
     const last = this.#buckets.get(key);
     const tokens = last === undefined ? this.#burst : this.#filled(last, at);
     const enough = tokens >= cost;
-    this.#buckets.delete(key);
     this.#buckets.set(key, { tokens: enough ? tokens - cost : tokens, at });
-    if (this.#buckets.size > this.#maximumKeys) this.#buckets.delete(this.#buckets.keys().next().value as string);
     return enough ? 0 : Math.max(1, Math.ceil((cost - tokens) / this.#perSecond));
   }
 

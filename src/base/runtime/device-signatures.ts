@@ -1,9 +1,11 @@
 /** Native verification of Ed25519 and P-256 signatures (node:crypto), with the same results as noble's. */
 import { createPublicKey, verify, type KeyObject } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../collections/bounded-map.js";
 import { isUsableEd25519Key } from "../encoding/ed25519-key.js";
 import type { DeviceSignatures } from "../encoding/signatures.js";
-import { Recent } from "./recent.js";
 
 /** DER prefix of a SubjectPublicKeyInfo with a compressed point (RFC 5480). */
 const P256_PREFIX = Buffer.from("3039301306072a8648ce3d020106082a8648ce3d030107032200", "hex");
@@ -17,14 +19,14 @@ function orUndefined<T>(attempt: () => T): T | undefined {
 }
 
 /** Importing a key takes longer than verifying a signature, and members sign with the same few keys. */
-const p256Keys = new Recent<KeyObject>(64);
+const p256Keys = new BoundedMap<string, KeyObject>(64);
 
 /** Returns undefined if the bytes are not a valid key. */
 export function p256Key(key: Uint8Array): KeyObject | undefined {
   if (key.length !== 33) return undefined;
   const imported = (): KeyObject =>
     createPublicKey({ key: Buffer.concat([P256_PREFIX, key]), format: "der", type: "spki" });
-  return orUndefined(() => p256Keys.of(key, imported));
+  return orUndefined(() => p256Keys.remember(bytesToHex(key), imported));
 }
 
 /**

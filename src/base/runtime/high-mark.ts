@@ -3,12 +3,13 @@
  * restart.
  */
 import { readIfPresent, writeAtomically } from "./atomic-file.js";
+import { WorkQueue } from "./work-queue.js";
 
 export class HighMark {
   readonly #path: string;
   #value: number;
   /** Writes are sequential: a lower number must not be written last. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #writes = new WorkQueue();
 
   private constructor(path: string, value: number) {
     this.#path = path;
@@ -35,9 +36,7 @@ export class HighMark {
 
   /** Stores `to` on disk if it is higher than the current value. */
   raise(to: number): Promise<void> {
-    const raised = this.#last.then(() => this.#raise(to));
-    this.#last = raised.catch(() => undefined);
-    return raised;
+    return this.#writes.run(() => this.#raise(to));
   }
 
   async #raise(to: number): Promise<void> {

@@ -1,33 +1,47 @@
-/** Limits the work that runs at the same time, so that a burst waits here and does not time out at other machines. */
+/** Queues that limit the work that runs at the same time. Work begins in the order of the calls, also after a failure. */
+import pLimit, { type LimitFunction } from "p-limit";
+
 const MAXIMUM_WAITING = 4_096;
 
 export class WorkQueue {
-  #free: number;
-  readonly #whenFull: () => Error;
-  readonly #waiting: (() => void)[] = [];
+  readonly #limit: LimitFunction;
+  readonly #whenFull: (() => Error) | undefined;
 
-  /** @param whenFull returns the error for work that would have to wait behind 4,096 others */
-  constructor(atOnce: number, whenFull: () => Error) {
+  /**
+   * @param whenFull returns the error for work that would have to wait behind 4,096 others. Required unless the callers are limited
+   * themselves, as the requests of a daemon are.
+   */
+  constructor(atOnce = 1, whenFull?: () => Error) {
+    this.#limit = pLimit(atOnce);
     this.#whenFull = whenFull;
-    this.#free = atOnce;
   }
 
   /** Whether further work would have to wait. */
   get isBusy(): boolean {
-    return this.#free === 0;
+    return this.#limit.activeCount >= this.#limit.concurrency;
   }
 
-  /** Runs `work` in the order of the calls. @throws the errors of `whenFull` and `work` */
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length >= MAXIMUM_WAITING) throw this.#whenFull();
-    if (this.isBusy) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#free--;
+  /** @throws the errors of `whenFull` and `work` */
+  run<T>(work: () => T | Promise<T>): Promise<T> {
+    if (this.#whenFull !== undefined && this.#limit.pendingCount >= MAXIMUM_WAITING) {
+      return Promise.reject(this.#whenFull());
+    }
+    return this.#limit(work);
+  }
+}
+
+/** Runs one piece of work at a time for each key, such as a file. Keys without work take no memory. */
+export class KeyedQueues {
+  readonly #queues = new Map<string, { readonly queue: WorkQueue; users: number }>();
+
+  async run<T>(key: string, work: () => Promise<T>): Promise<T> {
+    const entry = this.#queues.get(key) ?? { queue: new WorkQueue(), users: 0 };
+    this.#queues.set(key, entry);
+    entry.users++;
     try {
-      return await work();
+      return await entry.queue.run(work);
     } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free++;
-      else next();
+      if (--entry.users === 0) this.#queues.delete(key);
     }
   }
 }

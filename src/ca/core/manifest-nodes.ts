@@ -5,6 +5,7 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type NodePlace, merkleNode } from "../../base/crypto/merkle.js";
 
@@ -33,7 +34,7 @@ export interface ManifestWalk {
  */
 export class ManifestNodes {
   /** By root: nodes in heap order, 1 the root and 2i, 2i + 1 below i; zeros if unknown. */
-  readonly #batches = new Map<string, Uint8Array>();
+  readonly #batches = new BoundedMap<string, Uint8Array>(BATCHES);
 
   walk(root: Uint8Array, count: number): ManifestWalk {
     const name = bytesToHex(root);
@@ -53,9 +54,7 @@ export class ManifestNodes {
       keep: () => {
         const kept = nodes ?? new Uint8Array(HASH << (LEVELS + 1));
         for (const [index, node] of hashed) kept.set(node, HASH * index);
-        this.#batches.delete(name);
         this.#batches.set(name, kept);
-        if (this.#batches.size > BATCHES) this.#batches.delete(this.#batches.keys().next().value as string);
       },
     };
   }

@@ -1,4 +1,5 @@
 /** The public data that a device hands over to its neighbours: its bundle, and verified data about revocations. */
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { drlPosition } from "../core/drl.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { indexParameter } from "../../base/net/parameters.js";
@@ -43,7 +44,7 @@ export class Handover {
   readonly #stop: AbortSignal;
   readonly #fetches = new TokenBuckets(FETCH_RATE);
   /** The least recently fetched first. */
-  readonly #items = new Map<string, Item>();
+  readonly #items = new BoundedMap<string, Item>(MAXIMUM_ITEMS);
   readonly #pending = new Map<string, Promise<void>>();
 
   constructor(context: IssuanceContext, readers: RevocationReaders, stop: AbortSignal) {
@@ -129,8 +130,6 @@ export class Handover {
   }
 
   #keep({ key, path }: Order, body: Uint8Array, fetched: number): void {
-    this.#items.delete(key);
     this.#items.set(key, { body, fetched, expires: datesOf(path, body).expires });
-    if (this.#items.size > MAXIMUM_ITEMS) this.#items.delete(this.#items.keys().next().value as string);
   }
 }

@@ -2,6 +2,7 @@
  * Connections to a validator that the device cannot reach directly: at its address on the local network, or through a
  * neighbour. TLS ends at the validator on every route, so that a false route can only delay a request.
  */
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { createClient } from "../../base/net/client.js";
 import { type Connection, openConnection } from "../../base/net/connection.js";
 import { formatEndpoint, parseEndpoint } from "../../base/net/endpoint.js";
@@ -23,13 +24,11 @@ const REMEMBERED = 256;
  * @param connect opens one connection
  */
 export function routedTransport(lookups: Lookups, own: ReadonlySet<string>, connect = openConnection): Transport {
-  const penalties = new Map<string, number>();
+  const penalties = new BoundedMap<string, number>(REMEMBERED);
   const penaltyOf = ({ local }: Found): number => penalties.get(local) ?? 0;
   const charge = (route: Found, penalty: number): void => {
     const sum = Math.max(PENALTY.minimum, penaltyOf(route) + penalty);
-    penalties.delete(route.local);
     penalties.set(route.local, sum);
-    if (penalties.size > REMEMBERED) penalties.delete(penalties.keys().next().value as string);
   };
 
   return (registered, initialTrust, credentials) => {

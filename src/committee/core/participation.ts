@@ -4,6 +4,7 @@
  * ledger, probes, and verdicts on evidence. All kinds have the same weight, however often they occur. Memory is bounded:
  * late votes are distinguished from repeated ones only for the last statements.
  */
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { CLASSES } from "../../base/statements/classes.js";
 
 /** Number of statements for which votes are stored, the capacity of a vote book. */
@@ -20,7 +21,7 @@ export class Participation {
   readonly #seats: readonly number[];
   readonly #shares = new Map<string, Share>();
   /** Seats that voted, by statement. */
-  readonly #votes = new Map<string, { readonly seats: Set<number>; isDecided: boolean }>();
+  readonly #votes = new BoundedMap<string, { readonly seats: Set<number>; isDecided: boolean }>(REMEMBERED_STATEMENTS);
 
   /** @param seats of the other members. */
   constructor(seats: readonly number[]) {
@@ -79,7 +80,6 @@ export class Participation {
     if (known !== undefined) return known;
     const ballot = { seats: new Set<number>(), isDecided: false };
     this.#votes.set(statement, ballot);
-    if (this.#votes.size > REMEMBERED_STATEMENTS) this.#votes.delete(this.#votes.keys().next().value as string);
     return ballot;
   }
 }

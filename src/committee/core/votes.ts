@@ -10,6 +10,7 @@
  * is invalid, or a seat has two partials, they are verified one by one; from then on each is, when it arrives. So an
  * invalid partial signature neither blocks its seat nor the statement, and costs one verification.
  */
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 
 export interface VoteBookOptions {
@@ -46,10 +47,11 @@ const DEFAULT_CAPACITY = 64;
 
 export class VoteBook {
   readonly #options: VoteBookOptions;
-  readonly #ballots = new Map<string, Ballot>();
+  readonly #ballots: BoundedMap<string, Ballot>;
 
   constructor(options: VoteBookOptions) {
     this.#options = options;
+    this.#ballots = new BoundedMap(options.capacity ?? DEFAULT_CAPACITY);
   }
 
   /** Registers statement `id`, which this member has built itself: partials must sign `message`. */
@@ -62,10 +64,6 @@ export class VoteBook {
       isDoubted: false,
       signature: undefined,
     });
-    if (this.#ballots.size > (this.#options.capacity ?? DEFAULT_CAPACITY)) {
-      const oldest = this.#ballots.keys().next().value;
-      if (oldest !== undefined) this.#ballots.delete(oldest);
-    }
   }
 
   /** Adds a partial signature of `seat` over statement `id`. */

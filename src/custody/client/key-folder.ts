@@ -25,6 +25,7 @@ import { Wallet, getBytes, hexlify } from "ethers";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../base/encoding/reader.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { ChoiceInputs } from "../core/choice.js";
 import type { AgreedKey } from "../core/ceremony.js";
 import { MAXIMUM_INPUT_BYTES } from "../core/message.js";
@@ -232,8 +233,7 @@ export class KeyFolder {
   successorOf: ((record: KeyRecord) => Promise<KeyRecord | undefined>) | undefined;
   /** Whether a record still works because the listed version has not replaced its shares yet; set if there is a mesh. */
   isStillHeld: ((record: KeyRecord) => Promise<boolean>) | undefined;
-  /** The last change of this process. */
-  #changes: Promise<unknown> = Promise.resolve();
+  readonly #changes = new WorkQueue();
 
   constructor(path: string, identity: TlsIdentity, ledger?: KeyLedger, settings: ClientSettings = {}) {
     this.path = path;
@@ -259,12 +259,10 @@ export class KeyFolder {
 
   /** Writes to the folder, one process and one task at a time. @throws SwarmkeepError `folder-locked` */
   alone<T>(work: () => Promise<T>): Promise<T> {
-    const change = this.#changes.then(async () => {
+    return this.#changes.run(async () => {
       const lock = await openDataFolder(this.path, KEYS_ROLE);
       return work().finally(() => lock.close());
     });
-    this.#changes = change.catch(() => undefined);
-    return change;
   }
 
   /** In alphabetical order. */

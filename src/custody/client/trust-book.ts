@@ -7,6 +7,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { observationsValue, readObservations } from "../core/beacon.js";
 import type { Standing } from "../core/selection.js";
 import { type Observation, type Outcome, type Trust, type TrustInputs, observe, trustIn } from "../core/trust.js";
@@ -48,7 +49,7 @@ export class TrustBook {
   readonly #clock: Clock;
   #known: Promise<Known> | undefined;
   #changes: Change[] = [];
-  #saved: Promise<void> = Promise.resolve();
+  readonly #saving = new WorkQueue();
   #savedAt: number;
   #scores = new Map<string, Trust>();
   #scoredAt = 0;
@@ -131,7 +132,7 @@ export class TrustBook {
   /** Adds what is new to the file. A failure is ignored: operations work without it, also on a read-only disk. */
   save(news?: Pick<Network, "reports"> & Partial<Network>): Promise<void> {
     this.#savedAt = this.#clock.now();
-    this.#saved = this.#saved.then(async () => {
+    return this.#saving.run(async () => {
       const changes = this.#changes;
       if (changes.length === 0 && news === undefined) return;
       this.#changes = [];
@@ -143,7 +144,6 @@ export class TrustBook {
         this.#changes = [...changes, ...this.#changes].slice(-MAXIMUM_CUSTODIANS);
       }
     });
-    return this.#saved;
   }
 
   #read(): Promise<Known> {

@@ -8,6 +8,7 @@
 import { ed25519, ristretto255, ristretto255_hasher } from "@noble/curves/ed25519.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { bytesToNumberLE, concatBytes, toBytes } from "../../base/crypto/bytes.js";
 import { edwards } from "../../base/crypto/edwards.js";
 import { CryptoError } from "../../base/crypto/errors.js";
@@ -31,19 +32,15 @@ export interface Element {
 
 /** Entries of each cache below. An operation converts its input, its parts and the keys of their shares more than once. */
 const MAXIMUM_KNOWN = 256;
-const decodedElements = new Map<string, Uint8Array>();
-const encodedKeys = new Map<string, Uint8Array>();
+const decodedElements = new BoundedMap<string, Uint8Array>(MAXIMUM_KNOWN);
+const encodedKeys = new BoundedMap<string, Uint8Array>(MAXIMUM_KNOWN);
 
 function cached(
-  known: Map<string, Uint8Array>,
+  known: BoundedMap<string, Uint8Array>,
   bytes: Uint8Array,
   convert: (bytes: Uint8Array) => Uint8Array,
 ): Uint8Array {
-  const name = bytesToHex(bytes);
-  const converted = known.get(name) ?? convert(bytes);
-  if (known.size >= MAXIMUM_KNOWN) known.clear();
-  known.set(name, converted);
-  return converted;
+  return known.remember(bytesToHex(bytes), () => convert(bytes));
 }
 
 /** @throws CryptoError `point` unless the bytes are the canonical encoding of an element other than the identity */

@@ -1,13 +1,14 @@
 /** Identifies the user of a request: by the key or the swarm's certificate in the handshake, or by the grant of an account. */
 import { createHash } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { getBytes, hexlify, verifyMessage } from "ethers";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
-import { Recent } from "../../base/runtime/recent.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CallerOptions, callerOf } from "../../committee/node/network/caller.js";
 
@@ -54,7 +55,7 @@ function pinOf(certificate: Uint8Array | undefined): Uint8Array {
 }
 
 /** Recovering an address takes longer than an operation. */
-const accounts = new Recent<Uint8Array>(1_024);
+const accounts = new BoundedMap<string, Uint8Array>(1_024);
 
 /**
  * The account that has signed a grant for this client. A grant for another client yields an account that no policy names.
@@ -63,7 +64,7 @@ const accounts = new Recent<Uint8Array>(1_024);
 export function grantingAccount(encoded: Uint8Array, client: Uint8Array, nowSeconds: number): Uint8Array {
   const grant = decodeGrant(encoded);
   expectValidGrant(grant, nowSeconds);
-  return accounts.of(concatBytes(client, encoded), () => {
+  return accounts.remember(bytesToHex(client) + bytesToHex(encoded), () => {
     try {
       return accountUser(getBytes(verifyMessage(grantText(client, grant.until), hexlify(grant.signature))));
     } catch {

@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, extendedTuple, list, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { KeyedQueues } from "../../base/runtime/work-queue.js";
 import type { RequestedChange } from "../core/approval.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../core/record.js";
 import { changesValue, readChanges } from "../core/requests.js";
@@ -94,8 +95,7 @@ export class ShareVault {
   readonly runs: RunFiles;
   readonly audit: AuditLogs;
   readonly approvals: OperationApprovals;
-  /** The last work on each key. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #turns = new KeyedQueues();
 
   /** @param parent of its folders */
   private constructor(parent: string, sealer: Sealer) {
@@ -113,15 +113,8 @@ export class ShareVault {
   }
 
   /** Runs work that reads and writes the files of a key, one at a time. */
-  async inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#turns.get(id) ?? Promise.resolve();
-    const own = before.then(work, work);
-    this.#turns.set(id, own);
-    try {
-      return await own;
-    } finally {
-      if (this.#turns.get(id) === own) this.#turns.delete(id);
-    }
+  inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(id, work);
   }
 
   /** Ids of all keys, in hexadecimal. */

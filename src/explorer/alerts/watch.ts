@@ -6,6 +6,7 @@ import { pause } from "../../base/ledger/backoff.js";
 import { withoutCredentials } from "../../base/ledger/endpoint.js";
 import { JsonPoster } from "../../base/ledger/http-post.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { type Alert, type Waiting, identityOf, undelivered, unfinished, updated, withDelivery } from "./alerts.js";
 import type { AlertSettings } from "./file.js";
 import { type Origin, type Delivery, toAlertmanager, toWebhook } from "./messages.js";
@@ -55,7 +56,7 @@ export class AlertWatch {
   #waiting: Waiting = new Map();
   /** The alerts on disk. */
   #stored: string;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes = new WorkQueue();
 
   private constructor(options: WatchOptions, alerts: readonly Alert[]) {
     this.#options = options;
@@ -112,14 +113,12 @@ export class AlertWatch {
     this.#alerts = unfinished(alerts, names);
     const { path } = this.#options;
     if (path === undefined) return;
-    const write = async (): Promise<void> => {
+    await this.#writes.run(async () => {
       const text = JSON.stringify(this.#alerts);
       if (text === this.#stored) return;
       await writeAtomically(path, text);
       this.#stored = text;
-    };
-    this.#writing = this.#writing.then(write, write);
-    await this.#writing;
+    });
   }
 
   async #deliver(destination: Destination, now: number): Promise<void> {

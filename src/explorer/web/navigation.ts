@@ -1,11 +1,13 @@
 /** Navigation. Its only state is the address bar, so that every page can be linked to and reloaded. */
 import { useEffect, useState } from "preact/hooks";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+
 const listeners = new Set<() => void>();
 
 /** Maximum number of steps in the browser's history for which data is kept. */
 const REMEMBERED = 30;
-const memories = new Map<string, Map<string, unknown>>();
+const memories = new BoundedMap<string, Map<string, unknown>>(REMEMBERED);
 let steps = 0;
 
 function newStep(): { readonly step: string } {
@@ -19,13 +21,7 @@ function newStep(): { readonly step: string } {
 export function memory(): Map<string, unknown> {
   if (typeof (history.state as { step?: unknown } | null)?.step !== "string") history.replaceState(newStep(), "");
   const { step } = history.state as { step: string };
-  const known = memories.get(step) ?? new Map<string, unknown>();
-  // The most recent one comes last.
-  memories.delete(step);
-  memories.set(step, known);
-  const [oldest] = memories.keys();
-  if (memories.size > REMEMBERED && oldest !== undefined) memories.delete(oldest);
-  return known;
+  return memories.remember(step, () => new Map());
 }
 
 export interface Place {

@@ -4,6 +4,7 @@
  */
 import { readIfPresent, replaceErasing } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { type VersionKeys, openDeviceKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { MAXIMUM_KEY_BYTES } from "../keys/fleet-key.js";
@@ -31,7 +32,7 @@ export function isDamage(error: unknown): boolean {
 }
 
 export function retainedKeys(path: string): RetainedKeys {
-  let turn: Promise<unknown> = Promise.resolve();
+  const changes = new WorkQueue();
   const read = async (root: Uint8Array): Promise<Versions> => {
     const content = await readIfPresent(path, MAXIMUM_KEY_BYTES);
     if (content === undefined) return [];
@@ -50,7 +51,7 @@ export function retainedKeys(path: string): RetainedKeys {
   return {
     read,
     change(root, change, { repair = false } = {}) {
-      const changed = turn.then(async () => {
+      return changes.run(async () => {
         const before = await read(root).catch((error: unknown) => {
           if (repair && isDamage(error)) return [];
           throw error;
@@ -62,8 +63,6 @@ export function retainedKeys(path: string): RetainedKeys {
           wipeDeviceKeys(before);
         }
       });
-      turn = changed.catch(() => undefined);
-      return changed;
     },
   };
 }

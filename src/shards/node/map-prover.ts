@@ -3,6 +3,7 @@
  * endpoint that hides or invents a rotation, an invalidation or a shortened schedule gets no signature
  * (docs/protocol.md, sections 10 and 20.5).
  */
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import type { MeshReader } from "../../base/ledger/mesh-reader.js";
 import type { MapVersion } from "../../base/ledger/shard-book.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
@@ -21,7 +22,7 @@ interface Known {
 
 export class MapProver {
   readonly #reader: Pick<MeshReader, "proveShardMaps">;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new BoundedMap<string, Known>(CAPACITY);
 
   constructor(reader: Pick<MeshReader, "proveShardMaps">) {
     this.#reader = reader;
@@ -40,12 +41,10 @@ export class MapProver {
     }
     const proof = this.#reader.proveShardMaps(versions, header);
     const made: Known = { block: header.number, versions: [...versions], proof };
-    this.#known.delete(name);
     this.#known.set(name, made);
     proof.catch(() => {
       if (this.#known.get(name) === made) this.#known.delete(name);
     });
-    if (this.#known.size > CAPACITY) this.#known.delete(this.#known.keys().next().value as string);
     return proof;
   }
 }

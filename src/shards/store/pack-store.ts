@@ -9,6 +9,7 @@
 import { type FileHandle, open, readdir, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { sha256 } from "../keys/bytes.js";
 import { syncFolder } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
@@ -65,12 +66,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
     for (const id of pack.places.keys()) inner(collections, id).add(collection);
   }
   // Sequential, so that appends to a file do not overlap.
-  let last: Promise<unknown> = Promise.resolve();
-  const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
-    const turn = last.then(work, work);
-    last = turn.catch(() => undefined);
-    return turn;
-  };
+  const changes = new WorkQueue();
   const total = (): number => [...packs.values()].reduce((sum, { length }) => sum + length, 0);
 
   /** Returns `undefined` if the collection was dropped in the meantime. */
@@ -101,7 +97,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
 
   return {
     put: (collection, shards) =>
-      inTurn(async () => {
+      changes.run(async () => {
         const records = shards.map(encodeRecord);
         const added = records.reduce((sum, { length }) => sum + length, 0);
         if (total() + added > quota) throw storeFull(total() + added, quota);
@@ -152,7 +148,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
     collectionsOf: (id) => [...(collections.get(nameOf(id)) ?? [])],
 
     drop: (collection) =>
-      inTurn(async () => {
+      changes.run(async () => {
         const pack = packs.get(collection);
         if (pack === undefined) return;
         packs.delete(collection);
@@ -168,7 +164,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
     usage: () =>
       [...packs].map(([collection, { places, length }]) => ({ collection, shards: places.size, bytes: length })),
 
-    close: () => inTurn(async () => packs.clear()),
+    close: () => changes.run(async () => packs.clear()),
   };
 }
 

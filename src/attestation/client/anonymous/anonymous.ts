@@ -1,6 +1,7 @@
 /** A device's anonymous credentials (experimental; docs/anonymous-credentials.md): obtains, stores and presents them. */
 import { randomBytes } from "node:crypto";
 
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import {
   type AnonymousClaim,
   type AnonymousSession,
@@ -78,7 +79,7 @@ const secureRandom = (length: number): Uint8Array => randomBytes(length);
 export function createAnonymousCredentials(options: AnonymousOptions): AnonymousCredentials {
   const { store, mesh, keystore, clock, random, attest } = options;
   let held: readonly HeldCredential[] | undefined;
-  let obtaining: Promise<unknown> = Promise.resolve();
+  const obtaining = new WorkQueue();
 
   /** Those that have not expired, the newest first. */
   const load = async (): Promise<readonly HeldCredential[]> => {
@@ -146,9 +147,7 @@ export function createAnonymousCredentials(options: AnonymousOptions): Anonymous
 
     obtain(given = {}) {
       // One after the other, since each replaces the stored list.
-      const obtained = obtaining.then(() => obtain(given));
-      obtaining = obtained.catch(() => undefined);
-      return obtained;
+      return obtaining.run(() => obtain(given));
     },
 
     async keepFresh(signal, onEvent = () => undefined) {

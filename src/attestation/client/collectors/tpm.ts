@@ -7,6 +7,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import type { TpmCredential } from "../../evidence/tpm/make-credential.js";
 import { parsePublicArea, parseTpmSignature } from "../../evidence/tpm/structures.js";
 import { concatBytes } from "../../../base/crypto/bytes.js";
@@ -56,7 +57,7 @@ interface Session {
 export class Tpm {
   static readonly #known = new Map<string | undefined, Tpm>();
   readonly #env: Readonly<Record<string, string>>;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #sessions = new WorkQueue();
   /** TPM2B_PUBLIC by handle, since each call of a tool takes a while. */
   readonly #keys = new Map<string, Uint8Array>();
 
@@ -73,7 +74,7 @@ export class Tpm {
 
   /** Works alone, since a TPM without a resource manager has room for three objects. */
   #work<T>(work: (session: Session) => Promise<T>, signal?: AbortSignal): Promise<T> {
-    const done = this.#last.then(async () => {
+    return this.#sessions.run(async () => {
       const folder = await mkdtemp(join(tmpdir(), "swarmkeep-tpm-"));
       const path = (name: string): string => join(folder, name);
       try {
@@ -90,8 +91,6 @@ export class Tpm {
         await rm(folder, { recursive: true, force: true });
       }
     });
-    this.#last = done.catch(() => undefined);
-    return done;
   }
 
   /** @throws SwarmkeepError `tpm-tools-missing` or `tpm-failed` */

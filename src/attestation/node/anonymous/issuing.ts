@@ -2,6 +2,7 @@
  * Issues this member's part of anonymous credentials to machines with a positive attestation record (docs/protocol.md, section
  * 26.3). Nothing is stored: a machine may have any number of credentials for a period.
  */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { verifyByDevice } from "../../../base/encoding/cose-key.js";
 import { leadOf, periodPayload, periodToSign, timesOf } from "../../core/anonymous/credential-period.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
@@ -40,7 +41,7 @@ export class CredentialIssuer {
   readonly #devices = new TokenBuckets(DEVICE_QUOTA);
   readonly #total = new TokenBuckets(TOTAL_QUOTA);
   /** Encoded offers of the last periods, since anybody may ask for them. */
-  readonly #offers = new Map<string, Uint8Array>();
+  readonly #offers = new BoundedMap<string, Uint8Array>(8);
 
   constructor(options: CredentialIssuerOptions) {
     this.#options = options;
@@ -68,7 +69,6 @@ export class CredentialIssuer {
     });
     const { partial } = signer.partial(periodToSign(context.separators.anchor, payload));
     const offer = encodePeriodOffer({ payload, memberKeys, partial });
-    if (this.#offers.size >= 8) this.#offers.clear();
     this.#offers.set(name, offer);
     return offer;
   }

@@ -9,6 +9,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import type { NewestKey, SignedKey } from "../../ledger/anonymous-credentials.js";
 import { ATTESTATION_PATH } from "../../core/paths.js";
 import {
@@ -87,7 +88,7 @@ export class KeyKeeper {
   #attempts = 0;
   #running: Promise<void> | undefined;
   /** Proposals are judged one after the other, so that the limit of their files holds. */
-  #judging: Promise<unknown> = Promise.resolve();
+  readonly #judging = new WorkQueue();
 
   constructor(options: KeyKeeperOptions) {
     this.#options = options;
@@ -107,7 +108,7 @@ export class KeyKeeper {
 
   async close(): Promise<void> {
     this.#stop.abort(new Error("the validator stops"));
-    await Promise.all([this.#running, this.#judging]);
+    await Promise.all([this.#running, this.#judging.run(() => undefined)]);
   }
 
   /**
@@ -139,9 +140,7 @@ export class KeyKeeper {
    * @throws SwarmkeepError `credential-key-pending`, `credential-dealings`, `too-many-proposals`; Refusal `malformed`
    */
   judge(proposer: number, body: Uint8Array): Promise<Uint8Array> {
-    const judged = this.#judging.then(() => this.#judge(proposer, body));
-    this.#judging = judged.catch(() => undefined);
-    return judged;
+    return this.#judging.run(() => this.#judge(proposer, body));
   }
 
   async #judge(proposer: number, body: Uint8Array): Promise<Uint8Array> {

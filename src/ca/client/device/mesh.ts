@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { RemoteError } from "../../../base/net/error-body.js";
 import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } from "../../../base/net/client.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { MemberServers } from "../../../committee/client/member-servers.js";
 import { type MeshTrust, verifyBundle } from "../../core/bundle.js";
 import type { CommitteeList, CommitteeMember } from "../../core/committee-list.js";
@@ -78,7 +79,7 @@ export class Mesh {
   #certifiedStored = true;
   #shown: ClientCredentials | undefined;
   #trust: MeshTrust | undefined;
-  #adopting: Promise<unknown> = Promise.resolve();
+  readonly #adopting = new WorkQueue();
 
   private constructor(
     options: MeshOptions,
@@ -192,9 +193,7 @@ export class Mesh {
    */
   adopt(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean> {
     // Sequential: each bundle is compared with the previous one after that was stored.
-    const adopted = this.#adopting.then(() => this.#adopt(bundle, recovered));
-    this.#adopting = adopted.catch(() => undefined);
-    return adopted;
+    return this.#adopting.run(() => this.#adopt(bundle, recovered));
   }
 
   async #adopt(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean> {

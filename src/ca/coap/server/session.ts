@@ -1,6 +1,7 @@
 /** The message layer of a CoAP server (RFC 7252, section 4) for one session: duplicates, resets, separate responses. */
 import { randomInt } from "node:crypto";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { CODE, type CoapMessage, TYPE, decodeCoapMessage, encodeCoapMessage, headerOf } from "../messages.js";
 import { type Clock, systemClock } from "../../../base/runtime/clock.js";
@@ -34,7 +35,7 @@ export class CoapSession implements Receiver {
   readonly #clock: Clock;
   readonly #transfers: Transfers;
   /** By message id, the oldest first. */
-  readonly #seen = new Map<number, Seen>();
+  readonly #seen = new BoundedMap<number, Seen>(REMEMBERED);
   /** The separate response that the client has not acknowledged yet. */
   #unconfirmed: { readonly id: number; readonly stop: AbortController } | undefined;
   #nextId = randomInt(0x1_0000);
@@ -67,9 +68,7 @@ export class CoapSession implements Receiver {
       return;
     }
     const seen: Seen = { until: now + EXCHANGE_LIFETIME_MILLISECONDS };
-    this.#seen.delete(id);
     this.#seen.set(id, seen);
-    if (this.#seen.size > REMEMBERED) this.#seen.delete(this.#seen.keys().next().value as number);
     if (this.#isWorking) this.#respond(message, seen, errorReply(busy(), 32));
     else void this.#work(message, seen);
   }

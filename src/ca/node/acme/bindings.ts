@@ -1,4 +1,5 @@
 /** External account bindings (RFC 8555, section 7.3.4; docs/protocol.md, section 23.1): who may create an account with a credential. */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { assembleSignature, verifyPartial } from "../../../base/crypto/threshold-bls.js";
@@ -37,7 +38,7 @@ export interface BindingOptions {
 export class Bindings {
   readonly #options: BindingOptions;
   /** By generation and capsule, the oldest first. */
-  readonly #secrets = new Map<string, Promise<Uint8Array>>();
+  readonly #secrets = new BoundedMap<string, Promise<Uint8Array>>(KEPT_SECRETS);
 
   constructor(options: BindingOptions) {
     this.#options = options;
@@ -89,8 +90,6 @@ export class Bindings {
     const name = `${office.signing.committee.generation} ${capsule.join()}`;
     const known = this.#secrets.get(name);
     if (known !== undefined) return known;
-    const [oldest] = this.#secrets.keys();
-    if (oldest !== undefined && this.#secrets.size >= KEPT_SECRETS) this.#secrets.delete(oldest);
     const secret = this.#open(office, capsule);
     this.#secrets.set(name, secret);
     secret.catch(() => this.#secrets.delete(name));

@@ -1,18 +1,18 @@
 /** Nonces of ACME requests (RFC 8555, section 6.5): each is accepted once, by the validator that issued it. */
 import { randomBytes } from "node:crypto";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
 
 /** Nonces that were issued and not used; the oldest is dropped first, after which its client gets a new one. */
 const MAXIMUM_NONCES = 65_536;
 
 export class Nonces {
-  readonly #open = new Set<string>();
+  readonly #open = new BoundedMap<string, true>(MAXIMUM_NONCES);
 
   issue(): string {
     const nonce = randomBytes(16).toString("base64url");
-    this.#open.add(nonce);
-    if (this.#open.size > MAXIMUM_NONCES) this.#open.delete(this.#open.values().next().value as string);
+    this.#open.set(nonce, true);
     return nonce;
   }
 

@@ -4,6 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { ACME_CHALLENGE, type AcmeChallengeType } from "../../core/acme/acme.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
@@ -60,7 +61,7 @@ export const CHALLENGE_TYPES = Object.keys(ACME_CHALLENGE) as AcmeChallengeType[
 
 export class Orders {
   /** By id, the oldest first. */
-  readonly #orders = new Map<string, Order>();
+  readonly #orders = new BoundedMap<string, Order>(MAXIMUM_ORDERS.total);
 
   create(
     { thumbprint }: Subscriber,
@@ -70,7 +71,6 @@ export class Orders {
     for (const [id, { expires }] of this.#orders) if (expires <= now) this.#orders.delete(id);
     const own = [...this.#orders.values()].filter((one) => one.thumbprint === thumbprint);
     if (own.length >= MAXIMUM_ORDERS.account) this.#orders.delete((own[0] as Order).id);
-    if (this.#orders.size >= MAXIMUM_ORDERS.total) this.#orders.delete(this.#orders.keys().next().value as string);
     const order: Order = {
       id: makeId(),
       thumbprint,

@@ -4,6 +4,7 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { HttpError } from "../../../base/net/error-body.js";
 
@@ -20,7 +21,7 @@ export interface RenewalWindow {
 
 export class Renewals {
   /** By serial, hexadecimal without leading zeros; the oldest first. */
-  readonly #windows = new Map<string, RenewalWindow>();
+  readonly #windows = new BoundedMap<string, RenewalWindow>(MAXIMUM_CERTIFICATES);
 
   /** @param certificate DER */
   remember(certificate: Uint8Array): void {
@@ -29,7 +30,6 @@ export class Renewals {
     // The last third is for clients that were not available.
     const window = { start: notBefore + Math.floor(lifetime / 2), end: notBefore + Math.floor((2 * lifetime) / 3) };
     this.#windows.set(nameOf(serial), window);
-    if (this.#windows.size > MAXIMUM_CERTIFICATES) this.#windows.delete(this.#windows.keys().next().value as string);
   }
 
   /**

@@ -2,6 +2,7 @@
  * Proves that a device is registered and not revoked from the ledger's state, not only from logs: before a certificate
  * is signed, the relevant words are proven under the state root of a finalised block (docs/protocol.md, section 10).
  */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { isPassing } from "../../../base/ledger/errors.js";
 import type { MeshReader } from "../../../base/ledger/mesh-reader.js";
 import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
@@ -25,7 +26,7 @@ export class WordProver {
   readonly #reader: Pick<MeshReader, "device" | "revocationWords">;
   readonly #signingStatus: SigningStatus;
   readonly #nowSeconds: () => number;
-  readonly #words = new Map<number, Known>();
+  readonly #words = new BoundedMap<number, Known>(CAPACITY);
   readonly #batches = new Map<bigint, Promise<unknown>>();
 
   constructor(
@@ -72,10 +73,8 @@ export class WordProver {
         this.#words.set(word, { ...known, block });
         return known.effective;
       });
-    this.#words.delete(word);
     this.#words.set(word, { block, timestamp, effective });
     effective.catch(() => this.#words.delete(word));
-    if (this.#words.size > CAPACITY) this.#words.delete(this.#words.keys().next().value as number);
     return effective;
   }
 

@@ -2,10 +2,11 @@
  * Verifies messages of registrars: they must be signed by the account that registered the fleet, and contain only
  * devices of that fleet.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { hexlify, recoverAddress } from "ethers";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { Projection } from "../../../base/ledger/projection.js";
-import { Recent } from "../../../base/runtime/recent.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 
 /** A message about some devices of one fleet, signed as an EIP-712 digest. */
@@ -44,13 +45,13 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
 }
 
 /** Recovering takes milliseconds, and an ACME client sends its credential with every request. */
-const signers = new Recent<string>(4_096);
+const signers = new BoundedMap<string, string>(4_096);
 
 /** Returns the account that signed a digest of 32 bytes, in lower case. */
 export function recover(digest: Uint8Array, signature: Uint8Array): string {
   try {
     const signer = (): string => recoverAddress(digest, hexlify(signature)).toLowerCase();
-    return signers.of(Buffer.concat([digest, signature]), signer);
+    return signers.remember(bytesToHex(digest) + bytesToHex(signature), signer);
   } catch (cause) {
     throw new SwarmkeepError("the signature is not a valid signature of an account", {
       kind: "refused",

@@ -5,6 +5,7 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import type { Office } from "../../../base/ledger/projection.js";
 import { CA_PATH } from "../../../ca/core/paths.js";
@@ -75,7 +76,7 @@ const MAXIMUM_READINGS = 64;
 export class Inheritance {
   readonly #options: InheritanceOptions;
   /** By the reader's account, the oldest first. */
-  readonly #readings = new Map<string, Reading>();
+  readonly #readings = new BoundedMap<string, Reading>(MAXIMUM_READINGS);
   #pending: Pending | undefined;
   /** Name of the committee term at whose beginning this validator knew all earlier records. */
   #known: string | undefined;
@@ -146,8 +147,6 @@ export class Inheritance {
     const next = records.length < MAXIMUM_SERIALS ? null : offset + records.length;
     this.#readings.delete(reader);
     if (next !== null) this.#readings.set(reader, reading);
-    const [oldest] = this.#readings.keys();
-    if (this.#readings.size > MAXIMUM_READINGS && oldest !== undefined) this.#readings.delete(oldest);
     return encodeSerialsAnswer({ records, next, known: reading.known });
   }
 

@@ -8,6 +8,7 @@ import { createHash, randomBytes, randomInt } from "node:crypto";
 
 import { getBytes, hexlify } from "ethers";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Member, Office } from "../../../base/ledger/projection.js";
@@ -103,7 +104,7 @@ export class InstanceLease {
   readonly #account: Uint8Array;
   #current: OwnLease;
   /** Leases sent by this process, by number and nonce; the oldest first. */
-  readonly #own = new Set<string>();
+  readonly #own = new BoundedMap<string, true>(REMEMBERED);
   /** Whether no other process answers at this validator's endpoint. */
   #isAlone = false;
   #state = QUERYING;
@@ -404,9 +405,7 @@ export class InstanceLease {
   #signed(number: number, isClaim: boolean): OwnLease {
     const { identity, separator } = this.#options;
     const nonce = Uint8Array.from(randomBytes(NONCE_LENGTH));
-    this.#own.add(keyOf({ number, nonce }));
-    const [oldest] = this.#own;
-    if (this.#own.size > REMEMBERED && oldest !== undefined) this.#own.delete(oldest);
+    this.#own.set(keyOf({ number, nonce }), true);
     const fields = { account: this.#account, number, nonce, isClaim };
     const encoded = encodeLease(fields, separator, (message) => signWithTlsKey(identity, message));
     return { number, isClaim, nonce, encoded };

@@ -4,8 +4,10 @@
  */
 import { hexlify } from "ethers";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { NONCE_LENGTH, type ShownLease } from "../../core/instance-lease.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -63,8 +65,8 @@ export class LeaseBook {
   #disputed: readonly string[] = [];
   #isSilenced = false;
   /** By account, in lower case; the last updated ones are last. */
-  readonly #known = new Map<string, StoredLease>();
-  #written: Promise<void> = Promise.resolve();
+  readonly #known = new BoundedMap<string, StoredLease>(KEPT);
+  readonly #writes = new WorkQueue();
   /** A write that has not begun. */
   #next: Promise<void> | undefined;
 
@@ -120,10 +122,7 @@ export class LeaseBook {
   /** Stores another member's lease, durably. */
   async keep(account: string, { number, nonce, encoded, tlsKey }: KnownLease): Promise<void> {
     const name = account.toLowerCase();
-    this.#known.delete(name);
     this.#known.set(name, { account: Buffer.from(name.slice(2), "hex"), number, nonce, encoded, tlsKey });
-    const [oldest] = this.#known.keys();
-    if (this.#known.size > KEPT && oldest !== undefined) this.#known.delete(oldest);
     await this.#write();
   }
 
@@ -160,8 +159,7 @@ export class LeaseBook {
    * leases at the same time.
    */
   #write(): Promise<void> {
-    if (this.#next !== undefined) return this.#next;
-    const next = this.#written.then(() => {
+    this.#next ??= this.#writes.run(() => {
       this.#next = undefined;
       const known = [...this.#known.values()].map((one) => [
         one.account,
@@ -172,8 +170,6 @@ export class LeaseBook {
       ]);
       return writeAtomically(this.#path, encodeCbor([this.#isSilenced, this.#number, [...this.#disputed], known]));
     });
-    this.#next = next;
-    this.#written = next.catch(() => undefined);
-    return next;
+    return this.#next;
   }
 }

@@ -5,6 +5,7 @@
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytesToSign, encodeSignedObject } from "../../../base/encoding/cose.js";
 import { merkleRoot } from "../../../base/crypto/merkle.js";
@@ -27,7 +28,7 @@ export class HealthStatements {
   readonly #issued: IssuedBook;
   readonly #identity: TlsIdentity;
   readonly #externalAad: Uint8Array;
-  readonly #kept = new Map<number, { readonly time: number; readonly statement: Uint8Array }>();
+  readonly #kept = new BoundedMap<number, { readonly time: number; readonly statement: Uint8Array }>(KEPT_STATEMENTS);
 
   /** @param externalAad separator of the TrustAnchor. */
   constructor(issued: IssuedBook, identity: TlsIdentity, externalAad: Uint8Array) {
@@ -45,9 +46,7 @@ export class HealthStatements {
     const payload = encodeCbor([period, digests.length, root, now]);
     const signature = signWithTlsKey(this.#identity, bytesToSign(KIND, this.#externalAad, payload));
     const statement = encodeSignedObject({ ...KIND, payload, signature });
-    this.#kept.delete(period);
     this.#kept.set(period, { time: now, statement });
-    if (this.#kept.size > KEPT_STATEMENTS) this.#kept.delete(this.#kept.keys().next().value as number);
     return statement;
   }
 }

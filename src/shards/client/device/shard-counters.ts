@@ -4,6 +4,7 @@
  */
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { KeyedQueues } from "../../../base/runtime/work-queue.js";
 import { MAXIMUM_MESSAGES, type MessageBudget, budgetSpent } from "../../../sealing/keys/deterministic-aead.js";
 
 /** Number of messages reserved at once; at most this many are skipped when a process exits. */
@@ -11,20 +12,14 @@ const RESERVED_MESSAGES = 1_024;
 /** Number of stored versions: more than can be valid at once, and versions never return. */
 const KEPT_VERSIONS = 64;
 
-/** The last operation on each file; the next one starts after it. */
-const turns = new Map<string, Promise<unknown>>();
+const files = new KeyedQueues();
 
 /**
  * Reserves `count` numbers of a version in the file at `path`, which no other process writes. Returns the first.
  * @throws SwarmkeepError `device-folder-damaged`
  */
 export function takeNumbers(path: string, version: number, count: number): Promise<number> {
-  const before = turns.get(path) ?? Promise.resolve();
-  const taken = before.then(() => takeNow(path, version, count));
-  const turn = taken.catch(() => undefined);
-  turns.set(path, turn);
-  void turn.then(() => turns.get(path) === turn && turns.delete(path));
-  return taken;
+  return files.run(path, () => takeNow(path, version, count));
 }
 
 async function takeNow(path: string, version: number, count: number): Promise<number> {
