@@ -32,6 +32,7 @@ export const COSE_TYP = {
   tpmActivation: 65014,
   credentialPeriod: 65026,
   claimCommitments: 65027,
+  issuerRecord: 65040,
 } as const;
 
 /**
