@@ -1,0 +1,46 @@
+/* A device with mbed TLS alone. Each function ends the program with a message if it fails. */
+#include <mbedtls/net_sockets.h>
+#include <mbedtls/ssl.h>
+#include <mbedtls/version.h>
+
+/* tls.c */
+
+struct server {
+  const char *address, *port;
+  /* The name that its certificate must have. */
+  const char *name;
+};
+
+struct connection {
+  mbedtls_net_context net;
+  mbedtls_ssl_config config;
+  mbedtls_ssl_context tls;
+};
+
+struct credentials {
+  mbedtls_x509_crt root;
+  mbedtls_pk_context key;
+  /* The device's certificate and its issuer; empty before the enrolment. */
+  mbedtls_x509_crt chain;
+};
+
+_Noreturn void fail(const char *step, const char *reason);
+/* Fails with the text of an error code of mbed TLS, unless it is 0. */
+void expect(int code, const char *step);
+int random_bytes(void *unused, unsigned char *bytes, size_t length);
+void load_credentials(struct credentials *own, const char *root_file, const char *key_file);
+void tls_open(struct connection *connection, const struct server *server, struct credentials *own);
+void tls_send(struct connection *connection, const void *bytes, size_t length);
+/* Reads until the buffer is full or the server closes the connection, and returns the length. */
+size_t tls_receive(struct connection *connection, unsigned char *bytes, size_t capacity);
+void tls_close(struct connection *connection);
+
+/* est.c */
+
+/* Fills `own->chain`. `login` is "index:one-time code", or NULL to renew with the chain. */
+void est_certify(const struct server *server, struct credentials *own, const char *login);
+
+/* mqtt.c */
+
+/* Returns when the broker has acknowledged the message. */
+void mqtt_publish(const struct server *broker, struct credentials *own, const char *topic, const char *message);
