@@ -4,6 +4,7 @@
  * A **topic** is one kind of message. The owner of a signature sends only a kind and a request: each of the t signers builds the
  * bytes with its own topic, or refuses.
  */
+import type { CertifiedIssuer } from "../../core/issuer/chain.js";
 
 /** Kinds of messages that the issuer signs. */
 export const ISSUER_KIND = { leaf: 1, crl: 2 } as const;
@@ -11,18 +12,6 @@ export type IssuerKind = (typeof ISSUER_KIND)[keyof typeof ISSUER_KIND];
 
 /** Limit of a request. A topic for larger messages names them, and each signer reads its own copy. */
 export const MAXIMUM_ISSUER_REQUEST = 8_192;
-
-/** A key of the issuer, with its certificate from the issuer chain. */
-export interface SigningIssuer {
-  readonly number: number;
-  /** DER. */
-  readonly certificate: Uint8Array;
-  /** An uncompressed point, 65 bytes. */
-  readonly publicKey: Uint8Array;
-  /** Seconds since 1970. */
-  readonly notBefore: number;
-  readonly notAfter: number;
-}
 
 /**
  * Returns the bytes to sign with ECDSA and SHA-256. All members have to return the same ones.
@@ -32,7 +21,7 @@ export interface SigningIssuer {
  */
 export type IssuerTopic = (
   request: Uint8Array,
-  issuer: SigningIssuer,
+  issuer: CertifiedIssuer,
   owner: number,
 ) => Promise<Uint8Array> | Uint8Array;
 
@@ -41,7 +30,7 @@ export interface IssuerSignature {
   readonly message: Uint8Array;
   /** r | s with the low s, 64 bytes, verified. */
   readonly signature: Uint8Array;
-  readonly issuer: SigningIssuer;
+  readonly issuer: CertifiedIssuer;
 }
 
 /**
@@ -76,11 +65,11 @@ export interface IssuerStatus {
 export interface IssuerSigning {
   /** Sets the topic of a kind, while the module opens. */
   register(kind: IssuerKind, topic: IssuerTopic): void;
-  /** Returns the issuers under which this member can sign now, the newest first: two during an overlap. */
-  usable(): readonly SigningIssuer[];
+  /** Returns the issuers under which this member can sign now, oldest first: two during an overlap. */
+  usable(): readonly CertifiedIssuer[];
   /**
    * Collects a signature, with this member as its owner.
-   * @param number of the issuer; by default the first of `usable`
+   * @param number of the issuer; by default that of `leafIssuer`
    * @throws SwarmkeepError `issuer-key-pending`, `issuer-uncertified`, `issuer-signing-failed`, `overloaded`, those of
    * `SigningStatus.inOffice` and of this member's topic; the signal's reason
    */
