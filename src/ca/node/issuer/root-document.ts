@@ -9,24 +9,7 @@ import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runti
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Peers } from "../../../committee/node/network/peers.js";
-
-interface Signed {
-  readonly encoded: Uint8Array;
-}
-
-export interface DocumentKind<T extends Signed> {
-  /** For messages. */
-  readonly name: string;
-  /** Of the routes. */
-  readonly path: string;
-  readonly maximumLength: number;
-  /** The command that creates one. */
-  readonly command: string;
-  /** @throws Refusal */
-  verify(encoded: Uint8Array): T;
-  /** A document replaces those with lower numbers. */
-  numberOf(document: T): number;
-}
+import type { DocumentKind, Signed } from "../../core/issuer/document-kinds.js";
 
 /** Seconds between exchanges with a member: after one that succeeded, and the least and most after failures. */
 const PAUSE = { settled: 3_600, shortest: 2, longest: 300 } as const;
@@ -37,7 +20,7 @@ export class RootDocument<T extends Signed> {
   readonly #kind: DocumentKind<T>;
   readonly #file: string;
   readonly #listeners = new Set<(document: T) => void>();
-  readonly #writes: WorkQueue;
+  readonly #writes = new WorkQueue();
   #current: T | undefined;
   /** The next exchange with each seat of `#peers`, and the pause before it. */
   #due = new Map<number, { readonly at: number; readonly pause: number }>();
@@ -47,11 +30,6 @@ export class RootDocument<T extends Signed> {
   private constructor(kind: DocumentKind<T>, file: string) {
     this.#kind = kind;
     this.#file = file;
-    const advice = "Send it again in a few seconds.";
-    this.#writes = new WorkQueue(
-      1,
-      () => new SwarmkeepError(`too many versions of the ${kind.name} wait`, { kind: "network", code: "busy", advice }),
-    );
   }
 
   /** @throws SwarmkeepError `root-document-damaged` */

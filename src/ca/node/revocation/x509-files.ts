@@ -32,9 +32,14 @@ const NAMES: Readonly<Record<FileName, string>> = {
   deltaCrl: "crl-delta.der",
 };
 
+/** Returns the `etag` of a file. */
+export function entityTag(content: Uint8Array): string {
+  return `"${createHash("sha256").update(content).digest("base64url").slice(0, 22)}"`;
+}
+
 /** @throws Refusal */
 function describe(name: FileName, content: Uint8Array): PublishedFile {
-  const etag = `"${createHash("sha256").update(content).digest("base64url").slice(0, 22)}"`;
+  const etag = entityTag(content);
   if (name === "authority") {
     const { tbs, notBefore, notAfter } = decodeX509Certificate(content, name);
     return { content, tbs, number: 0, modified: notBefore, until: notAfter, etag };

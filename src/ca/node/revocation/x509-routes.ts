@@ -37,7 +37,11 @@ export function fileRoutes(files: X509Files): FileRoute[] {
 }
 
 /** Returns 304 for an unchanged file (RFC 9110, section 13.2.2: the entity tag takes precedence over the date). */
-function fileAnswer(file: PublishedFile, type: string, conditions: FileRequest["conditions"]): Answer {
+export function fileAnswer(
+  file: Omit<PublishedFile, "tbs" | "number">,
+  type: string,
+  conditions: FileRequest["conditions"],
+): Answer {
   const { ifNoneMatch, ifModifiedSince } = conditions;
   const { content, etag, modified, until } = file;
   const headers = {
