@@ -1,6 +1,6 @@
 /**
  * Encoding and decoding of G1 points from untrusted bytes: on the curve, and in the subgroup. In JavaScript the
- * subgroup check takes most of the time, so programs on Node pass in a native decoder, some twenty times faster and
+ * subgroup check takes most of the time, so programs on Node pass in a native library, some twenty times faster and
  * with the same results (`src/base/runtime/blst.ts`).
  */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
@@ -10,17 +10,22 @@ import { bytesToNumberBE, concatBytes, toBytes } from "./bytes.js";
 const { Point } = bls12_381.G1;
 export type G1Point = InstanceType<typeof Point>;
 
-/**
- * Decodes a point from its coordinates or its compressed form (48 bytes) to coordinates x|y, 96 bytes. Throws any error
- * if it is infinity or outside the subgroup.
- */
-export type NativeG1 = (encoded: Uint8Array) => Uint8Array;
+/** Results are coordinates x|y, 96 bytes. */
+export interface NativeG1 {
+  /**
+   * Decodes a point from its coordinates or its compressed form (48 bytes). Throws any error if it is infinity or
+   * outside the subgroup.
+   */
+  decode(encoded: Uint8Array): Uint8Array;
+  /** Multiplies the generator in constant time, by 32 bytes, big-endian, from 1 to r - 1. */
+  multiplyBase(secret: Uint8Array): Uint8Array;
+}
 
 let native: NativeG1 | undefined;
 
-/** Sets the native decoder; `undefined` restores the JavaScript version. */
-export function useNativeG1(decode: NativeG1 | undefined): void {
-  native = decode;
+/** Sets the native library; `undefined` restores the JavaScript version. */
+export function useNativeG1(library: NativeG1 | undefined): void {
+  native = library;
 }
 
 function affine(coordinates: Uint8Array): G1Point {
@@ -32,7 +37,18 @@ function affine(coordinates: Uint8Array): G1Point {
 export function compressedG1(bytes: Uint8Array): G1Point {
   // The flag of infinity; invalid encodings may have it too.
   const isFinite = ((bytes[0] ?? 0) & 0x40) === 0;
-  return native !== undefined && isFinite ? affine(native(bytes)) : Point.fromBytes(bytes);
+  return native !== undefined && isFinite ? affine(native.decode(bytes)) : Point.fromBytes(bytes);
+}
+
+/** secret * generator, for a secret from 1 to r - 1. */
+export function multiplyG1Base(secret: bigint): G1Point {
+  if (native === undefined) return Point.BASE.multiply(secret);
+  const bytes = toBytes(secret, 32);
+  try {
+    return affine(native.multiplyBase(bytes));
+  } finally {
+    bytes.fill(0);
+  }
 }
 
 const HALF_PRIME = (bls12_381.fields.Fp.ORDER - 1n) / 2n;
@@ -50,7 +66,7 @@ export function encodeG1(point: G1Point): Uint8Array {
 
 /** Creates a point from coordinates that are below the field's prime and not both zero. @throws Error */
 export function affineG1(x: bigint, y: bigint): G1Point {
-  if (native !== undefined) native(concatBytes(toBytes(x, 48), toBytes(y, 48)));
+  native?.decode(concatBytes(toBytes(x, 48), toBytes(y, 48)));
   const point = Point.fromAffine({ x, y });
   if (native === undefined) point.assertValidity();
   return point;

@@ -11,7 +11,7 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 
 import { bytesToNumberBE, expectLength, toBytes, type Randomness } from "./bytes.js";
 import { CryptoError } from "./errors.js";
-import { type G1Point, compressedG1, encodeG1 } from "./g1-decoding.js";
+import { type G1Point, compressedG1, encodeG1, multiplyG1Base } from "./g1-decoding.js";
 
 export type { G1Point } from "./g1-decoding.js";
 
@@ -49,6 +49,8 @@ export interface Group<P extends GroupPoint<P>> {
    */
   decode(bytes: Uint8Array): P;
   encode(point: P): Uint8Array;
+  /** secret * base, for a secret from 1 to order - 1. */
+  multiplyBase(secret: bigint): P;
   /** The sum of weights[i] * points[i], all public; twice as fast as separate multiplications. */
   weightedSum(points: readonly P[], weights: readonly bigint[]): P;
   /** The point's component in the prime-order subgroup; deterministic. */
@@ -75,6 +77,7 @@ export const g1: Group<G1Point> = {
   pointLength: 48,
   decode: decoder("a compressed G1 point", 48, compressedG1),
   encode: encodeG1,
+  multiplyBase: multiplyG1Base,
   weightedSum: (points, weights) => mulAddUnsafe(bls12_381.G1.Point, [...points], [...weights]),
   clear: (point) => point,
 };
@@ -94,6 +97,7 @@ export const ed: Group<EdPoint> = {
   pointLength: 32,
   decode: decoder("an Ed25519 point", 32, (bytes) => ed25519.Point.fromBytes(bytes)),
   encode: (point) => point.toBytes(),
+  multiplyBase: (secret) => ed25519.Point.BASE.multiply(secret),
   weightedSum: (points, weights) => mulAddUnsafe(ed25519.Point, [...points], [...weights]),
   clear: (point) => point.clearCofactor().multiplyUnsafe(INVERSE_OF_8),
 };
@@ -132,7 +136,7 @@ export function encodeScalar(scalar: bigint): Uint8Array {
 
 /** secret * base; zero gives the point at infinity. */
 export function commit<P extends GroupPoint<P>>(group: Group<P>, secret: bigint): P {
-  return secret === 0n ? group.zero : group.base.multiply(secret);
+  return secret === 0n ? group.zero : group.multiplyBase(secret);
 }
 
 /** factor * point by doubling, for the small public factors (seats) of Horner's rule. */

@@ -1,6 +1,6 @@
 /**
  * Native implementation of `Bls` for Node, with the fixed domain separation tag DST.signature. Importing this module
- * also enables native decoding of G1 points, and FROST by libsodium if that is installed.
+ * also enables native decoding and commitments in G1, and FROST by libsodium if that is installed.
  */
 import { createRequire } from "node:module";
 
@@ -9,7 +9,7 @@ import type * as Library from "@chainsafe/blst";
 import { equalBytes } from "../crypto/bytes.js";
 import { answer, expectSecret, expectSome, infiniteSum, type Bls } from "../crypto/bls.js";
 import { CryptoError } from "../crypto/errors.js";
-import { useNativeG1 } from "../crypto/g1-decoding.js";
+import { type NativeG1, useNativeG1 } from "../crypto/g1-decoding.js";
 import "./sodium.js";
 
 /**
@@ -55,10 +55,10 @@ function secretKey(secret: Uint8Array): Library.SecretKey {
   return translated(() => blst.SecretKey.fromBytes(secret));
 }
 
-/** @throws Error if the bytes are not a point of the subgroup, or infinity */
-export function blstG1(encoded: Uint8Array): Uint8Array {
-  return blst.PublicKey.fromBytes(encoded, true).toBytes(false);
-}
+export const blstG1: NativeG1 = {
+  decode: (encoded) => blst.PublicKey.fromBytes(encoded, true).toBytes(false),
+  multiplyBase: (secret) => blst.SecretKey.fromBytes(secret).toPublicKey().toBytes(false),
+};
 
 useNativeG1(blstG1);
 

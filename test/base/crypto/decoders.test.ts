@@ -5,7 +5,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { makeDealing, parseDealing } from "../../../src/base/crypto/dealing.js";
 import { CryptoError } from "../../../src/base/crypto/errors.js";
 import { type NativeG1, useNativeG1 } from "../../../src/base/crypto/g1-decoding.js";
-import { decodeScalar, ed, g1 } from "../../../src/base/crypto/group.js";
+import { commit, decodeScalar, ed, g1 } from "../../../src/base/crypto/group.js";
 import { merkleLeaf, merklePath, merkleRoot, rootFromPath } from "../../../src/base/crypto/merkle.js";
 import {
   decodeG2,
@@ -115,6 +115,12 @@ describe("decoders", () => {
     } finally {
       useNativeG1(blstG1);
     }
+  });
+
+  it("G1 has the same commitments natively and in JavaScript", () => {
+    const secrets = fc.oneof(fc.constantFrom(1n, g1.order - 1n), fc.bigInt({ min: 1n, max: g1.order - 1n }));
+    useNativeG1(blstG1);
+    fc.assert(fc.property(secrets, (secret) => commit(g1, secret).equals(g1.base.multiply(secret))));
   });
 
   it("an Ed25519 key of small order is refused", () => {
