@@ -1,5 +1,5 @@
 /** Typed handles for the contracts of a mesh, and their addresses. */
-import { ZeroAddress, getCreateAddress, type ContractRunner, type Interface } from "ethers";
+import { Contract, ZeroAddress, getCreateAddress, type ContractRunner, type Interface } from "ethers";
 
 import type {
   FleetRegistry,
@@ -111,21 +111,9 @@ export const INTERFACES: Readonly<Record<AnyContractName, Interface>> = {
  * ```
  */
 export function contractsAt(addresses: MeshAddresses, runner: ContractRunner): MeshContracts {
-  return {
-    anchor: TrustAnchor__factory.connect(addresses.anchor, runner),
-    registry: ValidatorRegistry__factory.connect(addresses.registry, runner),
-    ceremony: KeyCeremony__factory.connect(addresses.ceremony, runner),
-    groupKeys: GroupKeys__factory.connect(addresses.groupKeys, runner),
-    fleets: FleetRegistry__factory.connect(addresses.fleets, runner),
-    revocations: RevocationList__factory.connect(addresses.revocations, runner),
-    rotation: Rotation__factory.connect(addresses.rotation, runner),
-    shards: ShardMap__factory.connect(addresses.shards, runner),
-    generations: Generations__factory.connect(addresses.generations, runner),
-    recovery: Recovery__factory.connect(addresses.recovery, runner),
-    measurement: Measurement__factory.connect(addresses.measurement, runner),
-    reputation: Reputation__factory.connect(addresses.reputation, runner),
-    rewards: RewardPool__factory.connect(addresses.rewards, runner),
-  };
+  // The factories' own `connect` parses the ABI again at each call.
+  const handles = CONTRACT_NAMES.map((name) => [name, new Contract(addresses[name], INTERFACES[name], runner)]);
+  return Object.fromEntries(handles) as MeshContracts;
 }
 
 /** The anchor, and the addresses in its genesis. */
