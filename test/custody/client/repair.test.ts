@@ -25,7 +25,7 @@ const [SILENCE, REFRESH] = [3_600, 30 * 86_400];
 
 describe("custodians of a key with a mandate", function () {
   this.timeout(300_000);
-  const clock = new FakeClock();
+  let clock: FakeClock;
   let client: Awaited<ReturnType<typeof keysClient>>;
   /** Another customer of the same custodians. */
   let stranger: typeof client;
@@ -45,7 +45,19 @@ describe("custodians of a key with a mandate", function () {
     for (const i of which) await server(i).caretaker?.look();
   };
 
-  before(async () => {
+  /** Has custodian 1 lie until it is accused, and custodian 0 replace it. */
+  async function replaceLiar(): Promise<void> {
+    server(1).lie();
+    // Enough for the liar to be among those that sign.
+    for (let i = 0; i < 6 && (await accused()).length === 0; i++) expect(await signs(current)).to.equal(true);
+    expect(await accused()).to.include(0);
+    await look(0);
+    await returned();
+  }
+  const revoke = (i: number): void => void revokedPins.add(Buffer.from(server(i).identity.pin).toString("hex"));
+
+  beforeEach(async () => {
+    clock = new FakeClock();
     const path = await scratchFolder();
     client = await keysClient(join(path, "client"));
     stranger = await keysClient(join(path, "stranger"));
@@ -55,19 +67,14 @@ describe("custodians of a key with a mandate", function () {
     const key = newKey(servers.slice(0, 3), 2, client.folder.identity.pin);
     current = first = await createKey(client, "deploy", { ...key, mandate });
   });
-  after(async () => {
+  afterEach(async () => {
     for (const one of [client, stranger]) one.close();
     for (const one of servers) await one.stop();
     await removeScratchFolders();
   });
 
   it("replace one that has signed a wrong part, under the same public key", async () => {
-    server(1).lie();
-    // Enough for the liar to be among those that sign.
-    for (let i = 0; i < 6 && (await accused()).length === 0; i++) expect(await signs(current)).to.equal(true);
-    expect(await accused()).to.include(0);
-    await look(0);
-    await returned();
+    await replaceLiar();
     expect(holdersOf(current)).to.deep.equal([0, 3, 2]);
     expect(current.keys.ed25519).to.deep.equal(first.keys.ed25519);
     expect(current.plan.mandate?.standby.map(({ endpoint }) => endpoint)).to.deep.equal([
@@ -79,6 +86,7 @@ describe("custodians of a key with a mandate", function () {
   });
 
   it("accept no replacement without a reason of their own, and no refresh before its time", async () => {
+    await replaceLiar();
     const [holder, ...others] = holdersOf(current).map(server) as [CustodianServer, ...CustodianServer[]];
     const spare = server(4);
     const target = { pin: spare.identity.pin, endpoint: spare.endpoint };
@@ -140,7 +148,7 @@ describe("custodians of a key with a mandate", function () {
     const custodians = plan.custodians.map((one, i) => (i === 0 ? { ...one, pin: own.pin } : one));
     const forged = {
       ...current,
-      plan: { ...plan, customer: stranger.folder.identity.pin, version: 99, custodians },
+      plan: { ...plan, customer: stranger.folder.identity.pin, version: 99, previous: recordDigest(current), custodians },
     };
     const mates = [
       own,
@@ -170,6 +178,7 @@ describe("custodians of a key with a mandate", function () {
 
   it("replace all shares on schedule, and the next one begins if the first does not", async () => {
     const before = current;
+    await clock.advance(REFRESH * 1_000);
     await look(2);
     expect((await returned()).plan.version, "not its turn").to.equal(before.plan.version);
     await clock.advance(120_000);
@@ -179,13 +188,13 @@ describe("custodians of a key with a mandate", function () {
     expect(await signs(current)).to.equal(true);
     // A client with the previous record goes on with the new one.
     expect(await signs(before)).to.equal(true);
-    await look(0, 3);
+    await look(0, 1);
     expect((await returned()).plan.version, "once").to.equal(before.plan.version + 1);
   });
 
   it("replace one that is silent for long, which erases its shares when it returns", async () => {
     const before = current;
-    await server(3).stop();
+    await server(1).stop();
     await clock.advance(SILENCE * 1_000);
     await look(0, 2);
     await clock.advance(SILENCE * 500);
@@ -194,17 +203,17 @@ describe("custodians of a key with a mandate", function () {
     await clock.advance(SILENCE * 500);
     await look(0, 2);
     await look(0);
-    expect(holdersOf(await returned())).to.deep.equal([0, 4, 2]);
+    expect(holdersOf(await returned())).to.deep.equal([0, 3, 2]);
     expect(await signs(current)).to.equal(true);
 
-    await server(3).start();
-    expect(await readdir(join(server(3).folder, "custody", "keys"))).to.have.length(1);
-    await look(3);
-    expect(await readdir(join(server(3).folder, "custody", "keys"))).to.deep.equal([]);
+    await server(1).start();
+    expect(await readdir(join(server(1).folder, "custody", "keys"))).to.have.length(1);
+    await look(1);
+    expect(await readdir(join(server(1).folder, "custody", "keys"))).to.deep.equal([]);
   });
 
   it("replace one that the ledger shows as revoked, and lose no operation meanwhile", async () => {
-    revokedPins.add(Buffer.from(server(2).identity.pin).toString("hex"));
+    revoke(2);
     const ended: string[] = [];
     const repairing = look(0).finally(() => ended.push("repair"));
     // A client that goes on with the record that it has.
@@ -213,13 +222,18 @@ describe("custodians of a key with a mandate", function () {
     for (; ended.length === 0 || signed < 20; signed++)
       expect(await signs(before), `signature ${signed}`).to.equal(true);
     await repairing;
-    expect(holdersOf(await returned())).to.deep.equal([0, 4, 5]);
+    expect(holdersOf(await returned())).to.deep.equal([0, 1, 3]);
     expect(current.keys.ed25519).to.deep.equal(first.keys.ed25519);
   });
 
   it("lead a client to the current record that knows only one of them", async () => {
+    for (const i of [1, 2]) {
+      revoke(i);
+      await look(0);
+    }
+    await returned();
     expect(holdersOf(first).filter((i) => holdersOf(current).includes(i))).to.deep.equal([0]);
-    for (const i of [1, 2, 3]) await server(i).stop();
+    for (const i of [1, 2]) await server(i).stop();
     const returning = new CustodianClient(client.folder.identity);
     try {
       expect((await returning.successor(first))?.record).to.deep.equal(current);

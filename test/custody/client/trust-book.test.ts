@@ -1,9 +1,10 @@
 /** What a client learns of custodians while it signs, and how that changes whom it asks. */
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
-import { TRUST_FLOOR } from "../../../src/custody/core/trust.js";
+import { type Outcome, TRUST_FLOOR } from "../../../src/custody/core/trust.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { encodePartialAnswer } from "../../../src/custody/core/requests.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
@@ -40,10 +41,16 @@ describe("the trust book of a client", function () {
     await by.custodians.signBls(record, MESSAGE);
     return asked;
   };
+  const book = (): TrustBook => client.custodians.trust as TrustBook;
+  const pinOf = (i: number): Uint8Array => servers[i]?.identity.pin as Uint8Array;
+  /** Notes so many answers that earlier ones no longer count. */
+  const observeLatency = (i: number, milliseconds: number): void => {
+    for (let n = 0; n < 200; n++) book().note(pinOf(i), { kind: "correct", milliseconds });
+  };
   const scores = async (by = client): Promise<readonly number[]> =>
     ((await by.custodians.trust?.trustIn(servers.map(({ identity }) => identity.pin))) ?? []).map(({ score }) => score);
 
-  before(async () => {
+  beforeEach(async () => {
     path = await scratchFolder();
     client = await keysClient(join(path, "client"));
     servers = await startCustodians(path, 4, [client.pin]);
@@ -56,7 +63,7 @@ describe("the trust book of a client", function () {
       };
     }
   });
-  after(async () => {
+  afterEach(async () => {
     client.close();
     for (const server of servers) await server.stop();
     await removeScratchFolders();
@@ -72,24 +79,35 @@ describe("the trust book of a client", function () {
     }
     // Each custodian is asked until its latency is known.
     for (let i = 0; i < 4; i++) await sign();
+    const seen = await book().observations();
+    const latencyOf = (i: number): number => seen.find(({ of }) => of === bytesToHex(pinOf(i)))?.latency ?? 0;
+    for (const fast of [0, 2]) expect(latencyOf(fast)).to.be.above(0);
+    // An answer counts for an eighth of the mean, and a busy machine only adds to it.
+    expect(Math.max(latencyOf(1), latencyOf(3))).to.be.at.least(400 / 16);
+    for (const slow of [1, 3]) observeLatency(slow, 60_000);
     // Others only follow when one of them takes unusually long, as it can on a busy machine.
     expect((await sign()).slice(0, 2)).to.have.members([0, 2]);
     expect((await sign()).slice(0, 2)).to.have.members([0, 2]);
   });
 
   it("has another one asked in place of a custodian that hangs, and the hanging one last from then on", async () => {
-    const begin = operations(0).beginBls;
     operations(0).beginBls = () => {
       asked.push(0);
       return new Promise(() => undefined);
     };
-    const start = performance.now();
+    for (const i of servers.keys()) observeLatency(i, i === 0 ? 1 : 2);
+    const failures: Outcome[] = [];
+    const note = book().note.bind(book());
+    book().note = (pin, outcome) => {
+      if (outcome.kind === "failed" && bytesToHex(pin) === bytesToHex(pinOf(0))) failures.push(outcome);
+      note(pin, outcome);
+    };
     expect(await sign()).to.include(0);
-    // Well below the 5 s after which a request fails.
-    expect(performance.now() - start).to.be.below(3_000);
-    for (let i = 0; i < 3; i++) await sign();
+    // A request that was given up has a duration, and one that ran into its time limit has none.
+    expect(failures).to.have.length(1);
+    expect(failures[0]).to.have.property("milliseconds");
+    for (const i of [1, 2, 3]) observeLatency(i, 2);
     expect((await sign()).slice(0, 2)).to.not.include(0);
-    operations(0).beginBls = begin;
   });
 
   it("remembers a wrong part, in the next process too", async () => {

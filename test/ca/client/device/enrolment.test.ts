@@ -1,5 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { mock } from "node:test";
 
 import { expect } from "chai";
 
@@ -164,10 +165,12 @@ describe("enrolment of a device", () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
     mesh.validator(1).misbehaviour = "hangs";
-    const begun = Date.now();
+    // No timer fires, so an enrolment that waits for one never ends.
+    mock.timers.enable({ apis: ["setTimeout"] });
     await agent.enrol({ x509: false });
-    expect(Date.now() - begun).to.be.lessThan(1_500);
-  });
+    expect(mesh.asked).to.include(1);
+  }).timeout(60_000);
+  afterEach(() => mock.timers.reset());
 
   it("gives an X.509 certificate with the same fields, its chain and the mesh certificate", async () => {
     for (const algorithm of [COSE_ALG.bls, COSE_ALG.eddsa]) {
