@@ -11,12 +11,21 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync
 import { join, sep } from "node:path";
 import { pathToFileURL } from "node:url";
 
-import { areCompiled, deployedFiles, deployedSources, markCompiled, readText } from "./contract-sources.mjs";
+import {
+  areCompiled,
+  contractSources,
+  deployedFiles,
+  deployedSources,
+  markCompiled,
+  readText,
+} from "./contract-sources.mjs";
 import { ARCHIVE, archivedText, artifactPaths, compiledText, unpackArchive, writeArchive } from "./test-artifacts.mjs";
 
 const COMPILED = "deploy/compiled";
 const TYPES = "typechain-types";
 const STAMP = join(TYPES, ".sources");
+/** Written with the types of the contracts that tests deploy. */
+const STAMP_OF_TESTS = join(TYPES, ".sources-of-tests");
 /** Contracts of a mesh with their linked libraries, and the account of `swarmkeep/keys`. */
 const DEPLOYED = [
   "AnonymousCredentials",
@@ -62,6 +71,8 @@ async function generatedFiles(sources) {
   ];
 }
 
+const hasStamp = (path, hash) => existsSync(path) && readFileSync(path, "utf8") === hash;
+
 function isCurrent(sources) {
   const path = join(COMPILED, "sources.json");
   return existsSync(path) && JSON.parse(readFileSync(path, "utf8")).sources === sources;
@@ -80,18 +91,21 @@ async function writeTypes(artifacts) {
   const generate = (paths) => generateTypes(process.cwd(), { outDir: `./${TYPES}`, tsNocheck: true }, false, paths);
   rmSync(TYPES, { recursive: true, force: true });
   await generate(DEPLOYED.map((name) => join(process.cwd(), COMPILED, `${name}.json`)));
-  if (artifacts !== undefined) await generate(artifacts);
+  if (artifacts !== undefined) {
+    await generate(artifacts);
+    writeFileSync(STAMP_OF_TESTS, contractSources());
+  }
   writeFileSync(STAMP, sources);
 }
 
 const sources = deployedSources();
 const unpacked = mode === "--tests" && isCurrent(sources) && !areCompiled() ? unpackArchive() : undefined;
 if (mode === "" && isCurrent(sources)) {
-  if (!existsSync(STAMP) || readFileSync(STAMP, "utf8") !== sources) await writeTypes();
+  if (!hasStamp(STAMP, sources)) await writeTypes();
 } else if (unpacked !== undefined) await writeTypes(unpacked);
 else {
   const compiles = mode === "--check" || !areCompiled();
-  if (compiles) execFileSync("hardhat", ["build", "--quiet"], { stdio: "inherit" });
+  if (compiles) execFileSync("hardhat", ["build", "--quiet", "--no-typechain"], { stdio: "inherit" });
   const files = await generatedFiles(sources);
   const differing = files.filter(([path, text]) => !existsSync(path) || readText(path) !== text);
   const archive = compiledText();
@@ -106,7 +120,8 @@ else {
   for (const [path, text] of differing) writeFileSync(path, text);
   if (stale.includes(ARCHIVE)) writeArchive(archive);
   if (compiles) {
-    await writeTypes(artifactPaths());
+    // Tests run during a check, and import the types.
+    if (mode !== "--check" || !hasStamp(STAMP_OF_TESTS, contractSources())) await writeTypes(artifactPaths());
     markCompiled();
   }
 }

@@ -1,4 +1,4 @@
-// Chooses the files of a run of tests. Paths have forward slashes, and `durations` has the recorded seconds of the clock
+// Chooses the files of a run of tests, and those that share a process. Paths have forward slashes, and `durations` has the recorded seconds of the clock
 // and of processors by path (test/durations.json).
 
 const SCENARIOS = "test/e2e/";
@@ -6,6 +6,8 @@ const SCENARIOS = "test/e2e/";
 const FIRST_SCENARIO = `${SCENARIOS}up.test.ts`;
 /** `npm test` leaves files to `npm run test:all` that take a processor for longer. */
 const QUICK_SECONDS = 10;
+/** Loading the sources takes a process some 5 s, so it gets files for this long. Longer runs end less evenly. */
+const BATCH_SECONDS = 60;
 /** Assumed for a file that has no record yet. */
 const UNKNOWN = [5, 5];
 
@@ -15,6 +17,22 @@ export function quickFiles(files, durations) {
   return files.filter((path) =>
     isScenario(path) ? path === FIRST_SCENARIO : (durations[path] ?? UNKNOWN)[1] <= QUICK_SECONDS,
   );
+}
+
+/**
+ * Divides files among processes, and returns these with the longest first. Neighbours stay together, since they load the
+ * same sources. A scenario has its own process, unless `meshOf` names a mesh that it has in common with others.
+ */
+export function batchesOf(files, durations, meshOf) {
+  const secondsOf = (paths) => paths.reduce((sum, path) => sum + (durations[path] ?? UNKNOWN)[0], 0);
+  const scenarios = files.filter(isScenario);
+  const batches = [...Map.groupBy(scenarios, (path) => meshOf(path) ?? path).values(), []];
+  for (const path of files.filter((one) => !isScenario(one))) {
+    if (secondsOf([path]) > BATCH_SECONDS) batches.unshift([path]);
+    else if (secondsOf([...batches.at(-1), path]) > BATCH_SECONDS) batches.push([path]);
+    else batches.at(-1).push(path);
+  }
+  return batches.filter((batch) => batch.length > 0).toSorted((one, other) => secondsOf(other) - secondsOf(one));
 }
 
 /** Returns the files of shard `index` (from 1) of `count`. The longest file goes to the shard with the least work. */

@@ -1,33 +1,34 @@
 // Runs the tests; CONTRIBUTING.md has the forms of the command.
 //
-// There are three parallel runs. Scenarios of real processes mostly wait for blocks and have deadlines, so they have
-// priority on the processor. The output of the contracts' tests is shown immediately, that of the others afterwards.
+// The files run in several processes at a time. Scenarios of real processes mostly wait for blocks and have deadlines,
+// so they have priority on the processor. The output of a process is shown when it ends.
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { posix, sep } from "node:path";
+import { availableParallelism } from "node:os";
+import { posix, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
 
-import { isScenario, quickFiles, shardFiles, unexpectedSkips } from "./test-plan.mjs";
+import { runJobs } from "./job-pool.mjs";
+import { batchesOf, isScenario, quickFiles, shardFiles, unexpectedSkips } from "./test-plan.mjs";
 import { runWatched } from "./watched-process.mjs";
 
-const scenario = (name) => `test/e2e/${name}.test.ts`;
-/** The longest scenario. It runs after the contracts' tests, in parallel with the others. */
-const LONGEST = scenario("rotation");
-/**
- * Scenarios whose meshes change their committee all the time. They run alone, when the shared meshes of the others have
- * stopped: once a rotation outlasts an epoch on busy cores, everything else slows down several times.
- */
-const LAST = ["anonymous-credentials", "attested-validators", "start", "stored-mesh"].map(scenario);
+/** More than 8 would exhaust the memory of small machines with many cores. */
+const CORES = Math.min(availableParallelism(), 8);
+/** Processes at a time. Tests wait for two fifths of their time, and scenarios for longer. */
+const LIMITS = { all: 2 * CORES, scenarios: CORES };
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
 /** A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process. */
 const SILENCE_SECONDS = 1_200;
+/** Characters at the end of the output of a process that has failed without a summary. */
+const SHOWN_OF_CRASH = 4_000;
 const MAXIMUM_SHARDS = 64;
 const HOOKS = ["test/run-report.ts", "test/exit-check.ts"];
 const DURATIONS = "test/durations.json";
 const ALLOWED_SKIPS = "test/allowed-skips.json";
 /** Files and results of the last run. */
 const RECORD = "cache/tests.json";
+const COMPILE_CACHE = "cache/node";
 const OPTIONS = {
   all: { type: "boolean" },
   rest: { type: "boolean" },
@@ -38,7 +39,7 @@ const OPTIONS = {
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
 const hardhat = (args, options) => start("hardhat", ["test", ...args, "--no-compile"], options);
-const contracts = (mode) => start("node", ["scripts/contracts.mjs", mode], { isShown: true });
+const contracts = (mode, options) => start("node", ["scripts/contracts.mjs", mode], options);
 
 const FILES = readdirSync("test", { recursive: true })
   .map((name) => `test/${name.split(sep).join("/")}`)
@@ -53,7 +54,7 @@ const isOwn =
 
 if (options.record) recordDurations();
 else if (isOwn) process.exitCode = (await runAll(plan())) ? 0 : 1;
-else if ((await contracts("--tests")).ok) {
+else if ((await contracts("--tests", { isShown: true })).ok) {
   const child = spawn("hardhat", ["test", ...given, "--no-compile"], { stdio: "inherit" });
   child.once("exit", (code) => process.exit(code ?? 1));
 } else process.exitCode = 1;
@@ -110,9 +111,8 @@ function usesContracts(path, seen = new Set()) {
   return fixtures.some((name) => !name.startsWith("src/") && usesContracts(name, seen));
 }
 
-/** Runs some files in one process; none for an empty list, for which the runner would run all. */
+/** Runs some files in one process. */
 async function mocha(files, settings) {
-  if (files.length === 0) return undefined;
   const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
   rmSync(path, { force: true });
   const ended = await hardhat(["mocha", ...files, ...HOOKS], { ...settings, env: { SWARMKEEP_TEST_REPORT: path } });
@@ -120,39 +120,49 @@ async function mocha(files, settings) {
   return { ...ended, ...(existsSync(path) && readJson(path)) };
 }
 
+/** Returns the jobs that run `files`; `after` is one that has to end before them. */
+function jobsOf(files, after) {
+  const meshOf = (path) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(path, "utf8"))?.[0];
+  return batchesOf(files, readJson(DURATIONS), meshOf).map((batch) => {
+    const hasPriority = isScenario(batch[0]);
+    return {
+      name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
+      isScenario: hasPriority,
+      after: batch.some((path) => usesContracts(path)) ? after : undefined,
+      run: () => mocha(batch, { niceness: hasPriority ? 0 : NICENESS }),
+    };
+  });
+}
+
 async function runFiles(files, hasSolidity) {
-  // Only the tests in Solidity need the compiler's own output.
-  const prepared = await contracts(hasSolidity ? "--all" : "--tests");
+  const prepared = await contracts("--tests", { isShown: true });
   if (!prepared.ok) return [prepared];
-  const scenarios = files.filter(isScenario);
-  const others = files.filter((path) => !isScenario(path));
-  const onContracts = others.filter((path) => usesContracts(path));
-  const first = async () => {
-    const settings = { niceness: NICENESS, isShown: true };
-    return [
-      hasSolidity ? await hardhat(["solidity"], settings) : undefined,
-      await mocha(onContracts, settings),
-      await mocha(scenarios.filter((path) => path === LONGEST)),
-    ];
+  // Only the tests in Solidity need the compiler's own output. It replaces the artifacts that other tests read.
+  const compiler = { name: "the compiler", run: () => contracts("--check") };
+  const solidity = {
+    name: "tests in Solidity",
+    after: compiler,
+    run: () => hardhat(["solidity"], { niceness: NICENESS }),
   };
-  const runs = await Promise.all([
-    first(),
-    mocha(
-      others.filter((path) => !onContracts.includes(path)),
-      { niceness: NICENESS },
-    ),
-    mocha(scenarios.filter((path) => path !== LONGEST && !LAST.includes(path))),
-  ]);
-  runs.push(await mocha(scenarios.filter((path) => LAST.includes(path))));
-  return runs.flat().filter((run) => run !== undefined);
+  const jobs = hasSolidity ? [compiler, solidity, ...jobsOf(files, compiler)] : jobsOf(files);
+  let ended = 0;
+  return runJobs(jobs, LIMITS, ({ name }, { text, ok }, seconds) => {
+    console.log(`${text}[${++ended}/${jobs.length}] ${ok ? "passed" : "FAILED"} in ${Math.round(seconds)} s: ${name}`);
+  });
 }
 
 async function runAll({ files, hasSolidity, earlier }) {
   // An interrupted run leaves no record.
   rmSync(RECORD, { force: true });
   mkdirSync(posix.dirname(RECORD), { recursive: true });
+  // Saves each program that a test starts a fifth of its start.
+  rmSync(COMPILE_CACHE, { recursive: true, force: true });
+  process.env.NODE_COMPILE_CACHE = resolve(COMPILE_CACHE);
   const runs = await runFiles(files, hasSolidity);
-  for (const { text, isShown } of runs) if (!isShown) process.stdout.write(text);
+  // Failures are repeated at the end, where a long output is read first.
+  for (const { text, ok, isShown } of runs) {
+    if (!ok && !isShown) console.log(/^ *[0-9]+ failing\b.*/ms.exec(text)?.[0] ?? text.slice(-SHOWN_OF_CRASH));
+  }
 
   const { totals } = earlier;
   for (const { text, ok } of runs) {

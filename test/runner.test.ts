@@ -1,11 +1,14 @@
 /** The scripts that choose, watch and report runs of tests. */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 
 import { expect } from "chai";
 
 // @ts-expect-error scripts have no types
-import { quickFiles, shardFiles, unexpectedSkips } from "../scripts/test-plan.mjs";
+import { runJobs } from "../scripts/job-pool.mjs";
+// @ts-expect-error scripts have no types
+import { batchesOf, quickFiles, shardFiles, unexpectedSkips } from "../scripts/test-plan.mjs";
 // @ts-expect-error scripts have no types
 import { runWatched } from "../scripts/watched-process.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
@@ -39,6 +42,34 @@ describe("the runner of tests", () => {
   });
 });
 
+describe("the pool of jobs", () => {
+  it("keeps to its limits, starts scenarios first, and a job only after the one that it needs", async () => {
+    const started: string[] = [];
+    const ends = new Map<string, () => void>();
+    const job = (name: string, more = {}) => ({
+      name,
+      ...more,
+      run: () => new Promise((resolve) => void (started.push(name), ends.set(name, () => resolve(name)))),
+    });
+    const compiler = job("compiler");
+    const scenarios = ["first", "second"].map((name) => job(name, { isScenario: true }));
+    const jobs = [compiler, job("contracts", { after: compiler }), job("one"), job("other"), ...scenarios];
+    const results = runJobs(jobs, { all: 3, scenarios: 1 }, () => undefined);
+    const startedAfter = async (name: string): Promise<string[]> => {
+      ends.get(name)?.();
+      await setImmediate();
+      return started.splice(0);
+    };
+    expect(started.splice(0)).to.deep.equal(["first", "compiler", "one"]);
+    expect(await startedAfter("one")).to.deep.equal(["other"]);
+    expect(await startedAfter("other")).to.deep.equal([]);
+    expect(await startedAfter("compiler")).to.deep.equal(["contracts"]);
+    expect(await startedAfter("first")).to.deep.equal(["second"]);
+    for (const name of ["second", "contracts"]) await startedAfter(name);
+    expect(await results).to.deep.equal(["one", "other", "compiler", "first", "second", "contracts"]);
+  });
+});
+
 describe("the plan of a run", () => {
   after(removeScratchFolders);
 
@@ -55,6 +86,21 @@ describe("the plan of a run", () => {
       const shards = Array.from({ length: count }, (_, i) => shardFiles(files, durations, i + 1, count));
       expect(shards.flat()).to.have.members(files);
     }
+  });
+
+  it("gives neighbours one process for up to a minute, and scenarios their own unless they share a mesh", () => {
+    const shared = ["test/e2e/one.test.ts", "test/e2e/two.test.ts"];
+    const batches = batchesOf([...files, ...shared], durations, (path: string) =>
+      shared.includes(path) ? "mesh" : undefined,
+    );
+    expect(batches).to.deep.equal([
+      ["test/a"],
+      ["test/c", "test/new"],
+      ["test/e2e/slow.test.ts"],
+      ["test/b"],
+      shared,
+      ["test/e2e/up.test.ts"],
+    ]);
   });
 
   it("finds tests that are skipped in any way, unless a list names them with a reason", async () => {

@@ -24,3 +24,6 @@ export function run(command: string, args: readonly string[], input?: string | U
     child.stdin?.end(input);
   });
 }
+
+/** Options of Node for a program in TypeScript below `test`, with which it uses the last build of `src`. */
+export const BUILT_SOURCES = ["--no-warnings", "--import", new URL("built-sources.mjs", import.meta.url).href];

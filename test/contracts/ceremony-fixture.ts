@@ -13,7 +13,6 @@ import {
 } from "ethers";
 import { network } from "hardhat";
 
-import { provePossession } from "../../src/base/crypto/bls.js";
 import { bytesToNumberBE, concatBytes, toBytes, type Randomness } from "../../src/base/crypto/bytes.js";
 import { encodeDealing, makeDealing, parseDealing, sealedRoot, type Dealing } from "../../src/base/crypto/dealing.js";
 import {
@@ -54,6 +53,7 @@ import type {
   ValidatorRegistry,
 } from "../../typechain-types/index.js";
 import { seeded } from "../base/crypto/ceremony-fixture.js";
+import { possessionOf } from "./possession.js";
 import { tlsKeyStruct, tlsPinOf } from "./tls-key.js";
 
 export const PHASE = 600;
@@ -669,7 +669,7 @@ export async function register(mesh: CeremonyMesh, { wallet }: Member): Promise<
   });
   const registration = {
     blsKey: g1StructOf(publicKey),
-    possession: g2StructOf(provePossession(secret, digest)),
+    possession: g2StructOf(possessionOf(secret, digest)),
     tlsKey: tlsKeyStruct(tlsSecret, tlsDigest),
     endpoint: "validator.example:8443",
     scope: "geo:u33db",

@@ -7,7 +7,6 @@ import { p256 } from "@noble/curves/nist.js";
 import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, keccak256, toBeHex, zeroPadValue } from "ethers";
 import { network } from "hardhat";
 
-import { provePossession } from "../../src/base/crypto/bls.js";
 import { g1ForLedger, g2ForLedger } from "../../src/base/crypto/points.js";
 import {
   domainSeparator,
@@ -20,6 +19,7 @@ import { blstBls } from "../../src/base/runtime/blst.js";
 import type { ITrustAnchor } from "../../typechain-types/interfaces/ITrustAnchor.js";
 import { TrustAnchor__factory } from "../../typechain-types/index.js";
 import { setNextTick } from "./ticks.js";
+import { possessionOf } from "./possession.js";
 import { tlsKeyStruct, tlsPinOf } from "./tls-key.js";
 
 export type Connection = Awaited<ReturnType<typeof network.create>>;
@@ -285,7 +285,7 @@ export async function registrationOf(mesh: Mesh, account: string, secret: Uint8A
   });
   return {
     blsKey: g1Struct(key),
-    possession: g2Struct(g2ForLedger(provePossession(secret, digest))),
+    possession: g2Struct(g2ForLedger(possessionOf(secret, digest))),
     tlsKey: await tlsKeyOf(mesh, account, tlsSecret),
     endpoint: "validator.example:8443",
     scope: "geo:u33dc",

@@ -14,13 +14,14 @@ import { openJournal } from "../../../src/base/runtime/journal.js";
 import { openPackStore } from "../../../src/shards/store/pack-store.js";
 import { UseBook } from "../../../src/ca/node/est/use-book.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
+import { BUILT_SOURCES } from "../../tools.js";
 
 const child = fileURLToPath(new URL("durable-child.ts", import.meta.url));
 const runtime = fileURLToPath(new URL("../../../src/base/runtime", import.meta.url));
 
 function start(what: string, folder: string, failpoint?: string): ChildProcess {
   const environment = { ...process.env, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) };
-  return spawn(process.execPath, ["--import", "tsx", child, what, folder], {
+  return spawn(process.execPath, [...BUILT_SOURCES, child, what, folder], {
     env: environment,
     stdio: ["ignore", "pipe", "inherit"],
   });

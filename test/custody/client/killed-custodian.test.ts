@@ -13,6 +13,7 @@ import { auditKey } from "../../../src/custody/client/audit.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { BUILT_SOURCES } from "../../tools.js";
 
 const child = fileURLToPath(new URL("custodian-child.ts", import.meta.url));
 const text = (content: string): Uint8Array => new TextEncoder().encode(content);
@@ -37,7 +38,7 @@ describe("a custodian that is killed while it writes its log", () => {
       const key = await generateTlsKey();
       await writeFile(`${folder}.key`, key);
       // The third entry, after the shares and one signature.
-      killed = spawn(process.execPath, ["--import", "tsx", child, folder, client.pin], {
+      killed = spawn(process.execPath, [...BUILT_SOURCES, child, folder, client.pin], {
         env: { ...process.env, SWARMKEEP_FAILPOINT: "journal.before-sync:3" },
         stdio: ["ignore", "pipe", "inherit"],
       });

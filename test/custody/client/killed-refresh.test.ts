@@ -14,6 +14,7 @@ import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { BUILT_SOURCES } from "../../tools.js";
 
 const CHILD = fileURLToPath(new URL("refresh-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
@@ -47,7 +48,7 @@ describe("a custodian that is killed", function () {
   /** Starts it, and waits until it serves or is gone. */
   async function start(task: "coordinate" | "serve", failpoint?: string): Promise<ChildProcess> {
     const env = { ...process.env, ...(failpoint !== undefined && { SWARMKEEP_FAILPOINT: failpoint }) };
-    const words = ["--import", "tsx", CHILD, join(path, "killed"), client.pin, port, String(ahead), task];
+    const words = [...BUILT_SOURCES, CHILD, join(path, "killed"), client.pin, port, String(ahead), task];
     const child = spawn(process.execPath, words, { env, stdio: ["pipe", "pipe", "inherit"] });
     children.push(child);
     const served = once(child.stdout, "data").then(([line]: unknown[]) => {

@@ -148,7 +148,13 @@ describe("custodians of a key with a mandate", function () {
     const custodians = plan.custodians.map((one, i) => (i === 0 ? { ...one, pin: own.pin } : one));
     const forged = {
       ...current,
-      plan: { ...plan, customer: stranger.folder.identity.pin, version: 99, previous: recordDigest(current), custodians },
+      plan: {
+        ...plan,
+        customer: stranger.folder.identity.pin,
+        version: 99,
+        previous: recordDigest(current),
+        custodians,
+      },
     };
     const mates = [
       own,

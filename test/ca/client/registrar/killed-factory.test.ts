@@ -14,6 +14,7 @@ import { LIGHT_KDF } from "../../../../src/base/runtime/sealed-file.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";
 import { BATCH, PASSPHRASE } from "./provisioning-child.js";
+import { BUILT_SOURCES } from "../../../tools.js";
 
 const child = fileURLToPath(new URL("provisioning-child.ts", import.meta.url));
 /** Enough that their files are synchronised together. */
@@ -34,7 +35,7 @@ describe("a factory that is killed", () => {
   /** Runs a step; returns the signal that ended its process. */
   async function run(step: "provision" | "register", failpoint?: string): Promise<string | null> {
     const environment = { ...process.env, ...(failpoint !== undefined && { SWARMKEEP_FAILPOINT: failpoint }) };
-    const started = spawn(process.execPath, ["--import", "tsx", child, folder, step, String(COUNT)], {
+    const started = spawn(process.execPath, [...BUILT_SOURCES, child, folder, step, String(COUNT)], {
       env: environment,
       stdio: ["ignore", "inherit", "inherit"],
     });
