@@ -36,9 +36,42 @@ export * from "../base/encoding/pem.js";
 export * from "../base/encoding/x509/x509-root.js";
 export * from "../base/encoding/x509/x509-root-use.js";
 export * from "../base/encoding/x509/x509-names.js";
-export * from "../ca/core/x509/x509-authority.js";
-export * from "../ca/core/x509/x509-leaf.js";
-export * from "../ca/core/x509/x509-crl.js";
+export {
+  type MeshAuthority,
+  authorityName,
+  authorityToSign,
+  checkSignedBySwarm,
+  meshAuthority,
+  permittedHosts,
+  signedBySwarm,
+  verifyAuthority,
+} from "../ca/core/x509/x509-authority.js";
+export {
+  type DeviceCertificate,
+  type MemberCertificate,
+  type MemberFields,
+  type X509Trust,
+  decodeDeviceCertificate,
+  decodeMemberCertificate,
+  deviceCertificateToSign,
+  isMemberCertificate,
+  memberCertificateToSign,
+  memberSerial,
+  trusted,
+  verifyDeviceCertificate,
+  verifyMemberCertificate,
+} from "../ca/core/x509/x509-leaf.js";
+export {
+  type CrlEntry,
+  type CrlFields,
+  type EntryReason,
+  MAXIMUM_CRL_LENGTH,
+  type RevocationListFile,
+  crlToSign,
+  decodeCrl,
+  deltaUrl,
+  verifyCrl,
+} from "../ca/core/x509/x509-crl.js";
 export * from "../ca/core/bundle.js";
 export * from "../shards/core/shard-map.js";
 export * from "../attestation/core/attestation-record.js";

@@ -12,6 +12,7 @@ const EC_PUBLIC_KEY = "1.2.840.10045.2.1";
 const ED25519_ALGORITHM = derSequence(derOid("1.3.101.112"));
 const P256_KEY_ALGORITHM = derSequence(derOid(EC_PUBLIC_KEY), derOid("1.2.840.10045.3.1.7"));
 const ECDSA_WITH_SHA256 = derSequence(derOid("1.2.840.10045.4.3.2"));
+const UNCOMPRESSED_LENGTH = 65;
 
 /** The AlgorithmIdentifier of signatures by a key of this type. */
 export function signatureAlgorithm(type: DeviceKey["type"]): Uint8Array {
@@ -103,7 +104,9 @@ export function readSubjectPublicKeyInfo(parent: DerReader): DeviceKey {
     return { type: KEY_TYPE.ed25519, bytes: bits.slice() };
   }
   try {
-    return { type: KEY_TYPE.p256, bytes: p256.Point.fromBytes(bits).toBytes(true) };
+    const key = { type: KEY_TYPE.p256, bytes: p256.Point.fromBytes(bits).toBytes(true) };
+    if (bits.length === UNCOMPRESSED_LENGTH) encodedKeys.set(key, derSequence(P256_KEY_ALGORITHM, derBitString(bits)));
+    return key;
   } catch {
     throw info.problem("has a P-256 key that is not a point of the curve");
   }

@@ -59,6 +59,7 @@ import { scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeServerCertificate, serverCertificateToSign } from "../../../src/ca/core/acme/server-certificate.js";
 import { COSE_ALG, COSE_TYP, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+import { twinTargets } from "./issuer/twin-targets.js";
 import { makeCsr } from "./x509/csr-fixture.js";
 import {
   NOW,
@@ -206,6 +207,7 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
     signature: new Uint8Array(96),
   };
   return [
+    ...(await twinTargets()),
     fuzzTarget("decodeCbor", [item, certificate.subarray(1)], (bytes) => decodeCbor(bytes, "item"), encodeCbor),
     fuzzTarget("decodeCoseSign1", certificates, (bytes) => decodeCoseSign1(bytes, "message")),
     fuzzTarget(

@@ -61,6 +61,11 @@ export interface ServerFields extends Pick<
   readonly account: Uint8Array;
 }
 
+/** The subject of a server's certificate, DER. */
+export function serverSubject(label: string, commonName: string | undefined): Uint8Array {
+  return distinguishedName(commonName, { organization: meshName(label), unit: "server" });
+}
+
 /** The TBSCertificate of a server. @param names ascending @throws Refusal `name-not-allowed` */
 export function serverCertificateToSign(
   { scope, generation, index, account, ...fields }: ServerFields,
@@ -69,7 +74,7 @@ export function serverCertificateToSign(
 ): Uint8Array {
   expectServerNames(authority.label, scope, names);
   // Clients would read a common name as one more domain.
-  const subject = distinguishedName(undefined, { organization: meshName(authority.label), unit: "server" });
+  const subject = serverSubject(authority.label, undefined);
   const own = derSequence(derNumber(generation), derNumber(index), der(DER.octetString, account));
   const leaf = { ...fields, subject, names: { dns: names, ip: [], uri: [] } };
   return leafToSign({ ...leaf, own: extension(SERVER, false, own), isClient: false }, authority);

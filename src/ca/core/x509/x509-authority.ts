@@ -12,6 +12,7 @@ import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { TAG } from "../../../base/statements/tags.js";
+import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import {
@@ -61,6 +62,17 @@ export function meshAuthority({ meshId, keys, crlUrl }: Pick<MeshFacts, "meshId"
  */
 export function authorityName(label: string): Uint8Array {
   return distinguishedName(meshName(label));
+}
+
+/** Fields of a certificate or revocation list that depend on its issuer. */
+export interface X509Issuer extends Pick<MeshAuthority, "keyId" | "crlUrl"> {
+  /** DER. */
+  readonly name: Uint8Array;
+  readonly keyType: DeviceKey["type"];
+}
+
+export function authorityAsIssuer({ label, keyId, crlUrl }: MeshAuthority): X509Issuer {
+  return { name: authorityName(label), keyType: KEY_TYPE.ed25519, keyId, crlUrl };
 }
 
 /**

@@ -18,7 +18,13 @@ import { signatureAlgorithm } from "../../../base/encoding/public-key-info.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { type MeshAuthority, authorityName, checkSignedBySwarm } from "./x509-authority.js";
+import {
+  type MeshAuthority,
+  type X509Issuer,
+  authorityAsIssuer,
+  authorityName,
+  checkSignedBySwarm,
+} from "./x509-authority.js";
 import {
   AUTHORITY_KEY_IDENTIFIER,
   CRL_NUMBER,
@@ -128,7 +134,8 @@ function completeUrl(delta: string): string {
 
 function listExtensions(
   { number, base }: Pick<CrlFields, "number" | "base">,
-  { keyId, crlUrl }: MeshAuthority,
+  { keyId, crlUrl }: Pick<MeshAuthority, "keyId" | "crlUrl">,
+  further: readonly Uint8Array[] = [],
 ): Uint8Array {
   const extensions = [
     authorityKeyIdentifier(keyId),
@@ -136,7 +143,7 @@ function listExtensions(
     ...(base === undefined ? [] : [deltaCrlIndicator(base)]),
     ...(base === undefined && crlUrl !== undefined ? [freshestCrl(deltaUrl(crlUrl))] : []),
   ];
-  return der(DER.context(0), derSequence(...extensions));
+  return der(DER.context(0), derSequence(...extensions, ...further));
 }
 
 /**
@@ -149,18 +156,29 @@ function listExtensions(
  * ```
  */
 export function crlToSign(fields: CrlFields, authority: MeshAuthority): Uint8Array {
-  const { thisUpdate, nextUpdate } = fields;
   const entries = encodeEntries(fields.entries);
+  // RFC 5280, section 5.1.2.6: omitted if nothing is revoked.
+  const encodedEntries = entries.length === 0 ? undefined : derSequence(entries);
+  return crlUnder({ ...fields, encodedEntries }, authorityAsIssuer(authority));
+}
+
+/** A list whose entries stay encoded. */
+export interface CrlContent extends Omit<CrlFields, "entries"> {
+  readonly encodedEntries: Uint8Array | undefined;
+}
+
+/** TBSCertList under any issuer. @param further extensions after the standard ones */
+export function crlUnder(content: CrlContent, issuer: X509Issuer, further: readonly Uint8Array[] = []): Uint8Array {
+  const { thisUpdate, nextUpdate, encodedEntries } = content;
   return derSequence(
     VERSION_2,
-    signatureAlgorithm(KEY_TYPE.ed25519),
-    authorityName(authority.label),
+    signatureAlgorithm(issuer.keyType),
+    issuer.name,
     // TLS software allows no clock skew, as for certificates.
     derTime(thisUpdate - CLOCK_SKEW_SECONDS),
     derTime(nextUpdate),
-    // RFC 5280, section 5.1.2.6: omitted if nothing is revoked.
-    ...(entries.length === 0 ? [] : [derSequence(entries)]),
-    listExtensions(fields, authority),
+    ...(encodedEntries === undefined ? [] : [encodedEntries]),
+    listExtensions(content, issuer, further),
   );
 }
 
@@ -185,16 +203,15 @@ export interface RevocationListFile {
  * ```
  */
 export function decodeCrl(encoded: Uint8Array): RevocationListFile {
-  const { encodedEntries, ...list } = decodeFrame(encoded);
+  const { encodedEntries, ...list } = readCrlFrame(encoded);
   return { ...list, entries: encodedEntries === undefined ? [] : readEntries(encodedEntries) };
 }
 
 /** The list without its entries. */
-interface CrlFrame extends Omit<RevocationListFile, "entries"> {
-  readonly encodedEntries: Uint8Array | undefined;
-}
+export interface CrlFrame extends Omit<RevocationListFile, "entries">, CrlContent {}
 
-function decodeFrame(encoded: Uint8Array): CrlFrame {
+/** Decodes a list except its entries, without verification. @throws Refusal `malformed` or `wrong-kind` */
+export function readCrlFrame(encoded: Uint8Array): CrlFrame {
   const field = "crl";
   if (encoded.length > MAXIMUM_CRL_LENGTH) throw malformed(field, `has more than ${MAXIMUM_CRL_LENGTH} bytes`);
   const list = readSequence(encoded, field, "list");
@@ -216,8 +233,11 @@ function decodeFrame(encoded: Uint8Array): CrlFrame {
   const encodedEntries = reader.has(DER.sequence) ? reader.whole(DER.sequence) : undefined;
   const extensions = reader.whole(DER.context(0));
   reader.end();
-  const { keyId, url, ...numbers } = readListExtensions(extensions, field);
-  const authority = { label, keyId, crlUrl: url === undefined ? undefined : completeUrl(url) };
+  const { keyId, crlUrl, number, base } = readListExtensions(extensions, field);
+  const [authority, numbers] = [
+    { label, keyId, crlUrl },
+    { number, base },
+  ];
   if (!equalBytes(extensions, listExtensions(numbers, authority))) {
     throw malformed(`${field}.extensions`, "are not in the required encoding");
   }
@@ -252,12 +272,14 @@ interface ListExtensions {
   readonly keyId: Uint8Array;
   readonly number: number;
   readonly base: number | undefined;
-  /** Address of the delta list. */
-  readonly url: string | undefined;
+  /** Address of the complete list; a delta list has none. */
+  readonly crlUrl: string | undefined;
+  /** Value of the extension `further`, if the list has it. */
+  readonly further: Uint8Array | undefined;
 }
 
 /** Reads the extensions in their fixed order; unexpected ones are detected when the list is encoded again. */
-function readListExtensions(encoded: Uint8Array, field: string): ListExtensions {
+export function readListExtensions(encoded: Uint8Array, field: string, further?: Uint8Array): ListExtensions {
   const explicit = new DerReader(encoded, field).enter(DER.context(0), "extensions");
   const list = explicit.enter(DER.sequence, "list");
   const value = (oid: Uint8Array): Uint8Array | undefined => {
@@ -277,7 +299,8 @@ function readListExtensions(encoded: Uint8Array, field: string): ListExtensions 
     keyId,
     number: own,
     base: base && number(base),
-    url: freshest && readDistributionPoint(freshest, `${field}.freshest`),
+    crlUrl: freshest && completeUrl(readDistributionPoint(freshest, `${field}.freshest`)),
+    further: further && value(further),
   };
 }
 
@@ -298,7 +321,7 @@ export function verifyCrl(
   now: number,
   signatures: DeviceSignatures,
 ): Omit<RevocationListFile, "entries"> {
-  const { encodedEntries: _, ...list } = decodeFrame(encoded);
+  const { encodedEntries: _, ...list } = readCrlFrame(encoded);
   if (list.authority.label !== authority.label) {
     throw new Refusal("wrong-mesh", "the revocation list belongs to another mesh", { field: "crl.issuer" });
   }

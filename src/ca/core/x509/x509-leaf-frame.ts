@@ -1,8 +1,8 @@
 /** What all X.509 certificates of the swarm for TLS have in common (docs/protocol.md, section 6.2). */
-import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { encodeTbsCertificate, keyIdentifier } from "../../../base/encoding/x509/x509.js";
-import { type MeshAuthority, authorityName } from "./x509-authority.js";
+import { type MeshAuthority, type X509Issuer, authorityAsIssuer } from "./x509-authority.js";
 import {
   type AlternativeNames,
   authorityKeyIdentifier,
@@ -20,25 +20,29 @@ export interface Leaf {
   readonly expires: number;
   readonly key: DeviceKey;
   readonly names: AlternativeNames;
-  /** Swarmkeep's extension. */
+  /** Swarmkeep's extensions, one after the other. */
   readonly own: Uint8Array;
   /** Whether it identifies a client in TLS too. */
   readonly isClient: boolean;
 }
 
-/** The TBSCertificate of a device, a member or a server. */
+/** The TBSCertificate of a device, a member or a server under the Ed25519 group key. */
 export function leafToSign(leaf: Leaf, authority: MeshAuthority): Uint8Array {
+  return leafUnder(leaf, authorityAsIssuer(authority));
+}
+
+/** The same under any issuer. */
+export function leafUnder(leaf: Leaf, { name, keyType, keyId, crlUrl }: X509Issuer): Uint8Array {
   const { serial, subject, key, names, own, isClient } = leaf;
-  const { label, keyId, crlUrl } = authority;
   return encodeTbsCertificate({
     serial,
-    issuer: authorityName(label),
+    issuer: name,
     subject,
     // TLS software allows no clock skew, and the last second of an X.509 validity is included.
     notBefore: leaf.notBefore - CLOCK_SKEW_SECONDS,
     notAfter: leaf.expires - 1,
     key,
-    issuerKeyType: KEY_TYPE.ed25519,
+    issuerKeyType: keyType,
     extensions: [
       ...endEntityExtensions(isClient),
       subjectKeyIdentifier(keyIdentifier(key)),

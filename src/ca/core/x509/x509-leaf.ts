@@ -279,7 +279,8 @@ function buildable(build: () => Uint8Array, key: DeviceKey): Uint8Array {
   }
 }
 
-function ownExtension(x509: X509Certificate, oid: Uint8Array, what: string, field: string): DerReader {
+/** Returns a reader of Swarmkeep's extension. @throws Refusal `malformed` or `wrong-kind` */
+export function ownExtension(x509: X509Certificate, oid: Uint8Array, what: string, field: string): DerReader {
   const value = x509.extensions.get(bytesToHex(oid));
   if (value === undefined) {
     throw new Refusal("wrong-kind", `${field}: lacks the extension of a Swarmkeep ${what}`, { field });
@@ -290,14 +291,15 @@ function ownExtension(x509: X509Certificate, oid: Uint8Array, what: string, fiel
   return own;
 }
 
-function readScope(own: DerReader): string {
+/** @throws Refusal `malformed` */
+export function readScope(own: DerReader): string {
   const scope = String.fromCharCode(...own.content(DER.utf8String));
   if (scope !== "" && !isScope(scope)) throw own.problem("has an invalid scope");
   return scope;
 }
 
-/** Reads the authority and the names of a leaf. */
-function surroundings(
+/** Reads the authority and the names of a leaf. @throws Refusal `malformed` */
+export function surroundings(
   x509: X509Certificate,
   field: string,
 ): { readonly authority: MeshAuthority; readonly names: AlternativeNames } {

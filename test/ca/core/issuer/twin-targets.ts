@@ -1,0 +1,36 @@
+import { decodeCrlTwin } from "../../../../src/ca/core/issuer/crl-twin.js";
+import * as api from "../../../../src/ca/core/issuer/twin-api.js";
+import { decodeOriginal, judgedCertificate } from "../../../../src/ca/core/issuer/twin.js";
+import { type FuzzTarget, fuzzTarget } from "../../../fuzz-target.js";
+import { NOW } from "../fixtures.js";
+import { crlTwinOf, madeTwins, twinOf } from "./made-twins.js";
+
+export async function twinTargets(): Promise<FuzzTarget[]> {
+  const { originals, older, list, fields } = await madeTwins(NOW);
+  const leaves = Object.values(originals);
+  const entries = [{ serial: fields.device.serial, revoked: NOW, reason: undefined }];
+  const lists = [list(), list({ base: 3, entries })].map((one) => crlTwinOf(one, older));
+  const [certificate, signature] = [Uint8Array.of(0x30, 0), new Uint8Array(64)];
+  const order = { isDelta: true, number: 7, original: signature };
+  const message = <T>(name: string, sample: T, decode: (bytes: Uint8Array) => T, encode: (value: T) => Uint8Array) =>
+    fuzzTarget(name, [encode(sample)], decode, encode);
+  return [
+    fuzzTarget("decodeOriginal", leaves, decodeOriginal),
+    fuzzTarget(
+      "judgedCertificate",
+      leaves.map((leaf) => twinOf(leaf, older)),
+      judgedCertificate,
+    ),
+    fuzzTarget("decodeCrlTwin", lists, decodeCrlTwin),
+    message("decodeTwinRequest", { certificate }, api.decodeTwinRequest, api.encodeTwinRequest),
+    message("decodeTwinAnswer", { twin: certificate, issuer: 2 }, api.decodeTwinAnswer, api.encodeTwinAnswer),
+    message<api.LeafOrder>(
+      "decodeLeafOrder",
+      { certificate, uriName: true, addresses: false },
+      api.decodeLeafOrder,
+      api.encodeLeafOrder,
+    ),
+    message("decodeListOrder", order, api.decodeListOrder, api.encodeListOrder),
+    message("decodeListResult", { ...order, issuer: 1, signature }, api.decodeListResult, api.encodeListResult),
+  ];
+}

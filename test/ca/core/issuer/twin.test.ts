@@ -1,0 +1,163 @@
+import { X509Certificate } from "node:crypto";
+
+import { expect } from "chai";
+
+import { derTime } from "../../../../src/base/encoding/der.js";
+import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
+import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
+import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { decodeCrlTwin, verifyCrlTwin } from "../../../../src/ca/core/issuer/crl-twin.js";
+import { crlTwinPath } from "../../../../src/ca/core/issuer/twin-api.js";
+import { originalCrlUrl, twinCrlUrl } from "../../../../src/ca/core/issuer/twin-frame.js";
+import { decodeOriginal, judgedCertificate, verifyTwin } from "../../../../src/ca/core/issuer/twin.js";
+import { authorityToSign } from "../../../../src/ca/core/x509/x509-authority.js";
+import { deviceCertificateToSign, verifyDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
+import {
+  NOW,
+  certificateFields,
+  expectRefusal,
+  hex,
+  makeCrossCertificate,
+  makeRoot,
+  meshId,
+  p256Holder,
+  signX509,
+  trust,
+} from "../fixtures.js";
+import { authority, crlTwinOf, madeTwins, replaced, serverDomain, signedAs, twinOf } from "./made-twins.js";
+
+describe("twins", () => {
+  let made: Awaited<ReturnType<typeof madeTwins>>;
+  before(async () => (made = await madeTwins(NOW)));
+  const verify = (twin: Uint8Array, now = NOW) => verifyTwin(twin, made.chain.issuers, now, nativeSignatures);
+  const names = (certificate: Uint8Array): string[] =>
+    (new X509Certificate(certificate).subjectAltName ?? "").split(", ");
+
+  describe("of certificates", () => {
+    it("lead back to their original, with and without URI name and addresses", () => {
+      const bare = { ...authority, crlUrl: undefined };
+      const ofEd25519Key = signX509(deviceCertificateToSign(certificateFields(), [], bare));
+      for (const original of [...Object.values(made.originals), ofEd25519Key]) {
+        for (const all of [false, true]) {
+          const twin = twinOf(original, made.newer, { uriName: all, addresses: all });
+          const verified = verify(twin);
+          expect([hex(verified.original), verified.issuer.number]).to.deep.equal([hex(original), 2]);
+          expect(hex(judgedCertificate(twin))).to.equal(hex(original));
+          expect(names(twin)).to.deep.equal(names(original).filter((name) => all || name.startsWith("DNS:")));
+        }
+      }
+    });
+
+    it("A twin verifies under the first root, or differs in serial, DNS names, key or lifetime: impossible", async () => {
+      const root = await makeRoot();
+      const first = [root, await makeCrossCertificate(root)].map((one) => new X509Certificate(one));
+      const issuer = new X509Certificate(made.older.certificate.encoded);
+      for (const encoded of Object.values(made.originals)) {
+        const [original, twin] = [new X509Certificate(encoded), new X509Certificate(twinOf(encoded, made.older))];
+        expect(twin.checkIssued(issuer) && twin.verify(issuer.publicKey)).to.equal(true);
+        for (const other of first) {
+          for (const below of [twin, issuer])
+            expect(below.checkIssued(other) || below.verify(other.publicKey)).to.equal(false);
+        }
+        for (const field of ["serialNumber", "validFrom", "validTo", "keyUsage", "ca"] as const) {
+          expect(twin[field], field).to.deep.equal(original[field]);
+        }
+        expect(twin.publicKey.equals(original.publicKey)).to.equal(true);
+        expect(names(twin.raw)).to.deep.equal(names(encoded).filter((name) => name.startsWith("DNS:")));
+      }
+    });
+
+    it("with a field changed under the issuer's key have no valid original", () => {
+      const { tbs, serial, key, notAfter } = decodeX509Certificate(twinOf(made.originals.device, made.older), "twin");
+      const judge = (changed: Uint8Array) =>
+        verifyDeviceCertificate(
+          judgedCertificate(signedAs(made.older, changed)),
+          { ...trust, meshId },
+          NOW,
+          nativeSignatures,
+        );
+      expect(judge(tbs).index).to.equal(70_000);
+      for (const changed of [
+        replaced(tbs, serial, serial.with(15, (serial[15] as number) ^ 1)),
+        replaced(tbs, "door.", "gate."),
+        replaced(tbs, subjectPublicKeyInfo(key), subjectPublicKeyInfo(p256Holder("thief").key)),
+        replaced(tbs, derTime(notAfter), derTime(notAfter + 86_400)),
+      ]) {
+        expectRefusal(() => judge(changed), "bad-signature");
+      }
+    });
+
+    it("are refused with a field that the original does not determine, another issuer's signature, or expired", () => {
+      const twin = twinOf(made.originals.server, made.older);
+      const { tbs } = decodeX509Certificate(twin, "twin");
+      // The first occurrence is the common name.
+      expectRefusal(() => verify(signedAs(made.older, replaced(tbs, "shop.", "bank."))), "malformed", "twin");
+      expectRefusal(() => verify(signedAs(made.newer, tbs)), "bad-signature");
+      expectRefusal(() => verifyTwin(twin, [made.newer], NOW, nativeSignatures), "wrong-mesh");
+      expectRefusal(() => verify(twin, NOW + 3_000), "expired");
+    });
+
+    it("give a server its first name of at most 64 characters as common name", () => {
+      const [long, short] = [`${"a".repeat(40)}.${serverDomain}`, `b.${serverDomain}`];
+      const subjectOf = (...own: string[]): string => {
+        const twin = twinOf(signX509(serverCertificateToSign(made.fields.server, own, authority)), made.older);
+        return new X509Certificate(verify(twin).x509.encoded).subject;
+      };
+      expect(subjectOf(long, short)).to.include(`\nCN=${short}`);
+      expect(subjectOf(long)).not.to.include("CN=");
+    });
+
+    it("do not exist of the mesh certificate, a cross-certificate, a root or a twin", async () => {
+      const root = await makeRoot();
+      const cross = await makeCrossCertificate(root);
+      for (const other of [signX509(authorityToSign(cross)), cross, root, twinOf(made.originals.device, made.older)]) {
+        expectRefusal(() => decodeOriginal(other), "wrong-kind", "certificate");
+      }
+    });
+  });
+
+  describe("of revocation lists", () => {
+    const verifyList = (twin: Uint8Array, now = NOW) =>
+      verifyCrlTwin(
+        twin,
+        { issuers: made.chain.issuers, authority, groupKey: trust.keys.ed25519 },
+        now,
+        nativeSignatures,
+      );
+    const entries = [{ serial: certificateFields().serial, revoked: NOW - 5, reason: "certificateHold" as const }];
+
+    it("lead back to the complete or delta list, under each issuer", () => {
+      for (const original of [made.list(), made.list({ entries }), made.list({ entries, base: 3 })]) {
+        for (const issuer of [made.older, made.newer]) {
+          const verified = verifyList(crlTwinOf(original, issuer));
+          expect([hex(verified.original.encoded), verified.issuer.number]).to.deep.equal([
+            hex(original),
+            issuer.number,
+          ]);
+        }
+      }
+    });
+
+    it("are refused with an entry changed under the issuer's key, another issuer's signature, or expired", () => {
+      const twin = crlTwinOf(made.list({ entries }), made.older);
+      const { tbs } = decodeCrlTwin(twin);
+      const other = replaced(tbs, certificateFields().serial.subarray(1), new Uint8Array(15));
+      expectRefusal(() => verifyList(signedAs(made.older, other)), "bad-signature", "revocation list");
+      expectRefusal(() => verifyList(signedAs(made.older, replaced(tbs, "p256-1", "p256-9"))), "malformed");
+      expectRefusal(() => verifyList(signedAs(made.newer, tbs)), "bad-signature", "crl");
+      expectRefusal(() => verifyList(twin, NOW + 900), "head-stale");
+      expectRefusal(() => verifyList(made.list()), "wrong-kind");
+    });
+
+    it("are at the address that twins of certificates name", () => {
+      const address = `http://pki.example${crlTwinPath(2)}`;
+      expect(Buffer.from(twinOf(made.originals.device, made.newer)).includes(address)).to.equal(true);
+      const delta = `http://pki.example${crlTwinPath(2, true)}`;
+      expect(Buffer.from(crlTwinOf(made.list(), made.newer)).includes(delta)).to.equal(true);
+      for (const url of ["http://a.example/list", "http://a.example/x-p256-1.crl", "http://a.example/x.crl.crl"]) {
+        expect(originalCrlUrl(twinCrlUrl(url, 12))).to.equal(url);
+      }
+    });
+  });
+});
