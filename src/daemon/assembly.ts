@@ -1,6 +1,5 @@
 /** Opens the modules of a validator from its files, before the ledger is followed. */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../base/encoding/hex.js";
 import { ManifestNodes } from "../ca/core/manifest-nodes.js";
 import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
 import type { MeshHistory } from "../base/ledger/mesh-history.js";
@@ -110,7 +109,7 @@ async function openCore(
   const own = await MemberCertificates.open({
     signingStatus,
     trust,
-    account: getBytes(account),
+    account: fromHex0x(account),
     meshId: mesh.meshId,
     identity,
     path: folder.file("validator.der"),

@@ -3,9 +3,8 @@
  * devices. Every commitment is in its data folder before it is sent, so that the process can be killed at any time and
  * continues after a restart.
  */
-import { hexlify } from "ethers";
-
 import type { Bls } from "../base/crypto/bls.js";
+import { toHex0x } from "../base/encoding/hex.js";
 import { contractsAt } from "../base/ledger/contracts.js";
 import type { LedgerEvent } from "../base/ledger/events.js";
 import { Follower, type FollowerHealth } from "../base/ledger/follower.js";
@@ -352,7 +351,7 @@ class Validator implements RunningValidator {
       finalisedTime: finalised?.timestamp ?? null,
       generation: committee?.generation ?? null,
       epoch: committee?.epoch ?? null,
-      groupKey: committee === undefined ? null : hexlify(committee.keys.bls),
+      groupKey: committee === undefined ? null : toHex0x(committee.keys.bls),
       seat: signer?.seat ?? null,
       head: heads.newest?.head.number ?? null,
       headSignedByBoth: heads.newest !== undefined && heads.newest.ed25519 !== null,

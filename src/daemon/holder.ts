@@ -3,10 +3,9 @@
  * 20.8), without the rest. It reads the ledger like a validator, stores shards of the fleets to which their registrars
  * added it, and signs nothing.
  */
-import { getBytes } from "ethers";
-
 import { equalBytes } from "../base/crypto/bytes.js";
 import { g1FromEip2537, packG1 } from "../base/crypto/points.js";
+import { fromHex0x } from "../base/encoding/hex.js";
 import type { LedgerEvent } from "../base/ledger/events.js";
 import { Follower } from "../base/ledger/follower.js";
 import type { MeshHistory } from "../base/ledger/mesh-history.js";
@@ -122,7 +121,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       const generation = Number(projection.office?.generation ?? 0n);
       if (generation > 0 && ledger.committee?.generation !== generation) {
         const { blsKey, edKey } = await reader.groupKeys(finalised);
-        const keys = { bls: packG1(g1FromEip2537(getBytes(blsKey))), ed25519: getBytes(edKey) };
+        const keys = { bls: packG1(g1FromEip2537(fromHex0x(blsKey))), ed25519: fromHex0x(edKey) };
         ledger.committee = { generation, keys };
       }
       const authority = knownAuthority(projection, generation)?.crossCertificate;

@@ -2,6 +2,8 @@
  * Demonstrates custody: validators hold a customer's keys in shares, sign and decrypt with them although none of them has a key, and replace
  * a custodian that signs a wrong part. The ledger lists the key that signs.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../base/crypto/bytes.js";
 import { SILENCE } from "../custody/core/mandate.js";
 import type { Custodian } from "../custody/core/plan.js";
@@ -66,7 +68,7 @@ async function createKeys(
   const { workspace } = local;
   const { folder } = access;
   if ((await folder.find(DECRYPTING))?.record !== undefined) return undefined;
-  const customer = Buffer.from(folder.identity.pin).toString("hex");
+  const customer = bytesToHex(folder.identity.pin);
   const damaged = await startDamagedCustodian(workspace.folder.file("custodian"), workspace.passphrase, customer);
   stops.push(() => damaged.stop());
   const validators = await custodiansOf(local);

@@ -1,7 +1,9 @@
 /** A custodian in this process whose shares can be damaged, so that it signs wrong parts. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { custodyRoutes } from "../custody/node/custody-routes.js";
 import { openCustodian } from "../custody/node/open-custodian.js";
-import { ShareVault, hex } from "../custody/node/share-vault.js";
+import { ShareVault } from "../custody/node/share-vault.js";
 import type { Custodian } from "../custody/core/plan.js";
 import { startServer } from "../base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
@@ -42,13 +44,13 @@ export async function startDamagedCustodian(
     target: { pin: identity.pin, endpoint: `127.0.0.1:${server.port}`, shares: 1 },
     async damage(keyId) {
       const vault = await ShareVault.open(folder, sealer);
-      const kept = await vault.key(hex(keyId));
+      const kept = await vault.key(bytesToHex(keyId));
       if (kept === undefined) throw new Error("the custodian has no share of the key");
       for (const { shares } of kept.versions) {
         // The last byte, so that they stay scalars of the field.
         for (const { ed25519 } of shares.values()) ed25519.set([(ed25519.at(-1) as number) ^ 1], ed25519.length - 1);
       }
-      await vault.keep(hex(keyId), kept);
+      await vault.keep(bytesToHex(keyId), kept);
     },
     async stop() {
       for (const end of ends.splice(0).reverse()) await end();

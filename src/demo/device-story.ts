@@ -1,6 +1,8 @@
 /** Demonstrates certificates: one device proves its identity to another offline, one renews, one is revoked. */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { decodeDrlProof } from "../ca/core/drl.js";
 import type { HeadMark } from "../ca/core/head-memory.js";
 import { makePresentation } from "../ca/core/presentation.js";
@@ -70,10 +72,8 @@ async function renew({ lamp }: Fleet, progress: Progress): Promise<void> {
   await progress.step("renew", async () => {
     const before = await lamp.agent.certificate();
     const after = await lamp.agent.renew();
-    const was = Buffer.from(before?.serial ?? [])
-      .toString("hex")
-      .slice(0, 8);
-    const is = Buffer.from(after.serial).toString("hex").slice(0, 8);
+    const was = bytesToHex(before?.serial ?? new Uint8Array()).slice(0, 8);
+    const is = bytesToHex(after.serial).slice(0, 8);
     return {
       detail: `the lamp renews its certificate ${was}... and gets ${is}...`,
       value: undefined,

@@ -3,8 +3,7 @@
  * no ledger, renews its certificate after each handover with the committee list signed by the swarm, under the pinned
  * key.
  */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../base/encoding/hex.js";
 import { newestCeremony } from "../base/ledger/newest-ceremony.js";
 import type { Progress } from "../cli/shared/progress.js";
 import type { Fleet } from "./fleet-story.js";
@@ -30,7 +29,7 @@ export async function tellRotationStory(
   };
   // The first devices were certified in epoch 1; other epochs may have followed in the meantime.
   const certificate = await meter.agent.certificate();
-  const key = hexlify(meter.agent.trust?.keys.ed25519 ?? new Uint8Array());
+  const key = toHex0x(meter.agent.trust?.keys.ed25519 ?? new Uint8Array());
   for (
     let shown = 1, seen = 1n, seats = 0n, renewals = 0;
     shown <= ROTATIONS || seats === 0n || renewals === 0;
@@ -59,7 +58,7 @@ export async function tellRotationStory(
     await progress.step("renew", async () => {
       const renewed = await meter.agent.renew({ attempts: 30 });
       const isSame =
-        key === (await groupKeys.edKey()) && key === hexlify(meter.agent.trust?.keys.ed25519 ?? new Uint8Array());
+        key === (await groupKeys.edKey()) && key === toHex0x(meter.agent.trust?.keys.ed25519 ?? new Uint8Array());
       if (!isSame || renewed.generation !== certificate?.generation) throw new Error("the group key has changed");
       return {
         detail: `the meter, by the new committee; public key ${key.slice(2, 10)}... unchanged`,

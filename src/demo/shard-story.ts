@@ -5,8 +5,9 @@
  */
 import { createHash } from "node:crypto";
 
-import { getBytes } from "ethers";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { fromHex0x } from "../base/encoding/hex.js";
 import { decodeHolders } from "../shards/core/shard-map.js";
 import type { DeviceShards } from "../shards/client/device/shards.js";
 import { withSender } from "../committee/client/ledger.js";
@@ -64,7 +65,7 @@ export async function tellShardStory(local: LocalMesh, fleet: Fleet, progress: P
 async function generate(generator: Generator, order: ShardOrder, progress: Progress): Promise<Run> {
   return progress.step("shards", async () => {
     const run = await generateShards(generator, order);
-    const kept = decodeHolders(getBytes(run.holders)).length;
+    const kept = decodeHolders(fromHex0x(run.holders)).length;
     const detail = `keys of ${countOf(run)} devices, ${run.threshold} of ${run.shards} shards each, ${run.replicas} copies with ${kept} holders; one root on the ledger`;
     return { detail, value: run };
   });
@@ -106,7 +107,7 @@ async function useKey(local: LocalMesh, shards: DeviceShards, run: Run, progress
       { offline: true },
     );
     if (Buffer.compare(opened, FIRMWARE) !== 0) throw new Error("a sealed message was opened with different content");
-    const iv = Buffer.from(sealed.subarray(1, 17)).toString("hex").slice(0, 8);
+    const iv = bytesToHex(sealed.subarray(1, 17)).slice(0, 8);
     return {
       detail: `${FIRMWARE.length} bytes sealed with an IV derived from them (${iv}...), and opened`,
       value: undefined,
@@ -135,7 +136,7 @@ async function rotate(
   await progress.step("old refused", async () => {
     await invalidateShards(generator, first);
     const { running } = local;
-    const old = { ...first, holders: decodeHolders(getBytes(first.holders)) };
+    const old = { ...first, holders: decodeHolders(fromHex0x(first.holders)) };
     let left = old.holders.length;
     await until(running, "holders delete the old version", 60, async () => {
       const checks = await checkHolders(generator, first);
@@ -150,12 +151,12 @@ async function rotate(
   await progress.step("holder lost", async () => {
     const [victim] = local.running.validators;
     if (victim === undefined) throw new Error("there is no validator");
-    const known = decodeHolders(getBytes(next.holders));
+    const known = decodeHolders(fromHex0x(next.holders));
     process.kill(victim.pid, "SIGSTOP");
     try {
       const failed = (await checkHolders(generator, next)).filter(({ isGood }) => !isGood).map(({ holder }) => holder);
       const after = await replaceHolders(generator, next, failed);
-      const copies = decodeHolders(getBytes(after.holders)).length;
+      const copies = decodeHolders(fromHex0x(after.holders)).length;
       const detail = `${failed.length} of ${known.length} holders is stopped and fails its challenge; the other ${copies} copy its shards`;
       return { detail, value: undefined };
     } finally {

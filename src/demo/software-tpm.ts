@@ -8,6 +8,8 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { parseSinglePem } from "../base/encoding/pem.js";
 import { freePorts } from "../base/net/free-ports.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
@@ -98,7 +100,7 @@ export class SoftwareTpm {
       );
     while (!(await isReady())) if (child.exitCode !== null) throw new Error(`swtpm ended with ${child.exitCode}`);
     for (const [register, digest] of Object.entries(stages)) {
-      await this.#tool("tpm2_pcrextend", `${register}:sha256=${Buffer.from(digest).toString("hex")}`);
+      await this.#tool("tpm2_pcrextend", `${register}:sha256=${bytesToHex(digest)}`);
     }
   }
 

@@ -1,6 +1,5 @@
 /** Submits the swarm's admission of a gateway as a candidate, from the gateway's account. */
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
 import type { Agent } from "./agent.js";
 import { signatureStruct } from "../base/ledger/points.js";
 import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
@@ -26,8 +25,8 @@ export async function applyAsCandidate(
 ): Promise<Applied> {
   const { mesh, contracts, addresses } = ledger;
   const { index, meshId } = agent.provisioning;
-  if (hexlify(meshId) !== hexlify(mesh.meshId)) {
-    throw new SwarmkeepError(`device ${index} belongs to mesh ${hexlify(meshId)}, not to ${hexlify(mesh.meshId)}`, {
+  if (toHex0x(meshId) !== toHex0x(mesh.meshId)) {
+    throw new SwarmkeepError(`device ${index} belongs to mesh ${toHex0x(meshId)}, not to ${toHex0x(mesh.meshId)}`, {
       kind: "usage",
       code: "wrong-mesh",
       advice: "Use the mesh file of the device's mesh.",
@@ -35,7 +34,7 @@ export async function applyAsCandidate(
     });
   }
   const batch = await batchOfDevice(ledger, index);
-  const account = getBytes(sender.address);
+  const account = fromHex0x(sender.address);
   const admission = await agent.stand(account, { ...(signal && { signal }) });
   const data = contracts.registry.interface.encodeFunctionData("admitDevice", [
     batch,

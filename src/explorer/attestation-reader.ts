@@ -2,8 +2,7 @@
  * Reads the records of attestation batches from the side ports of validators whose addresses the operator gives: the ledger has only
  * the roots, with which the records are compared.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../base/encoding/hex.js";
 import { pause } from "../base/ledger/backoff.js";
 import { BATCH_BYTES, contentWith } from "../attestation/core/attestation-batches.js";
 import type { Database } from "./database.js";
@@ -73,7 +72,7 @@ export class AttestationReader {
     try {
       const { href } = new URL(`/attestations/${batch.number}`, url);
       const content = new Uint8Array(await fetched(href, BATCH_BYTES, this.#stop.signal));
-      const payloads = contentWith(content, getBytes(batch.root));
+      const payloads = contentWith(content, fromHex0x(batch.root));
       if (payloads !== undefined) addRecords(this.#options.database, batch, payloads);
       return payloads !== undefined;
     } catch {

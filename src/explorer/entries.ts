@@ -1,4 +1,6 @@
 /** Decodes the `entries` of the revocation list's events, 36 bytes for each word, to device indexes. */
+import { hexToBytes } from "@noble/hashes/utils.js";
+
 import { WORD_BITS, drlPosition, isListed } from "../ca/core/drl.js";
 
 export interface Entry {
@@ -15,7 +17,7 @@ export function* entriesOf(entries: string): Generator<Entry> {
   for (let at = 2; at + DIGITS <= entries.length; at += DIGITS) {
     yield {
       word: Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16),
-      mask: new Uint8Array(Buffer.from(entries.slice(at + WORD_DIGITS, at + DIGITS), "hex")),
+      mask: hexToBytes(entries.slice(at + WORD_DIGITS, at + DIGITS)),
     };
   }
 }

@@ -3,6 +3,8 @@ import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
 import { shellWord } from "../base/statements/shell.js";
 import type { LocalMesh } from "./local-mesh.js";
@@ -24,13 +26,13 @@ export async function firstDeviceSteps(
   const device = folder.file("devices", name);
   const answer = join(device, "answer.bin");
   // A verifier draws a new challenge for each presentation.
-  const challenge = randomBytes(32).toString("hex");
+  const challenge = bytesToHex(randomBytes(32));
   const program = programWords();
   const command = (...words: readonly string[]): string => `${program} ${words.map(shellWord).join(" ")}`;
   const forRegistrar = ["--data", registrar.folder.path, "--passphrase-file", passphraseFile];
   const forDevice = ["--data", device, "--passphrase-file", passphraseFile];
   const proof = ["--challenge", challenge, "--audience", AUDIENCE, "--scope", scope];
-  const trust = ["--root", Buffer.from(mesh.rootFingerprint).toString("hex")];
+  const trust = ["--root", bytesToHex(mesh.rootFingerprint)];
   const validator = ["--validator", String(running.validators[0]?.ready["listening"])];
   return [
     command("fleet", "provision", name, "--identity-keys", "1", "--scope", scope, ...forRegistrar),

@@ -1,6 +1,7 @@
 /** A custody client of a local mesh, its custodians, and the commands for a shell that create a first key. */
-import { hexlify } from "ethers";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { toHex0x } from "../base/encoding/hex.js";
 import { openAccess } from "../custody/client/access.js";
 import { KEYS_ROLE, initialiseKeys } from "../custody/client/key-folder.js";
 import { fundLocally } from "../committee/client/dev-account.js";
@@ -54,7 +55,7 @@ export async function createCustomer(workspace: Workspace, mesh?: MeshFile): Pro
   try {
     const { pin, account } = await initialiseKeys(folder, workspace.passphrase, LIGHT_KDF, mesh);
     if (mesh !== undefined && account !== undefined) await fundLocally(mesh, account);
-    return Buffer.from(pin).toString("hex");
+    return bytesToHex(pin);
   } finally {
     await folder.close();
   }
@@ -67,7 +68,7 @@ export async function localCustomer(workspace: Workspace): Promise<Customer> {
   const access = await openAccess(customerFolder(workspace), workspace.passphrase);
   try {
     const keys = (await access.folder.all()).map(({ name }) => name);
-    return { pin: Buffer.from(access.folder.identity.pin).toString("hex"), keys, isNew };
+    return { pin: bytesToHex(access.folder.identity.pin), keys, isNew };
   } finally {
     await access.close();
   }
@@ -111,7 +112,7 @@ export async function firstKeySteps(
   if (customer.isNew && mesh.keyDirectory !== undefined) await createCustomer(workspace, mesh);
   const candidates = (await readOffers(ledger))
     .filter(({ device }) => device === undefined)
-    .map(({ tlsPin, endpoint, operator }) => `${hexlify(tlsPin)}@${endpoint} ${operator}`);
+    .map(({ tlsPin, endpoint, operator }) => `${toHex0x(tlsPin)}@${endpoint} ${operator}`);
   const further = running.custodian?.ready;
   if (further !== undefined) {
     candidates.push(`${String(further["pin"])}@${String(further["listening"])} further custodian`);

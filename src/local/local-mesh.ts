@@ -1,6 +1,8 @@
 /** A complete mesh on this machine: a chain, a root CA, contracts and validators. Completed steps are skipped. */
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { certifyGroupKeys } from "../committee/client/mesh/certification.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import { foundMesh } from "../committee/client/mesh/founding.js";
@@ -153,7 +155,7 @@ export async function bringUp(
           cost: LIGHT_KDF,
         });
     running.closers.push(() => opened.close());
-    const fingerprint = Buffer.from(fingerprintOf(opened.root.certificate)).toString("hex").slice(0, 16);
+    const fingerprint = bytesToHex(fingerprintOf(opened.root.certificate)).slice(0, 16);
     const what = exists ? "as before" : "P-256, self-signed X.509";
     return { detail: `${what}, SHA-256 ${fingerprint}...`, value: opened };
   });
@@ -249,7 +251,7 @@ async function found(
       registrars: [],
       confirmations: 1,
     });
-    const id = Buffer.from(mesh.meshId).toString("hex").slice(0, 8);
+    const id = bytesToHex(mesh.meshId).slice(0, 8);
     return { detail: `deployed; genesis of mesh ${id} signed by the root and accepted`, value: mesh };
   });
 }

@@ -5,8 +5,9 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
-import { getAddress, hexlify } from "ethers";
+import { getAddress } from "ethers";
 
+import { toHex0x } from "../base/encoding/hex.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import {
   type RegistrarFolder,
@@ -49,7 +50,7 @@ export async function grantRegistrar(
 
     await fundFromNode(endpoint, [registrar.address], ETHER);
     const grant: GrantProposal = {
-      meshId: hexlify(mesh.meshId),
+      meshId: toHex0x(mesh.meshId),
       chainId: mesh.chainId,
       fleets: getAddress(addresses.fleets),
       registrar: registrar.address,
@@ -57,7 +58,7 @@ export async function grantRegistrar(
       indexes: 1_000_000n,
       candidates: 2n,
       expiry: BigInt(Math.floor(Date.now() / 1000) + YEAR),
-      salt: hexlify(randomBytes(32)),
+      salt: toHex0x(randomBytes(32)),
     };
     for (const [i] of running.validators.entries()) {
       const approvals = join(validatorFolder(workspace, i + 1), "approvals");

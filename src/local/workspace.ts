@@ -1,6 +1,8 @@
 /** The data folder of a local mesh, and its settings from one start to the next. */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { areFree, freePorts } from "../base/net/free-ports.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type DataFolder, openDataFolder, setAside as setFolderAside } from "../base/runtime/data-folder.js";
@@ -98,7 +100,7 @@ async function passphraseOf(folder: DataFolder): Promise<{ passphrase: string; p
   const passphraseFile = folder.file(PASSPHRASE_FILE);
   const existing = await readIfPresent(passphraseFile, 4_096);
   if (existing !== undefined) return { passphrase: Buffer.from(existing).toString("utf8").trim(), passphraseFile };
-  const passphrase = randomBytes(16).toString("hex");
+  const passphrase = bytesToHex(randomBytes(16));
   await writeAtomically(passphraseFile, `${passphrase}\n`);
   return { passphrase, passphraseFile };
 }

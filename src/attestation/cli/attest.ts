@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { ENDORSEMENT_AUTHORITY, type Claims } from "../evidence/evidence.js";
@@ -187,7 +188,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file?: st
         "other-policy",
         `the record of device ${record.index} is under another policy than ${options.policy}`,
         "Have the machine attest with this policy.",
-        { expected: Buffer.from(wanted).toString("hex"), found: Buffer.from(record.policy).toString("hex") },
+        { expected: bytesToHex(wanted), found: bytesToHex(record.policy) },
       );
     }
   }

@@ -1,7 +1,7 @@
 /** `attest log` and `attest policy set | show`: the log of attestation records, and policies of fleets, on the ledger. */
 import type { Command } from "commander";
-import { getBytes, hexlify } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { decodePolicy, encodePolicy, policyDigest } from "../evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../evidence/policy-file.js";
 import { type LogHead, readBatches, readFleetAppraisalPolicy } from "../ledger/attestation-log.js";
@@ -69,7 +69,7 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
       const receipt = await withSender(ledger.endpoint, registrar, (sender) =>
         setAppraisalPolicy(ledger, sender, fleetId, encoded),
       );
-      const policy = file === undefined ? "none" : hexlify(policyDigest(encoded));
+      const policy = file === undefined ? "none" : toHex0x(policyDigest(encoded));
       const facts = { fleet: fleetId, policy, changed: receipt !== undefined, gas: receipt?.gasUsed ?? 0n };
       context.print(facts, describe(facts));
     });
@@ -120,7 +120,7 @@ function parseHead(content: string, path: string): LogHead {
   if (typeof head !== "string" || !/^0x[0-9a-f]{64}$/i.test(head)) {
     throw damaged("head must have 0x and 64 hexadecimal digits");
   }
-  return { number: Number(wholeBatch), blockNumber: Number(wholeBlock), digest: getBytes(head) };
+  return { number: Number(wholeBatch), blockNumber: Number(wholeBlock), digest: fromHex0x(head) };
 }
 
 async function followLog(
@@ -136,7 +136,7 @@ async function followLog(
   await withAttestationLog(mesh, async (log) => {
     const batches = await readBatches(log, trusted, log.block);
     const { number, blockNumber: block, digest } = batches.at(-1) ?? trusted;
-    const head = { number, block, head: hexlify(digest) };
+    const head = { number, block, head: toHex0x(digest) };
     if (options.head !== undefined) {
       await writeOutput(options.head, `${JSON.stringify(head, undefined, 2)}\n`, PUBLIC_FILE);
     }

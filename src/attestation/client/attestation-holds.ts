@@ -1,8 +1,9 @@
 /** Enforces devices' deadlines without the committee: any account may (docs/protocol.md, section 22.7). */
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { ZeroHash, getBytes } from "ethers";
+import { ZeroHash } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { type DueWord, ENFORCED_AT_ONCE, dueWords, enforceCall } from "../ledger/attestation-holds.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
@@ -58,7 +59,7 @@ export async function dueEnforcement(ledger: MeshLedger, sources: readonly Deadl
   const root = await log.deadlines();
   if (root === ZeroHash) return { toHold: 0, toRelease: 0, calls: [] };
   const words = Math.ceil(Number(await ledger.contracts.fleets.nextIndex()) / WORD_BITS);
-  const table = await tableFrom(sources, getBytes(root), words);
+  const table = await tableFrom(sources, fromHex0x(root), words);
 
   const held = await readEach(
     table.words.map(({ word }) => word),

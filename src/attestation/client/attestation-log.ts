@@ -1,7 +1,6 @@
 /** Uses the log of attestation records beside a mesh: fleets' appraisal policies, and proofs that the ledger has a record. */
-import { getBytes, hexlify } from "ethers";
-
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { policyDigest } from "../evidence/policy.js";
 import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
 import type { AttestationRecord } from "../core/attestation-record.js";
@@ -35,7 +34,7 @@ export async function withAttestationLog<T>(mesh: MeshFile, work: (log: OpenLog)
     const endpoints = mesh.rpc.map((url) => new Endpoint({ url, chainId }));
     const source = new LedgerSource({ endpoints, ownNode, finalityBlocks: Number(finalityBlocks) });
     try {
-      const separator = domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+      const separator = domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
       return await work({ ledger, source, address, separator, block: await source.finalised() });
     } finally {
       source.close();
@@ -69,7 +68,7 @@ export async function setAppraisalPolicy(
   await expectFleet(contracts, fleetId);
   const wanted = encoded.length === 0 ? new Uint8Array(32) : policyDigest(encoded);
   const { digest } = await AttestationLog__factory.connect(to, endpoint.provider).policyOf(fleetId);
-  if (digest === hexlify(wanted)) return undefined;
+  if (digest === toHex0x(wanted)) return undefined;
   const data = INTERFACES.attestations.encodeFunctionData("changePolicy", [fleetId, encoded]);
   return sender.send({ to, data, action: "set the appraisal policy" });
 }

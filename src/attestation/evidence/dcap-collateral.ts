@@ -6,8 +6,8 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
+import { readHex } from "../../base/encoding/hex.js";
 import { bytes, list, tuple } from "../../base/encoding/reader.js";
-import { equalBytes } from "../../base/crypto/bytes.js";
 import { secondsOf } from "../../base/statements/text.js";
 import type { EnclaveReport, Tee } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
@@ -193,14 +193,16 @@ function readSigned<T>({ json, signature, signer }: Signed, shape: Shape, time: 
   return content;
 }
 
+const isWrittenAs = (bytes: Uint8Array, hex: string): boolean => bytesToHex(bytes) === hex.toLowerCase();
+
 /** Compares hex in either case with the masked bytes. */
 function isMasked(value: Uint8Array, mask: string, expected: string): boolean {
-  const bits = Buffer.from(mask, "hex");
+  const bits = readHex(mask, value.length);
   return (
-    bits.length === value.length &&
-    equalBytes(
+    bits !== undefined &&
+    isWrittenAs(
       value.map((byte, at) => byte & (bits[at] as number)),
-      Buffer.from(expected, "hex"),
+      expected,
     )
   );
 }
@@ -232,7 +234,7 @@ function statusOfModule({ versions, signer, attributes }: TdxModule, info: TcbIn
   const identity = major === 0 ? info.tdxModule : named;
   const isFromIntel =
     identity !== undefined &&
-    equalBytes(signer, Buffer.from(identity.mrsigner, "hex")) &&
+    isWrittenAs(signer, identity.mrsigner) &&
     isMasked(attributes, identity.attributesMask, identity.attributes);
   if (!isFromIntel) return undefined;
   return major === 0
@@ -275,10 +277,7 @@ export function platformStatus(request: StatusRequest): PlatformStatus {
       `is not version 3 of the TCB info for ${tee.toUpperCase()}`,
     );
   }
-  if (
-    !equalBytes(platform.fmspc, Buffer.from(info.fmspc, "hex")) ||
-    !equalBytes(platform.pceId, Buffer.from(info.pceId, "hex"))
-  ) {
+  if (!isWrittenAs(platform.fmspc, info.fmspc) || !isWrittenAs(platform.pceId, info.pceId)) {
     const problem = `is for platforms ${info.fmspc.toLowerCase()}, not for ${bytesToHex(platform.fmspc)}`;
     throw new EvidenceError("evidence-untrusted", infoField, problem);
   }
@@ -311,7 +310,7 @@ function statusOfQuotingEnclave(
     throw new EvidenceError("evidence-unsupported", field, `is not version 2 of the identity for ${tee.toUpperCase()}`);
   }
   const isFromIntel =
-    equalBytes(report.signer, Buffer.from(identity.mrsigner, "hex")) &&
+    isWrittenAs(report.signer, identity.mrsigner) &&
     report.productId === identity.isvprodid &&
     isMasked(report.miscSelect, identity.miscselectMask, identity.miscselect) &&
     isMasked(report.attributes, identity.attributesMask, identity.attributes);

@@ -4,6 +4,8 @@
  */
 import { createHash } from "node:crypto";
 
+import { hexToBytes } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { ByteReader } from "./byte-reader.js";
 import { EvidenceError } from "./errors.js";
@@ -30,8 +32,8 @@ const SIGNATURE = "Spec ID Event03\0";
 const STARTUP_LOCALITY = "StartupLocality\0";
 /** UEFI_VARIABLE_DATA of the variable SecureBoot, before its value: GUID of global variables, lengths, name. */
 const SECURE_BOOT = Buffer.concat([
-  Buffer.from("61dfe48bca93d211aa0d00e098032b8c", "hex"),
-  Buffer.from("0a000000000000000100000000000000", "hex"),
+  hexToBytes("61dfe48bca93d211aa0d00e098032b8c"),
+  hexToBytes("0a000000000000000100000000000000"),
   Buffer.from("SecureBoot", "utf16le"),
 ]);
 

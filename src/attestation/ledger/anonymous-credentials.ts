@@ -1,7 +1,6 @@
 /** Reads and sets the key for anonymous credentials (docs/protocol.md, section 26.1). */
-import { getBytes } from "ethers";
-
 import { AnonymousCredentials__factory } from "../../../typechain-types/factories/AnonymousCredentials__factory.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { thirds } from "../core/anonymous/credential.js";
 import { publicKeyStruct, signatureStruct } from "../../base/ledger/points.js";
 import type { LedgerSource } from "../../base/ledger/source.js";
@@ -39,7 +38,7 @@ export async function readNewestKey(
     number: Number(bitsOf(packed, 0n, 64n)),
     epoch: Number(bitsOf(packed, 64n, 64n)),
     periodSeconds: Number(bitsOf(packed, 128n, 32n)),
-    dealingsHash: getBytes(wordHex(hash)),
+    dealingsHash: fromHex0x(wordHex(hash)),
   };
 }
 

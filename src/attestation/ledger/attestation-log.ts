@@ -2,8 +2,9 @@
  * Reads the log of attestation records (docs/protocol.md, section 22.4). State is proven under the state root of a final
  * block, and events are checked against it, so that a single endpoint is enough.
  */
-import { getBytes, hexlify, sha256 } from "ethers";
+import { sha256 } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { headAfter } from "../core/attestation-chain.js";
 import { BlockRanges } from "../../base/ledger/block-ranges.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
@@ -47,7 +48,7 @@ export interface LogBatch extends LogHead {
 export async function readLogHead({ source, address }: LogPlace, block: VerifiedHeader): Promise<LogHead> {
   const [packed = 0n, digest = 0n] = await source.storage(address, ATTESTATION_SLOTS.head, block);
   const [number = 0, blockNumber = 0] = [0n, 64n].map((from) => Number(bitsOf(packed, from, 64n)));
-  return { number, blockNumber, digest: getBytes(wordHex(digest)) };
+  return { number, blockNumber, digest: fromHex0x(wordHex(digest)) };
 }
 
 function batchOf({ topics, data, blockNumber }: LedgerLog): LogBatch {
@@ -55,10 +56,10 @@ function batchOf({ topics, data, blockNumber }: LedgerLog): LogBatch {
   const { number, head, root, records, deadlines, policyBlock } = args as unknown as Record<string, string | bigint>;
   return {
     number: Number(number),
-    digest: getBytes(head as string),
-    root: getBytes(root as string),
+    digest: fromHex0x(head as string),
+    root: fromHex0x(root as string),
     records: Number(records),
-    deadlines: getBytes(deadlines as string),
+    deadlines: fromHex0x(deadlines as string),
     policyBlock: Number(policyBlock),
     blockNumber,
   };
@@ -100,13 +101,13 @@ export async function readBatches(
 }
 
 function isSame(a: Pick<LogHead, "number" | "digest">, b: Pick<LogHead, "number" | "digest">): boolean {
-  return a.number === b.number && hexlify(a.digest) === hexlify(b.digest);
+  return a.number === b.number && toHex0x(a.digest) === toHex0x(b.digest);
 }
 
 function expectNext(separator: Uint8Array, last: Pick<LogHead, "number" | "digest">, batch: LogBatch): void {
   if (batch.number !== last.number + 1) throw withheld(last.number + 1, batch);
   const expected = headAfter(separator, { ...batch, previousHead: last.digest });
-  if (hexlify(expected) !== hexlify(batch.digest)) throw forked(last, batch);
+  if (toHex0x(expected) !== toHex0x(batch.digest)) throw forked(last, batch);
 }
 
 function withheld(number: number, { number: newest, blockNumber }: LogHead): LedgerError {
@@ -115,8 +116,8 @@ function withheld(number: number, { number: newest, blockNumber }: LogHead): Led
 }
 
 function forked({ number, digest }: Pick<LogHead, "number" | "digest">, found: LogHead): LedgerError {
-  const message = `the log of attestation records does not continue after batch ${number} with the head ${hexlify(digest)}`;
-  return new LedgerError("log-forked", message, { number, head: hexlify(digest), blockNumber: found.blockNumber });
+  const message = `the log of attestation records does not continue after batch ${number} with the head ${toHex0x(digest)}`;
+  return new LedgerError("log-forked", message, { number, head: toHex0x(digest), blockNumber: found.blockNumber });
 }
 
 /** The appraisal policy that the registrar of a fleet has set. */
@@ -151,7 +152,7 @@ export async function readFleetAppraisalPolicy(
     }
     const encoded = event.args["policy"] as string;
     if (sha256(encoded) !== digest) break;
-    return { version: Number(version), blockNumber, digest: getBytes(digest), encoded: getBytes(encoded) };
+    return { version: Number(version), blockNumber, digest: fromHex0x(digest), encoded: fromHex0x(encoded) };
   }
   const message = `the logs of block ${blockNumber} do not have the appraisal policy of fleet ${fleetId}`;
   throw new LedgerError("bad-proof", message, { fleetId, blockNumber, digest });

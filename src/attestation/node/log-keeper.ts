@@ -3,9 +3,10 @@
  * the records that the committee has signed, has a batch of them signed, and sends it to the ledger. The ledger decides between
  * batches for the same number, so members sign every correct one and need no agreement.
  */
-import { ZeroHash, getBytes } from "ethers";
+import { ZeroHash } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { type LogEntry, headAfter } from "../core/attestation-chain.js";
 import { expectAscending } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
@@ -90,7 +91,7 @@ export class LogKeeper {
     this.#options = options;
     const { context, address } = options;
     const { chainId, meshId } = context;
-    this.#separator = domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+    this.#separator = domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
     this.#turns = new Turns(options.turnSeconds);
     this.#enforcer = new Enforcer(options);
   }
@@ -132,7 +133,7 @@ export class LogKeeper {
     }
     const [batch] = signingStatus.projection.attestation.batchesAfter(BigInt(number) - 1n);
     const found =
-      Number(batch?.number) === number ? await files.read(number, getBytes(batch?.root ?? "0x")) : undefined;
+      Number(batch?.number) === number ? await files.read(number, fromHex0x(batch?.root ?? "0x")) : undefined;
     if (found !== undefined) return found;
     throw new SwarmkeepError(`this validator does not have batch ${number} of the attestation records`, {
       kind: "refused",
@@ -230,10 +231,10 @@ export class LogKeeper {
     const { signingStatus, deadlines, files, log } = this.#options;
     const { projection } = signingStatus;
     const { newest } = projection.attestation;
-    if (newest === undefined || equalBytes(deadlines.table.root, getBytes(newest.deadlines))) return deadlines.table;
-    const root = getBytes(newest.deadlines);
-    const stored = await files.read(Number(newest.number), getBytes(newest.root));
-    const payloads = (stored && contentWith(stored, getBytes(newest.root))) ?? [];
+    if (newest === undefined || equalBytes(deadlines.table.root, fromHex0x(newest.deadlines))) return deadlines.table;
+    const root = fromHex0x(newest.deadlines);
+    const stored = await files.read(Number(newest.number), fromHex0x(newest.root));
+    const payloads = (stored && contentWith(stored, fromHex0x(newest.root))) ?? [];
     const next = deadlines.table.after(heartbeatsOf(projection, payloads, Number(newest.policyBlock)));
     if (await deadlines.adopt(next, root)) return next;
     const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
@@ -272,8 +273,8 @@ export class LogKeeper {
     const { signingStatus, pending, files } = this.#options;
     const settled = signingStatus.projection.attestation.batchesAfter(0n).filter((one) => one.number <= pending.logged);
     for (const { number, root } of settled.toReversed()) {
-      const stored = await files.read(Number(number), getBytes(root));
-      const payloads = (stored && contentWith(stored, getBytes(root))) ?? [];
+      const stored = await files.read(Number(number), fromHex0x(root));
+      const payloads = (stored && contentWith(stored, fromHex0x(root))) ?? [];
       if (pending.recent.add(Number(number), payloads) < this.#oldestHead(timestamp)) return;
     }
   }
@@ -286,8 +287,8 @@ export class LogKeeper {
 
   /** Returns the payloads of a batch; none if its members deleted it, undefined if too few of them answer. */
   async #contentOf({ number, root }: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
-    const own = await this.#options.files.read(Number(number), getBytes(root));
-    if (own !== undefined) return contentWith(own, getBytes(root));
+    const own = await this.#options.files.read(Number(number), fromHex0x(root));
+    if (own !== undefined) return contentWith(own, fromHex0x(root));
     let isGone = true;
     for (const { peers, f } of this.#committees?.witnesses ?? []) {
       let refusals = 0;
@@ -295,7 +296,7 @@ export class LogKeeper {
         try {
           const options = { signal: this.#stop.signal, maximumAnswerBytes: BATCH_BYTES };
           const answer = await peers.get(seat, `${ATTESTATION_PATH.batch}/${number}`, options);
-          const found = contentWith(answer, getBytes(root));
+          const found = contentWith(answer, fromHex0x(root));
           if (found !== undefined) return found;
         } catch (error) {
           this.#stop.signal.throwIfAborted();
@@ -366,7 +367,7 @@ export class LogKeeper {
       head = ZeroHash,
       deadlines = ZeroHash,
     } = this.#options.signingStatus.projection.attestation.newest ?? {};
-    return { number: Number(number), digest: getBytes(head), deadlines: getBytes(deadlines) };
+    return { number: Number(number), digest: fromHex0x(head), deadlines: fromHex0x(deadlines) };
   }
 
   /** Returns the statement for a batch that this member signs. @param table the deadlines before it */

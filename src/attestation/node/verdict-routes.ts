@@ -1,6 +1,5 @@
 /** Routes on which a validator judges evidence (docs/protocol.md, section 22). */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { MAXIMUM_ACTIVATION_REQUEST } from "../evidence/tpm/activation.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { addressKey } from "../../base/net/addresses.js";
@@ -43,7 +42,7 @@ export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteO
       path: `${ATTESTATION_PATH.appraisalPolicy}/:digest`,
       handle({ parameters: { digest = "" } }) {
         const found = signingStatus.projection.attestation.policyWith(`0x${digest.toLowerCase()}`);
-        if (found !== undefined) return { body: getBytes(found.policy), maximumAge: 60 };
+        if (found !== undefined) return { body: fromHex0x(found.policy), maximumAge: 60 };
         const advice = "Request a certificate: the answer names the current policy.";
         throw refused("unknown-policy", "no fleet has this appraisal policy now", advice);
       },

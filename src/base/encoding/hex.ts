@@ -14,3 +14,10 @@ export function fromHex0x(text: string): Uint8Array<ArrayBuffer> {
   if (!/^0x/i.test(text)) throw new RangeError("hexadecimal text has to begin with 0x");
   return hexToBytes(text.slice(2)) as Uint8Array<ArrayBuffer>;
 }
+
+/** Reads text from a person or a file, with or without the prefix. Returns undefined unless it has at least one byte, or `length`. */
+export function readHex(text: unknown, length?: number): Uint8Array | undefined {
+  const digits = typeof text === "string" ? text.replace(/^0x/, "") : "";
+  const isWhole = digits.length % 2 === 0 && (length === undefined || digits.length === 2 * length);
+  return isWhole && /^[0-9a-fA-F]+$/.test(digits) ? hexToBytes(digits) : undefined;
+}

@@ -2,10 +2,11 @@
  * Reads a dealing from the transaction that posted it, and checks it against the hashes of its event (docs/protocol.md,
  * 4.2).
  */
-import { AbiCoder, type FunctionFragment, concat, dataSlice, getBytes, hexlify, keccak256 } from "ethers";
+import { AbiCoder, type FunctionFragment, concat, dataSlice, keccak256 } from "ethers";
 
 import { parseDealing, sealedRoot, type Dealing } from "../crypto/dealing.js";
 import type { CeremonyKind } from "../crypto/transcript.js";
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { INTERFACES } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import type { LedgerEventNamed } from "./events.js";
@@ -57,7 +58,7 @@ export async function readDealing(
   const same =
     keccak256(concat(dealing.g1Commitments)) === g1Hash &&
     keccak256(concat(dealing.edCommitments)) === edHash &&
-    hexlify(sealedRoot(dealing)) === root;
+    toHex0x(sealedRoot(dealing)) === root;
   if (!same) throw refuse(`does not contain the dealing of seat ${event.args.dealer}`);
   return { bytes, dealing };
 }
@@ -69,5 +70,5 @@ export async function readDealing(
 function dealingOf(input: string): Uint8Array {
   const { selector, inputs } = INTERFACES.ceremony.getFunction("deal") as FunctionFragment;
   if (!input.startsWith(selector)) throw new RangeError(`the call begins with ${input.slice(0, 10)}, not ${selector}`);
-  return getBytes(AbiCoder.defaultAbiCoder().decode(inputs, dataSlice(input, 4), true).getValue("dealing") as string);
+  return fromHex0x(AbiCoder.defaultAbiCoder().decode(inputs, dataSlice(input, 4), true).getValue("dealing") as string);
 }

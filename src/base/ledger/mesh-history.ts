@@ -3,8 +3,7 @@
  * ended it. Events of the next contracts before the move, while records were copied to them, count in the block of the
  * move. Readers follow a move without a restart: `places` has the current contracts.
  */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../encoding/hex.js";
 import { BlockRanges } from "./block-ranges.js";
 import { INTERFACES, type MeshAddresses } from "./contracts.js";
 import { type LedgerEvent, eventDecoder } from "./events.js";
@@ -109,7 +108,7 @@ export class MeshHistory {
   async #follow(): Promise<boolean> {
     const { source, mesh } = this.#options;
     const known = this.places.all.length;
-    const name = { meshId: hexlify(mesh.meshId), chainId: mesh.chainId };
+    const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
     const found = await provenPlaces(this.places.all, name, source, await source.finalised());
     for (const place of found.all.slice(known)) this.places.add(place);
     this.places.next = found.next;

@@ -1,15 +1,17 @@
 /**
  * Conversion of points for the contracts: BLS12-381 as 256-bit words in the EIP-2537 encoding, P-256 as coordinates.
  */
-import { getBytes, hexlify, toBeHex } from "ethers";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { toBeHex } from "ethers";
 
 import { concatBytes } from "../crypto/bytes.js";
 import { g1ForLedger, g2ForLedger, g2FromEip2537 } from "../crypto/points.js";
 import type { BLS12381 } from "../../../typechain-types/GroupKeys.js";
 import type { TlsKeyStruct } from "../../../typechain-types/ValidatorRegistry.js";
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 
 function words(bytes: Uint8Array): bigint[] {
-  const hex = Buffer.from(bytes).toString("hex");
+  const hex = bytesToHex(bytes);
   return Array.from({ length: bytes.length / 32 }, (_, i) => BigInt(`0x${hex.slice(64 * i, 64 * i + 64)}`));
 }
 
@@ -42,23 +44,23 @@ export function signatureStruct(compressed: Uint8Array): BLS12381.G2PointStruct 
  */
 export function tlsKeyStruct(spki: Uint8Array, signature: Uint8Array): TlsKeyStruct {
   return {
-    x: hexlify(spki.subarray(-64, -32)),
-    y: hexlify(spki.subarray(-32)),
-    r: hexlify(signature.subarray(0, 32)),
-    s: hexlify(signature.subarray(32)),
+    x: toHex0x(spki.subarray(-64, -32)),
+    y: toHex0x(spki.subarray(-32)),
+    r: toHex0x(signature.subarray(0, 32)),
+    s: toHex0x(signature.subarray(32)),
   };
 }
 
 /** The 128 bytes of a point in an event. */
 export function g1Bytes(point: { xHi: bigint; xLo: bigint; yHi: bigint; yLo: bigint }): Uint8Array {
   const { xHi, xLo, yHi, yLo } = point;
-  return concatBytes(...[xHi, xLo, yHi, yLo].map((word) => getBytes(toBeHex(word, 32))));
+  return concatBytes(...[xHi, xLo, yHi, yLo].map((word) => fromHex0x(toBeHex(word, 32))));
 }
 
 const G2_WORDS = ["x0Hi", "x0Lo", "x1Hi", "x1Lo", "y0Hi", "y0Lo", "y1Hi", "y1Lo"] as const;
 
 /** The 96 bytes of a signature in an event. @throws CryptoError */
 export function signatureBytes(point: Readonly<Record<string, bigint>>): Uint8Array {
-  const words = G2_WORDS.map((name) => getBytes(toBeHex(point[name] ?? 0n, 32)));
+  const words = G2_WORDS.map((name) => fromHex0x(toBeHex(point[name] ?? 0n, 32)));
   return g2FromEip2537(concatBytes(...words)).toBytes();
 }

@@ -1,8 +1,9 @@
 /** Tests the precompiles that the contracts use with known inputs. */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
-import { concat, hexlify, toBeHex } from "ethers";
+import { concat, toBeHex } from "ethers";
 
 import { g1ToEip2537, g2ToEip2537 } from "../crypto/points.js";
+import { toHex0x } from "../encoding/hex.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 
@@ -18,8 +19,8 @@ interface Probe {
 const ONE = toBeHex(1, 32);
 const G1 = bls12_381.G1.Point;
 const G2 = bls12_381.G2.Point;
-const g1 = (point: typeof G1.BASE): string => hexlify(g1ToEip2537(point));
-const g2 = (point: typeof G2.BASE): string => hexlify(g2ToEip2537(point));
+const g1 = (point: typeof G1.BASE): string => toHex0x(g1ToEip2537(point));
+const g2 = (point: typeof G2.BASE): string => toHex0x(g2ToEip2537(point));
 
 /** EIP-7951: hash, r, s, x and y of the first published test vector. */
 const SIGNATURE =

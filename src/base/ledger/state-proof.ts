@@ -3,8 +3,9 @@
  * proofs of `eth_getProof` (EIP-1186) for accounts and storage words.
  * Source: Ethereum Yellow Paper, section 4.
  */
-import { decodeRlp, getBytes, hexlify, toBeHex, type RlpStructuredData } from "ethers";
+import { decodeRlp, toBeHex, type RlpStructuredData } from "ethers";
 
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { badHeader, hashHeader, isHex } from "./block-header.js";
 import { LedgerError } from "./errors.js";
 import { EMPTY_TRIE_ROOT, badProof, verifyTrieProof } from "./trie-proof.js";
@@ -158,10 +159,10 @@ export function verifyStorage(storageRoot: string, slot: bigint, entry: unknown)
 
 /** A 256-bit word as 32 bytes, big-endian. */
 export function wordBytes(word: bigint): Uint8Array {
-  return getBytes(toBeHex(word, 32));
+  return fromHex0x(toBeHex(word, 32));
 }
 
 /** A 256-bit word as `0x` and 64 digits. */
 export function wordHex(word: bigint): string {
-  return hexlify(wordBytes(word));
+  return toHex0x(wordBytes(word));
 }

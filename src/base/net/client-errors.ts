@@ -1,4 +1,6 @@
 /** Errors of connections to a server. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { SwarmkeepError } from "../statements/errors.js";
 import { type Endpoint, formatEndpoint } from "./endpoint.js";
 
@@ -80,12 +82,11 @@ export function keyRefused(endpoint: Endpoint, cause?: unknown): SwarmkeepError 
 }
 
 export function wrongKey(endpoint: Endpoint, expected: Uint8Array, found: Uint8Array): SwarmkeepError {
-  const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   return new SwarmkeepError(`${formatEndpoint(endpoint)} has a TLS key that does not match the pin`, {
     kind: "refused",
     code: "wrong-key",
     advice: "Refresh the committee list; if the key still does not match, check the endpoint.",
-    details: { endpoint: formatEndpoint(endpoint), expected: hex(expected), found: hex(found) },
+    details: { endpoint: formatEndpoint(endpoint), expected: bytesToHex(expected), found: bytesToHex(found) },
   });
 }
 

@@ -14,6 +14,7 @@ import type { AddressInfo } from "node:net";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 
 import rateLimit from "@fastify/rate-limit";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 
 import { pem } from "../encoding/pem.js";
@@ -224,7 +225,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const app = fastify<Server>({
     serverFactory: (handler) => server.on("request", handler),
     bodyLimit: limits.bodyBytes,
-    genReqId: () => randomBytes(8).toString("hex"),
+    genReqId: () => bytesToHex(randomBytes(8)),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
     logger: false,

@@ -2,7 +2,7 @@
 import { scrypt as nativeScrypt } from "node:crypto";
 import { promisify } from "node:util";
 
-import { decryptKeystoreJson, encryptKeystoreJson, getAddress, hexlify, isError, isKeystoreJson, scrypt } from "ethers";
+import { decryptKeystoreJson, encryptKeystoreJson, getAddress, isError, isKeystoreJson, scrypt } from "ethers";
 
 import { decodeText } from "../statements/text.js";
 import { readLimited, writeAtomically } from "./atomic-file.js";
@@ -45,7 +45,7 @@ export async function readAccountKeystore(path: string, passphrase: string): Pro
   if (!isKeystoreJson(json)) throw keystoreDamaged(path, "it is not a Web3 Secret Storage keystore");
   try {
     const { address, privateKey } = await decryptKeystoreJson(json, passphrase);
-    return { address, privateKey: hexlify(privateKey) };
+    return { address, privateKey };
   } catch (error) {
     if (isError(error, "INVALID_ARGUMENT") && /password/.test(error.message)) {
       throw keystoreWrongPassphrase(path, error);

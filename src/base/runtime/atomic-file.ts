@@ -7,6 +7,8 @@ import { randomBytes } from "node:crypto";
 import { type FileHandle, chmod, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 
@@ -81,7 +83,7 @@ export type FileContent = Uint8Array | string | AsyncIterable<Uint8Array>;
  * power failure. @throws SwarmkeepError
  */
 export async function writeAtomically(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
-  const temporary = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}.tmp`);
+  const temporary = join(dirname(path), `.${basename(path)}.${bytesToHex(randomBytes(6))}.tmp`);
   let renamed = false;
   try {
     const handle = await open(temporary, "wx", mode);

@@ -1,6 +1,9 @@
 /** BLS12-381 secrets in EIP-2335 keystores, the format of Ethereum's validators and remote signers. */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { readHex } from "../encoding/hex.js";
 import { decodeText } from "../statements/text.js";
 import { readLimited, writeAtomically } from "./atomic-file.js";
 import { Keystore, isValidKeystore } from "./eip2335.js";
@@ -28,7 +31,7 @@ export async function writeBlsKeystore(
 ): Promise<void> {
   const keystore = await Keystore.create(passphrase, key.secretKey, key.publicKey, "", description, {
     function: "scrypt",
-    params: { dklen: 32, n: cost.n, r: cost.r, p: cost.p, salt: randomBytes(32).toString("hex") },
+    params: { dklen: 32, n: cost.n, r: cost.r, p: cost.p, salt: bytesToHex(randomBytes(32)) },
   });
   await writeAtomically(path, `${keystore.stringify()}\n`);
 }
@@ -44,7 +47,7 @@ export async function readBlsKeystore(path: string, passphrase: string): Promise
     throw keystoreWrongPassphrase(path, error);
   }
   if (secretKey.length !== 32) throw keystoreDamaged(path, `its secret has ${secretKey.length} bytes instead of 32`);
-  return { secretKey, publicKey: Buffer.from(keystore.pubkey, "hex") };
+  return { secretKey, publicKey: readHex(keystore.pubkey) ?? new Uint8Array() };
 }
 
 function parse(path: string, text: string): Keystore {

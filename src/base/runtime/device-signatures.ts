@@ -1,14 +1,14 @@
 /** Native verification of Ed25519 and P-256 signatures (node:crypto), with the same results as noble's. */
 import { createPublicKey, verify, type KeyObject } from "node:crypto";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../collections/bounded-map.js";
 import { isUsableEd25519Key } from "../encoding/ed25519-key.js";
 import type { DeviceSignatures } from "../encoding/signatures.js";
 
 /** DER prefix of a SubjectPublicKeyInfo with a compressed point (RFC 5480). */
-const P256_PREFIX = Buffer.from("3039301306072a8648ce3d020106082a8648ce3d030107032200", "hex");
+const P256_PREFIX = hexToBytes("3039301306072a8648ce3d020106082a8648ce3d030107032200");
 
 function orUndefined<T>(attempt: () => T): T | undefined {
   try {

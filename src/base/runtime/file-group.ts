@@ -11,6 +11,8 @@ import { release } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { PRIVATE_FILE, PRIVATE_FOLDER, makeFolder, syncPath } from "./atomic-file.js";
 import { fileError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
@@ -61,7 +63,7 @@ export async function replaceTogether(contents: Contents): Promise<void> {
       await ensureFolder(folder);
       folders.push(folder);
       for (const { name, content } of files) {
-        const temporary = join(folder, `.${name}.${randomBytes(6).toString("hex")}.tmp`);
+        const temporary = join(folder, `.${name}.${bytesToHex(randomBytes(6))}.tmp`);
         pending.set(temporary, join(folder, name));
         writeNew(temporary, content);
       }

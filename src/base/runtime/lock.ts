@@ -11,6 +11,8 @@ import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { PRIVATE_FILE, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 
@@ -84,7 +86,7 @@ async function removeBelow(folder: string, number: number): Promise<void> {
 
 /** Creates a lock file and its content atomically. Returns false if the number is taken. */
 async function claim(folder: string, number: number, holder: Holder): Promise<boolean> {
-  const temporary = join(folder, `.lock.${randomBytes(6).toString("hex")}.tmp`);
+  const temporary = join(folder, `.lock.${bytesToHex(randomBytes(6))}.tmp`);
   await writeFile(temporary, JSON.stringify(holder), { mode: PRIVATE_FILE, flag: "wx" });
   try {
     await link(temporary, lockPath(folder, number));

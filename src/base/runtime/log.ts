@@ -1,4 +1,5 @@
 /** Logging with pino: one JSON object a line, on standard error, since standard output is for results. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { type DestinationStream, type Logger, destination, pino } from "pino";
 
 import { SwarmkeepError } from "./errors.js";
@@ -52,8 +53,7 @@ export const silentLogger: Logger = pino({ level: "silent" });
 /** Returns `value` without secrets, with big integers, bytes and errors converted for JSON. */
 function printable(value: unknown, depth: number, isCauseOfTold = false): unknown {
   if (typeof value === "bigint") return value.toString();
-  if (value instanceof Uint8Array)
-    return value.length <= 64 ? Buffer.from(value).toString("hex") : `${value.length} bytes`;
+  if (value instanceof Uint8Array) return value.length <= 64 ? bytesToHex(value) : `${value.length} bytes`;
   if (value instanceof Error) return printableError(value, depth, isCauseOfTold);
   if (typeof value !== "object" || value === null || value instanceof Date) return value;
   if (depth === MAXIMUM_DEPTH) return "...";

@@ -4,8 +4,10 @@
  */
 import { createHash } from "node:crypto";
 
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { getAddress } from "ethers";
 
+import { toHex0x } from "../encoding/hex.js";
 import { parseSinglePem, pem } from "../encoding/pem.js";
 import { Refusal } from "../encoding/refusal.js";
 import { parseJsonObject } from "../statements/json.js";
@@ -67,14 +69,14 @@ export function formatMeshFile(mesh: MeshFile): string {
   const { meshId, chainId, anchor, deployedBlock, rpc, ownNode, rootCertificate, rootFingerprint } = mesh;
   const fields = {
     format: FORMAT,
-    meshId: `0x${Buffer.from(meshId).toString("hex")}`,
+    meshId: toHex0x(meshId),
     chainId: chainId.toString(),
     anchor,
     deployedBlock,
     rpc,
     ownNode,
     rootCertificate: pem("CERTIFICATE", rootCertificate),
-    rootFingerprint: Buffer.from(rootFingerprint).toString("hex"),
+    rootFingerprint: bytesToHex(rootFingerprint),
     ...companionsOf(mesh),
     anonymousCredentials: mesh.anonymousCredentials,
   };
@@ -97,7 +99,7 @@ export function parseMeshFile(text: string, path: string): MeshFile {
     return value !== undefined && value >= least && value <= greatest ? value : fail(field, wanted);
   };
   const bytesOf = (field: string, wanted: string): Uint8Array =>
-    new Uint8Array(Buffer.from(matching(field, /^(0x)?[0-9a-fA-F]{64}$/, wanted).replace(/^0x/, ""), "hex"));
+    hexToBytes(matching(field, /^(0x)?[0-9a-fA-F]{64}$/, wanted).replace(/^0x/, ""));
   counted("format", BigInt(FORMAT), BigInt(FORMAT), String(FORMAT));
   const rpc = fields["rpc"];
   const ownNode = fields["ownNode"];
@@ -107,8 +109,8 @@ export function parseMeshFile(text: string, path: string): MeshFile {
   if (typeof ownNode !== "boolean") fail("ownNode", "true or false");
   const rootCertificate = certificateOf(fields["rootCertificate"], (wanted) => fail("rootCertificate", wanted));
   const rootFingerprint = fingerprintOf(rootCertificate);
-  if (hex(bytesOf("rootFingerprint", "64 hexadecimal digits")) !== hex(rootFingerprint)) {
-    fail("rootFingerprint", `the SHA-256 of the root certificate beside it, ${hex(rootFingerprint)}`);
+  if (bytesToHex(bytesOf("rootFingerprint", "64 hexadecimal digits")) !== bytesToHex(rootFingerprint)) {
+    fail("rootFingerprint", `the SHA-256 of the root certificate beside it, ${bytesToHex(rootFingerprint)}`);
   }
   const address = (field: string): string =>
     addressOf(matching(field, /^0x[0-9a-fA-F]{40}$/, "an address")) ?? fail(field, "a valid checksum");
@@ -139,10 +141,6 @@ function certificateOf(value: unknown, fail: (wanted: string) => never): Uint8Ar
 /** SHA-256 of a certificate's DER. */
 export function fingerprintOf(certificate: Uint8Array): Uint8Array {
   return new Uint8Array(createHash("sha256").update(certificate).digest());
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
 }
 
 function addressOf(text: string): string | undefined {

@@ -3,6 +3,8 @@
  * module or in software such as SoftHSM2. The binding to the vendor's library, `pkcs11js`, is an optional peer
  * dependency, loaded on first use.
  */
+import { hexToBytes } from "@noble/hashes/utils.js";
+
 import { SwarmkeepError } from "../statements/errors.js";
 
 /** Location of a key. Contains no secret. */
@@ -124,7 +126,7 @@ const SESSION_OVER: ReadonlySet<number> = new Set([
 ]);
 const KEY_BYTES = 32;
 /** The curve's object identifier, 1.3.132.0.10 (SEC 2), in DER. */
-const SECP256K1 = Buffer.from("06052b8104000a", "hex");
+const SECP256K1 = Buffer.from(hexToBytes("06052b8104000a"));
 /** DER header of an OCTET STRING with an uncompressed point. */
 const POINT_HEADER = [0x04, 0x41, 0x04] as const;
 

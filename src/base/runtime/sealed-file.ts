@@ -7,6 +7,9 @@
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scrypt } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { readHex } from "../encoding/hex.js";
 import { TAG } from "../statements/tags.js";
 import { readIfPresent, readLimited, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError } from "./errors.js";
@@ -58,7 +61,7 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
     const salt = randomBytes(SALT_LENGTH);
     const sealer = sealerOf(await derive(passphrase, salt, cost));
     const check = Buffer.from(sealer.seal(CHECK_PURPOSE, randomBytes(KEY_LENGTH))).toString("utf8");
-    const header = { version: VERSION, kdf: "scrypt", ...cost, salt: salt.toString("hex"), check: JSON.parse(check) };
+    const header = { version: VERSION, kdf: "scrypt", ...cost, salt: bytesToHex(salt), check: JSON.parse(check) };
     await writeAtomically(path, `${JSON.stringify(header)}\n`);
     return sealer;
   }
@@ -98,7 +101,7 @@ function sealerOf(sealingKey: Uint8Array): Sealer {
       const cipher = createCipheriv("aes-256-gcm", key, NONCE).setAAD(Buffer.from(purpose));
       const sealed = Buffer.concat([cipher.update(secret), cipher.final(), cipher.getAuthTag()]);
       key.fill(0);
-      const file = { version: VERSION, purpose, salt: salt.toString("hex"), sealed: sealed.toString("base64") };
+      const file = { version: VERSION, purpose, salt: bytesToHex(salt), sealed: sealed.toString("base64") };
       return Buffer.from(`${JSON.stringify(file)}\n`);
     },
     unseal(purpose, content, name) {
@@ -173,8 +176,8 @@ function parseSealed(path: string, purpose: string, content: Uint8Array): { salt
 }
 
 function parseSalt(path: string, salt: unknown): Uint8Array {
-  const bytes = typeof salt === "string" ? Buffer.from(salt, "hex") : Buffer.alloc(0);
-  if (bytes.length !== SALT_LENGTH) throw damaged(path, `its salt does not have ${SALT_LENGTH} bytes`);
+  const bytes = readHex(salt, SALT_LENGTH);
+  if (bytes === undefined) throw damaged(path, `its salt does not have ${SALT_LENGTH} bytes`);
   return bytes;
 }
 

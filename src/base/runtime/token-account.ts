@@ -2,8 +2,10 @@
  * An Ethereum account whose key is in a PKCS#11 token, which signs transactions and statements. The token returns r and
  * s; the low s (EIP-2) and the recovery bit are computed here.
  */
-import { BaseWallet, Signature, SigningKey, computeAddress, hexlify, randomBytes, recoverAddress } from "ethers";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { BaseWallet, Signature, SigningKey, computeAddress, randomBytes, recoverAddress } from "ethers";
 
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { type TokenPlace, type TokenSigner, openTokenSigner } from "./pkcs11.js";
 
@@ -20,16 +22,16 @@ export async function openTokenAccount(place: TokenPlace, pin: string): Promise<
   const signer = await openTokenSigner(place, pin);
   try {
     // The public key is a separate object in the token, which anybody with the PIN could have replaced.
-    signatureOf(signer, hexlify(randomBytes(32)));
+    signatureOf(signer, toHex0x(randomBytes(32)));
   } catch (error) {
     signer.close();
     throw error;
   }
   // The members of a signing key that ethers uses; those that would reveal the key throw.
   const key: Pick<SigningKey, "publicKey" | "compressedPublicKey" | "sign" | "privateKey" | "computeSharedSecret"> = {
-    publicKey: hexlify(signer.publicKey),
+    publicKey: toHex0x(signer.publicKey),
     compressedPublicKey: SigningKey.computePublicKey(signer.publicKey, true),
-    sign: (digest) => signatureOf(signer, hexlify(digest)),
+    sign: (digest) => signatureOf(signer, typeof digest === "string" ? digest : toHex0x(digest)),
     get privateKey(): string {
       throw inToken(place);
     },
@@ -41,11 +43,11 @@ export async function openTokenAccount(place: TokenPlace, pin: string): Promise<
 }
 
 function signatureOf({ publicKey, sign }: TokenSigner, digest: string): Signature {
-  const made = Buffer.from(sign(Buffer.from(digest.slice(2), "hex"))).toString("hex");
+  const made = bytesToHex(sign(fromHex0x(digest)));
   const s = BigInt(`0x${made.slice(64)}`);
   const low = s > ORDER / 2n ? ORDER - s : s;
   const parts = { r: `0x${made.slice(0, 64)}`, s: `0x${low.toString(16).padStart(64, "0")}` };
-  const address = computeAddress(hexlify(publicKey));
+  const address = computeAddress(toHex0x(publicKey));
   const candidates = ([27, 28] as const).map((v) => Signature.from({ ...parts, v }));
   const found = candidates.find((one) => recoverAddress(digest, one) === address);
   if (found !== undefined) return found;

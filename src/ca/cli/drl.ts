@@ -1,6 +1,7 @@
 /**
  * `drl show` and `drl proof`: the head of the revocation list, and proofs. Answers are verified before they are shown.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { checkNotRevoked, decodeDrlProof, decodeSignedDrlHead, verifyDrlHead } from "../core/drl.js";
@@ -72,7 +73,7 @@ export function register(group: Command): void {
         });
         if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
         const fields = describeProof(proof, index);
-        context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${Buffer.from(proof).toString("hex")}`);
+        context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${bytesToHex(proof)}`);
       }),
     );
 }

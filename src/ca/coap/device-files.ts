@@ -2,6 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { enrolmentAttribute, makeCertificateRequest } from "../core/x509/csr-proofs.js";
 import { gatewayPreSharedKey, preSharedKeyIdentity } from "../core/pre-shared-key.js";
 import { makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -32,7 +34,7 @@ export async function writeCoapFiles(
   const privateKey = preSharedIdentityKey(preSharedKey);
   const { key, sign } = softwareIdentity(privateKey);
   // Validators ignore the subject. It makes the request differ from earlier ones, which they would refuse as used.
-  const commonName = randomBytes(8).toString("hex");
+  const commonName = bytesToHex(randomBytes(8));
   const attributes = [enrolmentAttribute({ index, enrolment: finalEnrolment({ index, enrolment }), scope })];
   const identity = preSharedKeyIdentity(meshId, index);
   const files = {

@@ -2,6 +2,7 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { Command, CommanderError } from "commander";
 
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -103,7 +104,7 @@ export function toJson(value: Printable): string {
   // `this` has the original value: a Buffer converts itself before `converted` sees it.
   return JSON.stringify(value, function (this: Record<string, unknown>, name, converted: unknown) {
     const field = this[name];
-    if (field instanceof Uint8Array) return Buffer.from(field).toString("hex");
+    if (field instanceof Uint8Array) return bytesToHex(field);
     return typeof field === "bigint" ? field.toString() : converted;
   });
 }
@@ -112,7 +113,7 @@ export function toJson(value: Printable): string {
 export function describe(value: Printable, indent = ""): string {
   if (value === null || value === undefined) return `${indent}none`;
   if (typeof value !== "object") return `${indent}${value}`;
-  if (value instanceof Uint8Array) return `${indent}${Buffer.from(value).toString("hex")}`;
+  if (value instanceof Uint8Array) return `${indent}${bytesToHex(value)}`;
   if (Array.isArray(value)) return value.map((item: Printable) => describe(item, indent)).join("\n");
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
   const width = Math.max(0, ...fields.map(([name]) => name.length));
@@ -191,7 +192,7 @@ export function parseHex(text: string, what: string, length?: number): Uint8Arra
       details: { text },
     });
   }
-  return new Uint8Array(Buffer.from(digits, "hex"));
+  return hexToBytes(digits);
 }
 
 /** Converts an error of the command-line parser. */

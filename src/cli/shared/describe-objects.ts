@@ -5,6 +5,7 @@ import {
   type AttestationRecord,
   decodeAttestationRecord,
 } from "../../attestation/core/attestation-record.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { decodeBundle } from "../../ca/core/bundle.js";
 import { type CertificateFields, decodeCertificate } from "../../ca/core/certificate.js";
 import { type CommitteeList, decodeCommitteeList } from "../../ca/core/committee-list.js";
@@ -23,6 +24,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
 import { X509_OID } from "../../base/statements/x509.js";
 import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type Printable } from "./command.js";
@@ -58,7 +60,7 @@ export function describeCertificate(fields: CertificateFields & { readonly algor
 export function describeX509(encoded: Uint8Array): Fields {
   const { key, notBefore, notAfter, serial, extensions } = decodeX509Certificate(encoded, "certificate");
   const common = { serial, notBefore: when(notBefore), notAfter: when(notAfter), key: describeKey(key) };
-  const has = (oid: string): boolean => extensions.has(hex(derOid(oid)));
+  const has = (oid: string): boolean => extensions.has(bytesToHex(derOid(oid)));
   if (has(X509_OID.device)) {
     const { index, scope, generation, deviceClass, names } = decodeDeviceCertificate(encoded);
     return {
@@ -73,7 +75,7 @@ export function describeX509(encoded: Uint8Array): Fields {
   if (has(X509_OID.member)) {
     const { account, scope, generation, hosts } = decodeMemberCertificate(encoded);
     return {
-      validator: `0x${hex(account)}`,
+      validator: toHex0x(account),
       scope: scope || "none",
       names: hosts.dns.join(", "),
       generation,
@@ -115,7 +117,7 @@ export function describeCommittee({ generation, epoch, tick, issued, members }: 
     members: Object.fromEntries(
       members.map(({ seat, account, endpoint, scope, tlsPin }) => [
         `seat ${seat}`,
-        { endpoint: endpoint || "none", scope: scope || "none", account: `0x${hex(account)}`, tlsPin },
+        { endpoint: endpoint || "none", scope: scope || "none", account: toHex0x(account), tlsPin },
       ]),
     ),
   };
@@ -131,9 +133,9 @@ function describeBundle(encoded: Uint8Array): Fields {
         const facts = verifyCrossCertificate(certificate, verified, nativeSignatures);
         const { generation, meshId, chainId, anchor, registry, revocationList, keys, notBefore, notAfter } = facts;
         const places = {
-          anchor: `0x${hex(anchor)}`,
-          registry: `0x${hex(registry)}`,
-          revocationList: `0x${hex(revocationList)}`,
+          anchor: toHex0x(anchor),
+          registry: toHex0x(registry),
+          revocationList: toHex0x(revocationList),
         };
         const validity = { notBefore: when(notBefore), notAfter: when(notAfter) };
         return [
@@ -214,8 +216,4 @@ export function describeObject(content: Uint8Array): { readonly kind: string; re
     advice: "Give the unmodified file, or its bytes in hexadecimal digits.",
     details: { length: encoded.length },
   });
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
 }

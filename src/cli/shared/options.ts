@@ -1,6 +1,7 @@
 /** Parsers of options that several commands share. */
 import { existsSync } from "node:fs";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -67,7 +68,7 @@ export function customerOption(): Option {
 /** @throws SwarmkeepError `bad-hex` */
 export function customersOf(pins: readonly string[] | undefined): CustodySettings {
   if (pins === undefined) return {};
-  return { customers: pins.map((pin) => Buffer.from(parseHex(pin, "--customer", 32)).toString("hex")) };
+  return { customers: pins.map((pin) => bytesToHex(parseHex(pin, "--customer", 32))) };
 }
 
 /** Options for a key that is generated in a token and cannot leave it. */

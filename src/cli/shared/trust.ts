@@ -1,6 +1,9 @@
 /** Loads the trust bundle of a command, verified under a pinned root: from a file, a device's folder or a validator. */
 import { basename, dirname, join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { readHex } from "../../base/encoding/hex.js";
 import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -102,7 +105,7 @@ async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Arra
 async function defaultMemory(context: CommandContext, { meshId }: MeshTrust): Promise<string> {
   const folder = context.dataFolder("verifier");
   await makeFolder(folder);
-  return join(folder, `heads-${Buffer.from(meshId.subarray(0, 8)).toString("hex")}.json`);
+  return join(folder, `heads-${bytesToHex(meshId.subarray(0, 8))}.json`);
 }
 
 /** Parses `ab:cd:...`, as openssl prints it, or plain digits. */
@@ -113,8 +116,7 @@ function parseFingerprint(text: string): Uint8Array {
 /** Reads a signed object from a file or the standard input, as bytes or hexadecimal digits. */
 export async function readObject(path: string): Promise<Uint8Array> {
   const content = await readInput(path, MAXIMUM_BYTES);
-  const digits = decodeText(content).replace(/\s+/g, "").replace(/^0x/, "");
-  return /^([0-9a-fA-F]{2})+$/.test(digits) ? new Uint8Array(Buffer.from(digits, "hex")) : content;
+  return readHex(decodeText(content).replace(/\s+/g, "")) ?? content;
 }
 
 /**

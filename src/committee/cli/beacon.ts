@@ -1,4 +1,5 @@
 /** `swarmkeep beacon ...`: verifies the mesh's random beacons. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { nobleBls } from "../../base/crypto/bls.js";
@@ -61,15 +62,14 @@ async function verify(context: CommandContext, options: VerifyOptions): Promise<
   };
   const isFileAlone = options.file !== undefined && options.key === undefined;
   const signer = isFileAlone ? "the key in the file (compare it with a trust bundle, or give --key)" : "the swarm";
-  const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   context.print(
     facts,
     last === undefined
       ? "No beacon yet: the first one is made when the first epoch ends."
       : [
           `${links.length} beacons, of epochs ${links[0]?.epoch} to ${last.epoch}: each is linked to the previous one and signed by ${signer}`,
-          `last beacon  ${hex(last.value)}`,
-          ...keys.map(({ fromEpoch, blsKey }) => `group key    ${hex(blsKey)} from epoch ${fromEpoch} on`),
+          `last beacon  ${bytesToHex(last.value)}`,
+          ...keys.map(({ fromEpoch, blsKey }) => `group key    ${bytesToHex(blsKey)} from epoch ${fromEpoch} on`),
         ].join("\n"),
   );
 }

@@ -1,6 +1,7 @@
 /** Access to a mesh on the ledger from its mesh file, for occasional reads and transactions. */
-import { type BaseWallet, Wallet, getBytes, toBeHex } from "ethers";
+import { type BaseWallet, Wallet, toBeHex } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { expectAnchor } from "../../base/ledger/anchor-check.js";
 import {
   type AcceptingName,
@@ -54,7 +55,7 @@ export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
     const { addresses } = places.current;
     const contracts = contractsAt(addresses, endpoint.provider);
     const found = await contracts.anchor.meshId();
-    const expected = toBeHex(BigInt(`0x${Buffer.from(mesh.meshId).toString("hex")}`), 32);
+    const expected = toBeHex(BigInt(toHex0x(mesh.meshId)), 32);
     if (found !== expected) {
       throw new SwarmkeepError(`the trust anchor at ${mesh.anchor} belongs to mesh ${found}, not to ${expected}`, {
         kind: "usage",
@@ -66,7 +67,7 @@ export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
     if (!mesh.ownNode) await expectAgreement(mesh, endpoint, places);
     const { chainId, meshId } = mesh;
     const separatorOf = (address: string): Uint8Array =>
-      domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+      domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
     let release: Promise<Release> | undefined;
     return {
       mesh,

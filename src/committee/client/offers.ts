@@ -1,6 +1,5 @@
 /** Machines that offer on the ledger to keep shards and keys: validators, and gateway-class devices that their registrars have added. */
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { type MeshLedger, overPlaces } from "./ledger.js";
 
 export interface Offer {
@@ -21,7 +20,7 @@ export interface Offer {
 export async function readOffers(ledger: MeshLedger, fleetId?: number): Promise<readonly Offer[]> {
   const offers = new Map<string, Offer>();
   for (const offer of [...(await validatorOffers(ledger)), ...(await gatewayOffers(ledger, fleetId))]) {
-    const pin = hexlify(offer.tlsPin);
+    const pin = toHex0x(offer.tlsPin);
     // A registrar can offer any pin. Outside its own fleet, that must not change the offer of the pin's owner.
     if (fleetId !== undefined || !offers.has(pin)) offers.set(pin, { ...offers.get(pin), ...offer });
   }
@@ -34,7 +33,7 @@ async function validatorOffers({ contracts, mesh }: MeshLedger): Promise<readonl
   const offers: Offer[] = [];
   for (const account of new Set(registered.map(({ args }) => args.account))) {
     const { tlsPin, endpoint, stake, operator } = await registry.validator(account);
-    if (endpoint !== "") offers.push({ tlsPin: getBytes(tlsPin), endpoint, stake, operator });
+    if (endpoint !== "") offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, stake, operator });
   }
   return offers;
 }
@@ -62,7 +61,7 @@ async function gatewayOffers(ledger: MeshLedger, fleetId: number | undefined): P
       registrars.set(fleet, (await contracts.fleets.grantOf(grantId)).registrar);
     }
     const operator = registrars.get(fleet) as string;
-    offers.push({ tlsPin: getBytes(tlsPin), endpoint, operator, device });
+    offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, operator, device });
   }
   return offers;
 }

@@ -5,6 +5,7 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import { CryptoError } from "../../base/crypto/errors.js";
@@ -51,7 +52,7 @@ export async function contactsOf({ contracts }: MeshLedger): Promise<Contact[]> 
   return Promise.all(
     accounts.filter(isTaken).map(async (account) => {
       const { tlsPin, endpoint } = await contracts.registry.validator(account);
-      return { account, endpoint, tlsPin: new Uint8Array(Buffer.from(tlsPin.slice(2), "hex")) };
+      return { account, endpoint, tlsPin: fromHex0x(tlsPin) };
     }),
   );
 }

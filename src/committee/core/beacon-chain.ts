@@ -4,11 +4,12 @@
  * for these blocks.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Bls } from "../../base/crypto/bls.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { g2ForLedger } from "../../base/crypto/points.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { domainSeparator, statementDigest } from "../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { parseJsonObject } from "../../base/statements/json.js";
@@ -114,24 +115,22 @@ function broken(epoch: bigint, what: string): SwarmkeepError {
   });
 }
 
-const hex = (bytes: Uint8Array): string => `0x${bytesToHex(bytes)}`;
-
 /** Formats a file for later verification: JSON, bytes in hexadecimal, integers of 64 bits in decimal text. */
 export function formatBeaconChain({ chainId, meshId, rotation, keys, links }: BeaconChain): string {
   const value = {
     format: 1,
     chainId: String(chainId),
-    meshId: hex(meshId),
-    rotation: hex(rotation),
-    keys: keys.map(({ fromEpoch, blsKey }) => ({ fromEpoch: String(fromEpoch), blsKey: hex(blsKey) })),
+    meshId: toHex0x(meshId),
+    rotation: toHex0x(rotation),
+    keys: keys.map(({ fromEpoch, blsKey }) => ({ fromEpoch: String(fromEpoch), blsKey: toHex0x(blsKey) })),
     beacons: links.map(({ epoch, previous, blockNumber, prevrandao, signature, value: beacon, rotation: at }) => ({
       epoch: String(epoch),
-      previous: hex(previous),
+      previous: toHex0x(previous),
       blockNumber: String(blockNumber),
-      prevrandao: hex(prevrandao),
-      signature: hex(signature),
-      value: hex(beacon),
-      ...(at === undefined || equalBytes(at, rotation) ? {} : { rotation: hex(at) }),
+      prevrandao: toHex0x(prevrandao),
+      signature: toHex0x(signature),
+      value: toHex0x(beacon),
+      ...(at === undefined || equalBytes(at, rotation) ? {} : { rotation: toHex0x(at) }),
     })),
   };
   return `${JSON.stringify(value, undefined, 2)}\n`;
@@ -187,7 +186,7 @@ function bytes(value: unknown, length: number, field: string): Uint8Array {
   if (typeof value !== "string" || !/^0x([0-9a-f]{2})*$/.test(value) || value.length !== 2 + 2 * length) {
     throw damaged(`its field ${field} must be 0x and ${2 * length} hexadecimal digits in lower case`);
   }
-  return hexToBytes(value.slice(2));
+  return fromHex0x(value);
 }
 
 function damaged(problem: string, cause?: unknown): SwarmkeepError {

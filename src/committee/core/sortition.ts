@@ -5,8 +5,9 @@
  * its weight over the sum of the remaining weights.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { SORTITION } from "../../base/statements/sortition.js";
 import { TAG } from "../../base/statements/tags.js";
 
@@ -29,7 +30,7 @@ const DRAW_TAG = utf8ToBytes(TAG.draw);
 /** keccak256(tag | beacon | u32 k) modulo `sum`: a bias of at most sum / 2^256, below 2^-224. */
 export function drawPoint(beacon: Uint8Array, k: number, sum: number): number {
   const counter = Uint8Array.of(k >>> 24, (k >>> 16) & 255, (k >>> 8) & 255, k & 255);
-  return Number(BigInt(`0x${bytesToHex(keccak_256(concatBytes(DRAW_TAG, beacon, counter)))}`) % BigInt(sum));
+  return Number(BigInt(toHex0x(keccak_256(concatBytes(DRAW_TAG, beacon, counter)))) % BigInt(sum));
 }
 
 /**

@@ -3,8 +3,9 @@
  * members verify keep the domains of the mesh's first contracts; a statement that only one contract accepts has that
  * contract's domain (docs/protocol.md, section 3.9).
  */
-import { ZeroAddress, getBytes } from "ethers";
+import { ZeroAddress } from "ethers";
 
+import { fromHex0x } from "../../base/encoding/hex.js";
 import {
   type AcceptingName,
   CONTRACT_NAMES,
@@ -39,7 +40,7 @@ export function meshContext(
   attestations: string = ZeroAddress,
 ): MeshContext {
   const separator = (address: string): Uint8Array =>
-    domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) });
+    domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
   const names = CONTRACT_NAMES.map((name) => [name, separator(addresses[name])]);
   return {
     meshId,

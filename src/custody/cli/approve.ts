@@ -1,4 +1,5 @@
 /** `keys approve`: changes, deletions, and operations that a key's policy permits only with the approval of others. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -59,9 +60,7 @@ export function registerApprove(group: Command): void {
           for (const one of approved) await key.approveRequest(one);
           const { fields, text } = coverage(key);
           // The requests were read before this approval, so their numbers of approvals are out of date.
-          const lines = approved.map(
-            (one) => `approved  ${subjectOf(one)}  ${Buffer.from(one.digest).toString("hex")}`,
-          );
+          const lines = approved.map((one) => `approved  ${subjectOf(one)}  ${bytesToHex(one.digest)}`);
           context.print(
             { name, approved: approved.map(describeRequest), ...fields },
             `${lines.join("\n")}${text}\nnext      the user that asked repeats its command within a day`,
@@ -83,7 +82,7 @@ function describeChange(record: KeyRecord, { plan, digest, approvers, missing, d
 }
 
 function linesOf(record: KeyRecord, change: PendingChange): string {
-  const head = `change  ${Buffer.from(change.digest).toString("hex")}  ${changeState(change)}`;
+  const head = `change  ${bytesToHex(change.digest)}  ${changeState(change)}`;
   return [head, ...differences(record.plan, change.plan)].join("\n  ");
 }
 
@@ -102,5 +101,5 @@ function subjectOf({ action, user, asked }: OperationRequest): string {
 }
 
 function lineOf(request: OperationRequest): string {
-  return `${subjectOf(request)}  ${request.approvals.length} approvals  ${Buffer.from(request.digest).toString("hex")}`;
+  return `${subjectOf(request)}  ${request.approvals.length} approvals  ${bytesToHex(request.digest)}`;
 }

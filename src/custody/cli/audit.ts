@@ -1,4 +1,5 @@
 /** `keys audit`: who did what with a key, and when, by the logs of its custodians. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { describeUser } from "../core/users.js";
@@ -65,7 +66,7 @@ function linesOf(events: KeyAudit["events"], custodians: number): string[] {
     refusal === "" ? "done" : refusal,
     `${by.length} of ${custodians}`,
     describeUser(user).slice(0, 18),
-    digest === null ? "" : Buffer.from(digest).toString("hex"),
+    digest === null ? "" : bytesToHex(digest),
   ]);
   return alignColumns([["time", "action", "result", "recorded by", "client", "SHA-256 of the content"], ...rows]);
 }

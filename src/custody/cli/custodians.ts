@@ -1,7 +1,7 @@
 /** `keys custodians`: the custodians of a key, or the candidates for a new one, with the client's trust in each. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { exclusion, judgeCandidates } from "../client/choosing.js";
 import { type KeyAccess, inspectKey, storedRecord } from "../client/custody-keys.js";
 import { action, alignColumns } from "../../cli/shared/command.js";
@@ -63,7 +63,7 @@ async function keyRows(access: KeyAccess, name: string): Promise<readonly Row[]>
   const standings = await access.custodians.trust?.standings(all.map(({ pin }) => pin));
   return all.map(({ pin, endpoint, state, problem, shares }, i) => {
     const { trust, latency } = standings?.[i] ?? {};
-    return { pin: hexlify(pin), endpoint, state, problem, shares, trust, milliseconds: latency && Math.round(latency) };
+    return { pin: toHex0x(pin), endpoint, state, problem, shares, trust, milliseconds: latency && Math.round(latency) };
   });
 }
 

@@ -1,9 +1,10 @@
 /** `keys derive | hmac`: keys and authentication codes from keys of the kind `prf`. */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { DERIVED_BYTES, authenticationCode, deriveKey } from "../core/derivation.js";
 import { MAXIMUM_FILE_BYTES } from "../age/age-files.js";
 import { usableRecord } from "../client/custody-keys.js";
@@ -30,7 +31,7 @@ export function registerDerive(group: Command): void {
     .action(
       action<DeriveOptions>(async (context, options, name = "", given?: string) => {
         const length = parseCount(options.bytes, "--bytes", maximum, minimum);
-        const from = given ?? randomBytes(16).toString("hex");
+        const from = given ?? bytesToHex(randomBytes(16));
         await using(context, async ({ folder, custodians }) => {
           const record = await usableRecord(folder, name);
           const key = await deriveKey(
@@ -42,9 +43,9 @@ export function registerDerive(group: Command): void {
             await writeOutput(options.out, key);
             context.print({ name, context: from, file: options.out });
           } else if (given === undefined) {
-            context.print({ name, context: from, key: hexlify(key) });
+            context.print({ name, context: from, key: toHex0x(key) });
           } else {
-            context.print({ name, context: from, key: hexlify(key) }, hexlify(key));
+            context.print({ name, context: from, key: toHex0x(key) }, toHex0x(key));
           }
         });
       }),
@@ -63,7 +64,7 @@ export function registerDerive(group: Command): void {
         await using(context, async ({ folder, custodians }) => {
           const record = await usableRecord(folder, name);
           const code = await authenticationCode((input) => custodians.evaluate(record, input), message);
-          if (expected === undefined) return context.print({ code: hexlify(code) }, hexlify(code));
+          if (expected === undefined) return context.print({ code: toHex0x(code) }, toHex0x(code));
           if (!timingSafeEqual(code, expected)) {
             throw new SwarmkeepError(`the code does not match this file and the key ${name}`, {
               kind: "refused",

@@ -1,8 +1,7 @@
 /** Public keys of custody in the forms that stock software reads, and their policies. */
 import type { KeyObject } from "node:crypto";
 
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../../base/encoding/hex.js";
 import { ristrettoKey } from "../core/threshold-oprf.js";
 import { ageIdentity, ageRecipient, x25519PublicKey } from "../core/age-format.js";
 import { type KeyPlan, shareCount } from "../core/plan.js";
@@ -40,16 +39,16 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
   if (plan.kind === "x25519") {
     return {
       ...common,
-      publicKey: hexlify(x25519PublicKey(record)),
+      publicKey: toHex0x(x25519PublicKey(record)),
       recipient: ageRecipient(record),
       identity: ageIdentity(record),
     };
   }
-  if (plan.kind === "bls") return { ...common, publicKey: hexlify(keys.bls) };
-  if (plan.kind === "prf") return { ...common, publicKey: hexlify(ristrettoKey(keys.ed25519)) };
+  if (plan.kind === "bls") return { ...common, publicKey: toHex0x(keys.bls) };
+  if (plan.kind === "prf") return { ...common, publicKey: toHex0x(ristrettoKey(keys.ed25519)) };
   return {
     ...common,
-    publicKey: hexlify(keys.ed25519),
+    publicKey: toHex0x(keys.ed25519),
     ssh: sshLine(name, keys.ed25519),
     pem: (ed25519Key(keys.ed25519) as KeyObject).export({ format: "pem", type: "spki" }) as string,
   };
@@ -59,8 +58,8 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
 export function publicLine(name: string, record: KeyRecord): string {
   const { plan, keys } = record;
   if (plan.kind === "x25519") return `${ageRecipient(record)} ${name}`;
-  if (plan.kind === "bls") return `bls ${hexlify(keys.bls)} ${name}`;
-  return plan.kind === "prf" ? `prf ${hexlify(ristrettoKey(keys.ed25519))} ${name}` : sshLine(name, keys.ed25519);
+  if (plan.kind === "bls") return `bls ${toHex0x(keys.bls)} ${name}`;
+  return plan.kind === "prf" ? `prf ${toHex0x(ristrettoKey(keys.ed25519))} ${name}` : sshLine(name, keys.ed25519);
 }
 
 function sshLine(name: string, publicKey: Uint8Array): string {
@@ -135,7 +134,7 @@ export function differences(before: KeyPlan, next: KeyPlan): string[] {
 
 function settingsOf(plan: KeyPlan): string[] {
   const settings = forPeople({
-    customer: hexlify(plan.customer),
+    customer: toHex0x(plan.customer),
     threshold: plan.threshold,
     custodian: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
     ...describePolicy(plan.policy),

@@ -1,7 +1,7 @@
 /** `keys explain`: why a key has its custodians, and which of them an operation asks first. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { type Choice, type ChoiceInputs, type Judged, chooseCustodians } from "../core/choice.js";
 import { selectCustodians } from "../core/selection.js";
 import type { KeyPlan } from "../core/plan.js";
@@ -67,7 +67,7 @@ export async function choiceNote(folder: KeyFolder, name: string, { plan }: KeyR
   if (inputs === undefined) return {};
   const { candidates } = replay(inputs);
   const chosen = candidates.filter(({ verdict }) => verdict === "chosen");
-  const owners = plan.custodians.map(({ pin }) => chosen.find((one) => `0x${one.pin}` === hexlify(pin))?.operator);
+  const owners = plan.custodians.map(({ pin }) => chosen.find((one) => `0x${one.pin}` === toHex0x(pin))?.operator);
   const heldBy = (operator: string | undefined): number =>
     plan.custodians.reduce(
       (sum, { shares }, i) => sum + (operator !== undefined && owners[i] === operator ? shares : 0),
@@ -187,7 +187,7 @@ function reasonOf(one: Judged, limit: number): string {
 }
 
 function isIn({ custodians }: KeyPlan, { pin }: Judged): boolean {
-  return custodians.some((one) => hexlify(one.pin) === `0x${pin}`);
+  return custodians.some((one) => toHex0x(one.pin) === `0x${pin}`);
 }
 
 function rounded(value: number | undefined): number | undefined {

@@ -2,8 +2,9 @@
 import { resolve } from "node:path";
 
 import { type Command, Option } from "commander";
-import { getAddress, hexlify } from "ethers";
+import { getAddress } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { describeUser, expectValidGrant, grantText } from "../core/users.js";
 import { type ClientSettings, expectGrantFor, userOf } from "../client/client-settings.js";
 import { identifyAs } from "../client/identify.js";
@@ -43,7 +44,7 @@ export function registerIdentify(group: Command): void {
         let user: Pick<ClientSettings, "device" | "account"> | undefined = own === true ? {} : undefined;
         if (device !== undefined) user = { device: resolve(device) };
         if (account !== undefined) {
-          const address = getAddress(hexlify(parseHex(account, "--account", 20)));
+          const address = getAddress(toHex0x(parseHex(account, "--account", 20)));
           const grant = { address, until: parseDate(until ?? missing("--until")) };
           expectValidGrant(grant, now);
           if (signature === undefined) {
@@ -51,7 +52,7 @@ export function registerIdentify(group: Command): void {
             const next = "Have the account sign this line (personal_sign), and add --signature to the same command.";
             return context.print({ account: address, text }, `${text}\n${next}`);
           }
-          const signed = { ...grant, signature: hexlify(parseHex(signature, "--signature", 65)) };
+          const signed = { ...grant, signature: toHex0x(parseHex(signature, "--signature", 65)) };
           expectGrantFor(pin, signed, now);
           user = { account: signed };
         }

@@ -1,7 +1,7 @@
 /** `keys ...`: keys in the custody of several machines, which sign although none of them has the key. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import type { KeyKind } from "../core/plan.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
 import { createKey, inspectKey, storedRecord } from "../client/custody-keys.js";
@@ -69,15 +69,15 @@ export function register(group: Command): void {
           if (coordinator) await changeClientSettings(folder.path, { coordinator });
           const isFunded = mesh !== undefined && account !== undefined && (await fundLocally(mesh, account));
           context.print(
-            { folder: folder.path, pin: hexlify(pin), account },
+            { folder: folder.path, pin: toHex0x(pin), account },
             [
-              `pin          ${hexlify(pin)}`,
+              `pin          ${toHex0x(pin)}`,
               ...(account === undefined
                 ? []
                 : [
                     `account      ${account}; ${isFunded ? "funded" : "fund it"}: it pays for new versions of keys on the ledger`,
                   ]),
-              `next         the operator of each custodian: swarmkeep holder init ... --customer ${hexlify(pin)}`,
+              `next         the operator of each custodian: swarmkeep holder init ... --customer ${toHex0x(pin)}`,
             ].join("\n"),
           );
         } finally {
@@ -151,7 +151,7 @@ export function register(group: Command): void {
           if (options.out !== undefined) await writeOutput(options.out, encodeRecord(record), PUBLIC_FILE);
           const custodians = await inspectKey(access, record);
           const described = custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
-            pin: hexlify(pin),
+            pin: toHex0x(pin),
             endpoint,
             device,
             shares,
@@ -159,7 +159,7 @@ export function register(group: Command): void {
             problem,
             deletion: deletion === 0 ? undefined : when(deletion),
             changes: changes.map(({ plan, missing, due }) => ({
-              customer: hexlify(plan.customer),
+              customer: toHex0x(plan.customer),
               custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
               policy: describePolicy(plan.policy),
               missingApprovals: missing,
@@ -172,7 +172,7 @@ export function register(group: Command): void {
             record,
             {
               directory: await access.directory?.reader.listingOf(record),
-              customer: hexlify(record.plan.customer),
+              customer: toHex0x(record.plan.customer),
               policy: describePolicy(record.plan.policy),
               ...(await recoveryNote(access.folder, name, record)),
               mandate: describeMandate(record.plan),

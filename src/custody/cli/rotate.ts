@@ -1,8 +1,8 @@
 /** `keys rotate`, `keys delete` and `keys recovery`: what approvers decide on. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { notCustomer } from "../client/changes.js";
 import { type Rotation, newestRecord } from "../client/custody-keys.js";
 import { mandateParts, parseCustodian } from "../client/new-key.js";
@@ -112,7 +112,7 @@ export function registerRotate(group: Command): void {
       action(async (context, _options, name = "", file = "") => {
         await using(context, async (access) => {
           const { identity } = await newRecoveryFile(file, await newestRecord(access, name));
-          const pin = hexlify(identity.pin);
+          const pin = toHex0x(identity.pin);
           const next = context.next(`keys rotate ${name} --approver ${pin} <the approvers that stay>`);
           context.print({ name, file, pin }, `pin   ${pin}\nnext  ${next}`);
         });

@@ -1,7 +1,7 @@
 /** `keys sign | verify | encrypt | decrypt`: the use of keys in custody. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { expectKind } from "../core/plan.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../core/requests.js";
 import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../age/age-files.js";
@@ -28,7 +28,7 @@ export function registerUse(group: Command): void {
         await using(context, async ({ folder, custodians }) => {
           const signature = await signMessage(custodians, await usableRecord(folder, name), message);
           if (options.out !== undefined) await writeOutput(options.out, signature, PUBLIC_FILE);
-          context.print({ signature: hexlify(signature) }, hexlify(signature));
+          context.print({ signature: toHex0x(signature) }, toHex0x(signature));
         });
       }),
     );

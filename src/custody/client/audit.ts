@@ -4,9 +4,8 @@
  */
 import { join } from "node:path";
 
-import { hexlify } from "ethers";
-
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { list } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type AuditEntry, type AuditHead, headValue, readHead } from "../core/audit.js";
@@ -42,7 +41,7 @@ export interface KeyAudit {
 export async function auditKey({ folder, custodians, directory }: KeyAccess, record: KeyRecord): Promise<KeyAudit> {
   const { plan } = record;
   const { keyId } = plan;
-  const file = join(folder.path, FOLDER, `${hexlify(keyId).slice(2)}.cbor`);
+  const file = join(folder.path, FOLDER, `${toHex0x(keyId).slice(2)}.cbor`);
   const known = await readHeads(file);
   const findings: AuditFinding[] = [];
   const heads: AuditHead[] = [];

@@ -3,8 +3,9 @@ import { X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { getBytes, hexlify, verifyMessage } from "ethers";
+import { verifyMessage } from "ethers";
 
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { parsePem } from "../../base/encoding/pem.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import { accountUser, deviceUser, encodeGrant, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
@@ -78,7 +79,7 @@ export function userOf({ key, certificate, pin }: TlsIdentity, { device, account
 }
 
 function accountOf({ address, until, signature }: AccountGrant): Pick<ClientUser, "id" | "grant"> {
-  return { id: accountUser(getBytes(address)), grant: encodeGrant({ until, signature: getBytes(signature) }) };
+  return { id: accountUser(fromHex0x(address)), grant: encodeGrant({ until, signature: fromHex0x(signature) }) };
 }
 
 /** Expects that custodians will accept a grant. @param client its pin. @throws SwarmkeepError `custody-grant` */
@@ -90,11 +91,11 @@ export function expectGrantFor(
   expectValidGrant({ until }, nowSeconds);
   let signer: string | undefined;
   try {
-    if (getBytes(signature).length === 65) signer = verifyMessage(grantText(client, until), signature);
+    if (fromHex0x(signature).length === 65) signer = verifyMessage(grantText(client, until), signature);
   } catch {
     // Reported below.
   }
-  if (signer?.toLowerCase() !== hexlify(address)) throw invalidGrant(`is not signed by ${address}`);
+  if (signer?.toLowerCase() !== address.toLowerCase()) throw invalidGrant(`is not signed by ${address}`);
 }
 
 /** Reads the files again whenever the certificate is renewed. */

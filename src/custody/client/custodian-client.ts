@@ -1,4 +1,6 @@
 /** Requests to custodians: operations with keys, and each of the requests that manage them. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { decodeCbor } from "../../base/encoding/cbor.js";
 import { uint } from "../../base/encoding/reader.js";
 import { AUDIT_ANSWER_BYTES, KEPT_ENTRIES, decodeAuditAnswer, encodeAuditRequest } from "../core/audit.js";
@@ -161,7 +163,7 @@ export class CustodianClient {
 
   /** Carries out an operation, with the newest version of the key if custodians have erased the known one. */
   async #withNewest<T>(known: KeyRecord, attempt: (record: KeyRecord) => Promise<T>): Promise<T> {
-    const name = Buffer.from(recordDigest(known)).toString("hex");
+    const name = bytesToHex(recordDigest(known));
     const newest = this.#successors.get(name) ?? known;
     try {
       return await attempt(newest);

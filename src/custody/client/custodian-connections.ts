@@ -1,4 +1,6 @@
 /** Connections to custodians over TLS. Each custodian has to have the key of its pin, and the client authenticates by its own key. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { type Client, type ClientOptions, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { RemoteError } from "../../base/net/error-body.js";
@@ -65,7 +67,7 @@ export class CustodianConnections {
   }
 
   async post({ pin, endpoint }: Target, path: string, request: CustodianRequest): Promise<Uint8Array> {
-    const name = `${endpoint} ${Buffer.from(pin).toString("hex")}`;
+    const name = `${endpoint} ${bytesToHex(pin)}`;
     let client = this.#clients.get(name);
     if (client === undefined) {
       client = this.#connect({

@@ -4,6 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import {
   approvalsFor,
   awaitingApproval,
@@ -249,7 +250,7 @@ function nextPlan(
 ): KeyPlan {
   const unknown = without.find((pin) => positionOf(before.plan, pin) === undefined);
   if (unknown !== undefined) {
-    throw new SwarmkeepError(`custodian 0x${Buffer.from(unknown).toString("hex")} has no share of the key`, {
+    throw new SwarmkeepError(`custodian ${toHex0x(unknown)} has no share of the key`, {
       kind: "usage",
       code: "custodian-unknown",
       advice: "Run `swarmkeep keys show` to see the pins of the key's custodians.",

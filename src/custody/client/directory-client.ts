@@ -1,6 +1,5 @@
 /** Has new versions of a customer's keys listed in the directory on the ledger (docs/protocol.md, section 21.6). */
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors, encodeAnchorUpdate } from "../core/audit-anchor.js";
@@ -100,7 +99,7 @@ export class DirectoryClient {
     { previous, steps = [], after }: EarlierVersions,
   ): Promise<CompleteRecord | undefined> {
     const { plan } = last.record;
-    const entry = state.entries.get(hexlify(plan.keyId));
+    const entry = state.entries.get(toHex0x(plan.keyId));
     if (entry === undefined) return this.#postRecord(state, last, undefined);
     if (equalBytes(entry.digest, recordDigest(last.record))) return last;
     const kept = [...(await this.reader.records.of(plan.keyId)), ...steps.map(({ record }) => record)];
@@ -201,7 +200,7 @@ export class DirectoryClient {
   ): Promise<void> {
     const { mesh, identity, privateKey } = this.#options;
     const { meshId, chainId, keyDirectory } = mesh;
-    const directory = getBytes(keyDirectory);
+    const directory = fromHex0x(keyDirectory);
     const digest = directoryDigest(domainSeparator({ chainId, meshId, verifyingContract: directory }), change);
     const signature = signWithTlsKey(identity, digest);
     const update = encode({ directory, customerKey: compressedKey(identity), signature });

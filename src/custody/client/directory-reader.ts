@@ -4,10 +4,9 @@
  */
 import { join } from "node:path";
 
-import { getBytes, hexlify } from "ethers";
-
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { bytes, extendedTuple, list, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type AnchoredPositions, anchorId, decodeAnchors } from "../core/audit-anchor.js";
@@ -67,14 +66,14 @@ const readKnown = tuple({
 });
 
 function listingIn({ entries }: DirectoryState, record: KeyRecord): Listing {
-  const entry = entries.get(hexlify(record.plan.keyId));
+  const entry = entries.get(toHex0x(record.plan.keyId));
   if (entry === undefined) return "unlisted";
   return equalBytes(entry.digest, recordDigest(record)) ? "current" : "other";
 }
 
 /** @param prefix the part of the root that the contract stores */
 function hasRoot(entries: DirectoryState["entries"], prefix: string): boolean {
-  return hexlify(KeyTree.of(entries.values()).root).startsWith(prefix);
+  return toHex0x(KeyTree.of(entries.values()).root).startsWith(prefix);
 }
 
 export class DirectoryReader {
@@ -99,7 +98,7 @@ export class DirectoryReader {
     const entry = await this.entryOf(record);
     if (entry === undefined) return "unlisted";
     if (!equalBytes(entry.digest, recordDigest(record))) return "other";
-    const [id, digest] = [hexlify(entry.keyId), hexlify(entry.digest)];
+    const [id, digest] = [toHex0x(entry.keyId), toHex0x(entry.digest)];
     if (this.#kept.get(id) !== digest) await this.records.keepListed(record);
     this.#kept.set(id, digest);
     return "current";
@@ -111,7 +110,7 @@ export class DirectoryReader {
     const state = await this.#recent(customer, FRESH_MILLISECONDS);
     // The record may be newer than what was read.
     const newest = listingIn(state, record) === "current" ? state : await this.#recent(customer, 0);
-    return newest.entries.get(hexlify(keyId));
+    return newest.entries.get(toHex0x(keyId));
   }
 
   /** Whether a record that the client has, or that custodians have made from it, may be used. @throws LedgerError as `listingOf` */
@@ -144,7 +143,7 @@ export class DirectoryReader {
   /** Whether a record is later than the listed one, and has terms that the customer has set. It is usable before it is listed. */
   async #keepsTerms(record: KeyRecord): Promise<boolean> {
     const { plan } = record;
-    const entry = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(hexlify(plan.keyId));
+    const entry = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(toHex0x(plan.keyId));
     if (entry === undefined) return false;
     const kept = await this.records.of(plan.keyId);
     const listed = withDigest(kept, entry.digest);
@@ -181,8 +180,8 @@ export class DirectoryReader {
     const { version, previousRoot, root, signature } = call.args;
     return {
       version: Number(version),
-      previousRoot: getBytes(previousRoot),
-      root: getBytes(root),
+      previousRoot: fromHex0x(previousRoot),
+      root: fromHex0x(root),
       records: update.records,
       signature: signatureBytes(signature),
     };
@@ -192,7 +191,7 @@ export class DirectoryReader {
     customer: Uint8Array,
     { digest }: KeyEntry,
   ): Promise<(Update & { endpoint: Endpoint }) | undefined> {
-    const name = hexlify(customer);
+    const name = toHex0x(customer);
     const { endpoint, directory } = await this.#read(name);
     for await (const update of this.#updates(endpoint, name, directory, 0)) {
       if (decodeShortEntries(update.records).some((one) => equalBytes(one.digest, digest)))
@@ -203,7 +202,7 @@ export class DirectoryReader {
 
   /** Reads the newest state from the ledger. @throws LedgerError */
   async newest(customer: Uint8Array): Promise<DirectoryState> {
-    const name = hexlify(customer);
+    const name = toHex0x(customer);
     const before = this.#known.get(name)?.state ?? (await this.#stored(name));
     const hasVersions = [...before.entries.values()].every(({ version }) => version !== undefined);
     const state = (hasVersions ? await this.#update(name, before) : undefined) ?? (await this.#update(name, NOTHING));
@@ -226,7 +225,7 @@ export class DirectoryReader {
     const { customer } = record.plan;
     const state = await this.newest(customer);
     if (listingIn(state, record) !== "current") return false;
-    const { endpoint, block } = await this.#read(hexlify(customer));
+    const { endpoint, block } = await this.#read(toHex0x(customer));
     const final = finalityBlocks === 0 ? "finalized" : hexNumber(Math.max(0, block - finalityBlocks));
     const { rootPrefix } = await this.#contract(endpoint).directoryOf(customer, { blockTag: final });
     return hasRoot(state.entries, rootPrefix);
@@ -238,7 +237,7 @@ export class DirectoryReader {
 
   /** As `newest`, but returns the known state if it is recent enough or the ledger cannot be reached. */
   async #recent(customer: Uint8Array, milliseconds: number): Promise<DirectoryState> {
-    const name = hexlify(customer);
+    const name = toHex0x(customer);
     const known = this.#known.get(name);
     if (known !== undefined && performance.now() - known.at < milliseconds) return known.state;
     try {
@@ -287,7 +286,7 @@ export class DirectoryReader {
     // Several updates in one block can reach back before the known state: applying them again changes nothing.
     const entries = new Map(before.entries);
     for (const records of updates.toReversed()) {
-      for (const entry of decodeShortEntries(records)) entries.set(hexlify(entry.keyId), entry);
+      for (const entry of decodeShortEntries(records)) entries.set(toHex0x(entry.keyId), entry);
     }
     if (!hasRoot(entries, directory.rootPrefix)) return undefined;
     return version === before.version ? before : { version, entries };
@@ -305,7 +304,7 @@ export class DirectoryReader {
       const events = await contract.queryFilter(contract.filters.RecordsChanged(customer), block, block);
       const wanted = events.filter(({ args }) => Number(args.version) <= missing).toReversed();
       for (const { args, transactionHash } of wanted)
-        yield { records: getBytes(args.records), block, transaction: transactionHash };
+        yield { records: fromHex0x(args.records), block, transaction: transactionHash };
       if (wanted.length === 0) return;
       missing -= wanted.length;
       block = Number(wanted.at(-1)?.args.previousBlock);
@@ -315,9 +314,9 @@ export class DirectoryReader {
   /** Positions of a key's logs that the directory has; undefined if it has none. @throws LedgerError */
   async anchorOf({ plan }: KeyRecord): Promise<AnchoredPositions | undefined> {
     const id = anchorId(plan.keyId);
-    const listed = (await this.newest(plan.customer)).entries.get(hexlify(id));
+    const listed = (await this.newest(plan.customer)).entries.get(toHex0x(id));
     if (listed === undefined) return undefined;
-    const customer = hexlify(plan.customer);
+    const customer = toHex0x(plan.customer);
     const { endpoint, directory } = await this.#read(customer);
     for await (const { records } of this.#updates(endpoint, customer, directory, 0)) {
       const found = decodeAnchors(records).find(({ digest }) => equalBytes(digest, listed.digest));
@@ -335,7 +334,7 @@ export class DirectoryReader {
     if (content === undefined) return NOTHING;
     const limits = { maximumLength: MAXIMUM_BYTES, maximumDepth: 3 };
     const { version, entries } = readKnown(decodeCbor(Uint8Array.from(content), "directory", limits), "directory");
-    return { version, entries: new Map(entries.map((entry) => [hexlify(entry.keyId), entry])) };
+    return { version, entries: new Map(entries.map((entry) => [toHex0x(entry.keyId), entry])) };
   }
 
   async #store(customer: string, { version, entries }: DirectoryState): Promise<void> {

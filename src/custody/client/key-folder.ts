@@ -21,9 +21,10 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-import { Wallet, getBytes, hexlify } from "ethers";
+import { Wallet } from "ethers";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../base/encoding/reader.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { ChoiceInputs } from "../core/choice.js";
@@ -141,7 +142,7 @@ export async function initialiseKeys(
     if (mesh !== undefined) {
       const account = folder.file(FILE.account);
       if ((await readIfPresent(account)) === undefined) {
-        await sealer.write(account, ACCOUNT_PURPOSE, getBytes(Wallet.createRandom().privateKey));
+        await sealer.write(account, ACCOUNT_PURPOSE, fromHex0x(Wallet.createRandom().privateKey));
       }
       await writeMeshFile(folder.file(FILE.mesh), mesh);
     }
@@ -179,7 +180,7 @@ async function readLedger(path: string, sealer: Sealer): Promise<KeyLedger | und
   const file = join(path, FILE.mesh);
   if ((await readIfPresent(file)) === undefined) return undefined;
   const mesh = expectDirectory(await readMeshFile(file));
-  return { mesh, privateKey: hexlify(await sealer.read(join(path, FILE.account), ACCOUNT_PURPOSE)) };
+  return { mesh, privateKey: toHex0x(await sealer.read(join(path, FILE.account), ACCOUNT_PURPOSE)) };
 }
 
 /** @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and those of files */

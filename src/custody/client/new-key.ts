@@ -1,4 +1,7 @@
 /** Settings of a new key, with their defaults. */
+import { hexToBytes } from "@noble/hashes/utils.js";
+
+import { toHex0x } from "../../base/encoding/hex.js";
 import { type Custodian, type KeyKind, shareCount } from "../core/plan.js";
 import type { PermittedHours } from "../core/hours.js";
 import { type Mandate, SILENCE, type Target } from "../core/mandate.js";
@@ -117,7 +120,7 @@ export function parseCustodian(text: string): Custodian {
   }
   parseEndpoint(endpoint);
   return {
-    pin: new Uint8Array(Buffer.from(pin, "hex")),
+    pin: hexToBytes(pin),
     endpoint,
     shares: Number(shares),
     ...(device !== undefined && { device: Number(device) }),
@@ -132,5 +135,5 @@ export function parseTarget(text: string): Target {
 
 /** As `parseCustodian` reads it, without the number of shares. */
 export function custodianText({ pin, endpoint, device }: Target): string {
-  return `0x${Buffer.from(pin).toString("hex")}@${endpoint}${device === undefined ? "" : `#${device}`}`;
+  return `${toHex0x(pin)}@${endpoint}${device === undefined ? "" : `#${device}`}`;
 }

@@ -6,6 +6,7 @@ import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
 import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
@@ -52,7 +53,7 @@ export async function readRecoveryFile(path: string): Promise<RecoveryFile> {
 export async function writeRecoveryFile({ path, identity, record }: RecoveryFile): Promise<void> {
   const content = {
     format: FORMAT,
-    pin: `0x${Buffer.from(identity.pin).toString("hex")}`,
+    pin: toHex0x(identity.pin),
     key: identity.key.export({ format: "der", type: "pkcs8" }).toString("base64"),
     record: record === undefined ? null : Buffer.from(encodeRecord(record)).toString("base64"),
   };

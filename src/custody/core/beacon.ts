@@ -5,6 +5,7 @@
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { type Reader, boolean, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
@@ -150,7 +151,7 @@ export function decodeBeacon(
   { signatures, nowSeconds, after = -1 }: BeaconReader,
 ): TrustBeacon {
   const refuse = (problem: string, cause?: unknown): SwarmkeepError =>
-    new SwarmkeepError(`the trust beacon of the custodian 0x${bytesToHex(pin)} ${problem}`, {
+    new SwarmkeepError(`the trust beacon of the custodian ${toHex0x(pin)} ${problem}`, {
       kind: "refused",
       code: "custody-beacon",
       advice: "Compare the clocks of both machines. Choose another custodian if it happens again.",

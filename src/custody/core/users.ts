@@ -2,9 +2,10 @@
  * Users of a key (docs/protocol.md, section 21.11). A policy names each by 32 bytes: the pin of a client's key, a device of the swarm, or
  * an account. The last two begin with a word, so that finding a key with such a pin takes a preimage of SHA-256.
  */
-import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -32,7 +33,7 @@ export function describeUser(user: Uint8Array): string {
     return `device:${bytesToNumberBE(user.subarray(DEVICE.length))}`;
   }
   const isAccount = equalBytes(user.subarray(0, ACCOUNT.length), ACCOUNT);
-  return isAccount ? `account:0x${bytesToHex(user.subarray(ACCOUNT.length))}` : `0x${bytesToHex(user)}`;
+  return isAccount ? `account:${toHex0x(user.subarray(ACCOUNT.length))}` : toHex0x(user);
 }
 
 /** Reads a pin, `device:<index>` or `account:<address>`. @throws SwarmkeepError `bad-user` */
@@ -64,7 +65,7 @@ const LATEST = 253_402_300_799;
 
 /** Message that the account signs, and its wallet shows. @param client pin of the client's key */
 export function grantText(client: Uint8Array, until: number): string {
-  return `The client 0x${bytesToHex(client)} may use keys in the custody of Swarmkeep as this account until ${when(until)}.`;
+  return `The client ${toHex0x(client)} may use keys in the custody of Swarmkeep as this account until ${when(until)}.`;
 }
 
 const readGrant = tuple<Grant>({ until: uint(LATEST), signature: bytes(65) });

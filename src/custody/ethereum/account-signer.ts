@@ -12,9 +12,7 @@ import {
   type TypedDataField,
   ZeroAddress,
   concat,
-  getBytes,
   hashMessage,
-  hexlify,
   id,
   keccak256,
   resolveAddress,
@@ -25,6 +23,7 @@ import {
 
 import { type CustodyAccount, CustodyAccount__factory } from "../../../typechain-types/index.js";
 import { g2ForLedger, g2ToEip2537 } from "../../base/crypto/points.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { publicKeyStruct } from "../../base/ledger/points.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import {
@@ -236,7 +235,7 @@ export class CustodyAccountSigner extends AbstractSigner {
       verificationGasLimit: toQuantity(VERIFICATION_GAS),
       maxFeePerGas: toQuantity(fees.maxFeePerGas ?? fees.gasPrice ?? 0n),
       maxPriorityFeePerGas: toQuantity(fees.maxPriorityFeePerGas ?? fees.gasPrice ?? 0n),
-      signature: hexlify(g2ToEip2537(bls12_381.G2.Point.BASE)),
+      signature: toHex0x(g2ToEip2537(bls12_381.G2.Point.BASE)),
     };
     return { ...operation, preVerificationGas: preVerificationGas(operation), ...changes };
   }
@@ -302,7 +301,7 @@ export class CustodyAccountSigner extends AbstractSigner {
 
   /** A signature as the contract takes it: 256 bytes. */
   async #sign(digest: string): Promise<string> {
-    return hexlify(g2ForLedger(await this.#options.owner.sign(getBytes(digest))));
+    return toHex0x(g2ForLedger(await this.#options.owner.sign(fromHex0x(digest))));
   }
 }
 

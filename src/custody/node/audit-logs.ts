@@ -5,6 +5,8 @@
 import { join } from "node:path";
 import { readdir, rm, stat, utimes } from "node:fs/promises";
 
+import { hexToBytes } from "@noble/hashes/utils.js";
+
 import {
   ANSWER_ENTRIES,
   type AuditAnswer,
@@ -109,7 +111,7 @@ export class AuditLogs {
   /** @param again reads it from the disk */
   async #log(id: string, again = false): Promise<KeyLog> {
     const known = again ? undefined : this.#open.get(id);
-    const log = known ?? KeyLog.open(join(this.#folder, id), firstHash(Buffer.from(id, "hex")));
+    const log = known ?? KeyLog.open(join(this.#folder, id), firstHash(hexToBytes(id)));
     this.#open.delete(id);
     this.#open.set(id, log);
     log.catch(() => this.#open.delete(id));

@@ -1,6 +1,8 @@
 /** This custodian's trust beacons (docs/protocol.md, section 21.7): a new one for each request, which costs one signature. */
 import { availableParallelism, freemem, loadavg } from "node:os";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import {
   type TrustBeacon,
   MAXIMUM_ATTESTATION_BYTES,
@@ -13,7 +15,6 @@ import type { MessageSigner } from "../core/message.js";
 import type { Observation } from "../core/trust.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { packageVersion } from "../../base/runtime/version.js";
-import { hex } from "./share-vault.js";
 
 /** What a custodian says about itself besides its load. */
 export interface About {
@@ -48,7 +49,7 @@ export class Beacons {
     const { signer, customers } = this.#options;
     return encodeBeaconAnswer({
       beacon: signBeacon(await this.#next(), signer),
-      isCustomer: customers.includes(hex(user)),
+      isCustomer: customers.includes(bytesToHex(user)),
       padding,
     });
   }

@@ -2,9 +2,10 @@
 import { createHash } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { getBytes, hexlify, verifyMessage } from "ethers";
+import { verifyMessage } from "ethers";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -66,7 +67,7 @@ export function grantingAccount(encoded: Uint8Array, client: Uint8Array, nowSeco
   expectValidGrant(grant, nowSeconds);
   return accounts.remember(bytesToHex(client) + bytesToHex(encoded), () => {
     try {
-      return accountUser(getBytes(verifyMessage(grantText(client, grant.until), hexlify(grant.signature))));
+      return accountUser(fromHex0x(verifyMessage(grantText(client, grant.until), toHex0x(grant.signature))));
     } catch {
       throw invalidGrant("has an invalid signature");
     }

@@ -4,6 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type Coordination, dealKey, storeKey } from "../core/ceremony.js";
 import type { Target } from "../core/mandate.js";
@@ -24,7 +26,7 @@ import type { Custodian } from "./custodian.js";
 import { versionOf } from "./kept-key.js";
 import { Leftovers } from "./leftovers.js";
 import type { Mandates } from "./mandates.js";
-import { type HeldVersion, type ShareVault, hex } from "./share-vault.js";
+import type { HeldVersion, ShareVault } from "./share-vault.js";
 
 export interface CaretakerOptions {
   readonly custodian: Pick<Custodian, "run" | "finish">;
@@ -116,7 +118,7 @@ export class Caretaker {
     const { vault, log } = this.#options;
     for (const id of this.#due.keys()) if (!vault.mandated.has(id)) this.#due.delete(id);
     for (const [id, held] of vault.mandated) {
-      if (hex(held.record.plan.customer) !== customer) continue;
+      if (bytesToHex(held.record.plan.customer) !== customer) continue;
       try {
         await this.#careFor(id, held);
       } catch (error) {
@@ -151,7 +153,7 @@ export class Caretaker {
     const now = seconds(clock);
     const others = new Map<string, { readonly target: Target; readonly keys: HeldVersion[] }>();
     for (const held of vault.mandated.values()) {
-      if (hex(held.record.plan.customer) !== customer) continue;
+      if (bytesToHex(held.record.plan.customer) !== customer) continue;
       for (const target of held.record.plan.custodians) {
         if (equalBytes(target.pin, identity.pin)) continue;
         const known = others.get(addressOf(target)) ?? { target, keys: [] };
@@ -184,7 +186,7 @@ export class Caretaker {
   /** The customer has to confirm some changes itself, and does so when it can reach this custodian. */
   #refused({ record }: HeldVersion, error: unknown): void {
     this.#options.log.debug(
-      { key: hex(record.plan.keyId), error },
+      { key: bytesToHex(record.plan.keyId), error },
       "a later version of a custody key was not accepted",
     );
   }
@@ -209,7 +211,7 @@ export class Caretaker {
     if (mandate === undefined || position === undefined || reasons.has(position)) return;
     if (reasons.size === 0 && !mandates.isRefreshDue(held)) return void this.#due.delete(id);
 
-    const change = `${hex(recordDigest(held.record))} ${[...reasons.keys()].join()}`;
+    const change = `${bytesToHex(recordDigest(held.record))} ${[...reasons.keys()].join()}`;
     const known = this.#due.get(id);
     const now = seconds(clock);
     const { since, tried = -Infinity } = known?.change === change ? known : { since: now };

@@ -1,4 +1,6 @@
 /** The end of a run at a custodian (docs/protocol.md, section 21.3): what a complete record erases, and who may send it. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { missingApprovals, requestedChange } from "../core/approval.js";
@@ -12,7 +14,7 @@ import { type KeptKey, isComplete, newestComplete, rivalsOf, versionOf, withoutW
 import { expectCustomer, expectStaying, isBeside, isSameKey, keyExists, versionUnknown } from "./key-versions.js";
 import type { Mandates } from "./mandates.js";
 import type { ShareOperations } from "./share-operations.js";
-import { type ShareVault, hex } from "./share-vault.js";
+import type { ShareVault } from "./share-vault.js";
 
 export interface CompletionOptions {
   readonly vault: ShareVault;
@@ -38,12 +40,12 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
   const { plan } = record;
   if (plan.mandate === undefined) expectCustomer(plan, user);
   checkReceipts(record, receipts, signatures);
-  const id = hex(plan.keyId);
+  const id = bytesToHex(plan.keyId);
   const isOfCustomer = equalBytes(plan.customer, user);
   const isListed = plan.mandate?.isListed === true;
   const isOwn = positionOf(plan, pin) !== undefined;
   const follow = (): Promise<void> =>
-    mandates.follow(next, pin, isOfCustomer && customers.includes(hex(user)), options.expectPlace);
+    mandates.follow(next, pin, isOfCustomer && customers.includes(bytesToHex(user)), options.expectPlace);
   return vault.inTurn(id, async () => {
     const kept = await vault.key(id);
     if (kept === undefined) {

@@ -2,8 +2,9 @@
  * When other custodians last answered this one. Only in memory: after a restart the observation begins anew, since this custodian may have
  * been the one that was away. Each customer and address has its own observation, since any customer can name a wrong address for a pin.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import type { Target } from "../core/mandate.js";
-import { hex } from "./share-vault.js";
 
 /** Attempts without an answer that silence takes, however long ago the first one was. */
 const ATTEMPTS = 3;
@@ -22,13 +23,13 @@ export class Contacts {
 
   /** @param customer its pin in hexadecimal, as in all methods */
   answered(customer: string, target: Target, nowSeconds: number): void {
-    this.#of(customer).set(addressOf(target), { pin: hex(target.pin), last: nowSeconds, hasAnswered: true });
+    this.#of(customer).set(addressOf(target), { pin: bytesToHex(target.pin), last: nowSeconds, hasAnswered: true });
   }
 
   missed(customer: string, target: Target, nowSeconds: number): void {
     const { hasAnswered = false, silence } = this.#find(customer, target) ?? {};
     this.#of(customer).set(addressOf(target), {
-      pin: hex(target.pin),
+      pin: bytesToHex(target.pin),
       last: nowSeconds,
       hasAnswered,
       silence: { since: silence?.since ?? nowSeconds, attempts: (silence?.attempts ?? 0) + 1 },
@@ -49,7 +50,7 @@ export class Contacts {
   /** Whether a failure is the custodian's and not that of a wrong address: it has answered at this one, and answers at no other. */
   hasFailed(customer: string, target: Target): boolean {
     if (this.#find(customer, target)?.hasAnswered !== true) return false;
-    const [pin, address] = [hex(target.pin), addressOf(target)];
+    const [pin, address] = [bytesToHex(target.pin), addressOf(target)];
     return [...this.#customers.values()].every((contacts) =>
       [...contacts].every(([other, one]) => other === address || one.pin !== pin || one.silence !== undefined),
     );
@@ -78,5 +79,5 @@ export class Contacts {
 }
 
 export function addressOf({ pin, endpoint }: Target): string {
-  return `${hex(pin)}@${endpoint}`;
+  return `${bytesToHex(pin)}@${endpoint}`;
 }

@@ -4,6 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type Randomness, equalBytes } from "../../base/crypto/bytes.js";
 import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../core/audit.js";
@@ -66,7 +68,7 @@ import { approvedUse } from "./operation-approvals.js";
 import { Orders, type OrdersOptions } from "./orders.js";
 import { type KnownRun, isGivenUp } from "./run-files.js";
 import { ShareOperations } from "./share-operations.js";
-import { type ShareVault, hex, readKey } from "./share-vault.js";
+import { type ShareVault, readKey } from "./share-vault.js";
 
 export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly vault: ShareVault;
@@ -130,10 +132,10 @@ export class Custodian {
     const isMandated = plan.mandate !== undefined && plan.previous !== null;
     if (!isMandated || positionOf(plan, user) === undefined) expectCustomer(plan, user);
     const isNewHere = plan.previous === null || previous !== undefined;
-    if (isNewHere && isOfCustomer && !customers.includes(hex(user))) throw stranger(user);
+    if (isNewHere && isOfCustomer && !customers.includes(bytesToHex(user))) throw stranger(user);
     const position = positionOf(plan, identity.pin);
     if (position === undefined) throw notNamed();
-    const id = hex(plan.keyId);
+    const id = bytesToHex(plan.keyId);
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
       expectStaying(plan, kept, isOfCustomer);
@@ -186,7 +188,7 @@ export class Custodian {
     const { mandates } = this.#options;
     const isNewcomer = held === undefined || held.shares.size === 0;
     // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
-    const awaited = kept === undefined ? (await mandates.standby(hex(plan.keyId)))?.record : undefined;
+    const awaited = kept === undefined ? (await mandates.standby(bytesToHex(plan.keyId)))?.record : undefined;
     // Only holders of the shares can deal the same public keys. The record here may be an earlier one, or a thief's invention.
     const isHandover = awaited !== undefined && held !== undefined && isSameKey(held.record, awaited);
     if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
@@ -215,7 +217,7 @@ export class Custodian {
   async report(body: Uint8Array, user: Uint8Array): Promise<void> {
     const report = decodeReport(body);
     const { vault, mandates, onAccused } = this.#options;
-    const id = hex(report.keyId);
+    const id = bytesToHex(report.keyId);
     const isNew = await vault.inTurn(id, async () =>
       mandates.accuse(reportedRecord(report, await vault.key(id), user), report.proof),
     );
@@ -226,7 +228,7 @@ export class Custodian {
   async newestRecord(body: Uint8Array, user: Uint8Array): Promise<CompleteRecord | undefined> {
     const { vault, mandates, signatures } = this.#options;
     const { keyId, known } = decodeRecordRequest(body);
-    const id = hex(keyId);
+    const id = bytesToHex(keyId);
     const kept = await readKey(vault, id);
     const steps = await mandates.steps(id);
     const newestOne = (kept && newestComplete(kept)) ?? (await mandates.standby(id)) ?? steps.at(-1);
@@ -243,7 +245,7 @@ export class Custodian {
 
   /** The key's status at this custodian, for its customer, users and other custodians only. */
   async status(body: Uint8Array, user: Uint8Array): Promise<CustodyStatus> {
-    const kept = await readKey(this.#options.vault, hex(decodeStatusRequest(body)));
+    const kept = await readKey(this.#options.vault, bytesToHex(decodeStatusRequest(body)));
     const isKnown =
       kept !== undefined && (isUser(kept, user) || isNextCustomer(kept, user) || (await this.#isCustodian(kept, user)));
     if (!isKnown) return { records: [], deletion: 0, changes: [] };
@@ -254,7 +256,7 @@ export class Custodian {
   /** Whether a caller is a custodian of any version here, also on standby, or has had shares of the key: it may have those of a rival. */
   async #isCustodian({ versions }: KeptKey, user: Uint8Array): Promise<boolean> {
     const { plan } = (versions[0] as HeldKey).record;
-    const plans = [...versions, ...(await this.#options.mandates.steps(hex(plan.keyId)))].map(
+    const plans = [...versions, ...(await this.#options.mandates.steps(bytesToHex(plan.keyId)))].map(
       ({ record }) => record.plan,
     );
     const targets = plans.flatMap(({ custodians, mandate }) => [...custodians, ...(mandate?.standby ?? [])]);
@@ -269,7 +271,7 @@ export class Custodian {
   change(body: Uint8Array, user: Uint8Array): Promise<number> {
     const { keyId, plan: encoded } = decodeChangeRequest(body);
     const { vault } = this.#options;
-    const id = hex(keyId);
+    const id = bytesToHex(keyId);
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
       const isAsking = encoded !== null && isNextCustomer(kept, user);
@@ -312,7 +314,7 @@ export class Custodian {
    */
   delete(body: Uint8Array, user: Uint8Array): Promise<number> {
     const { keyId, cancel } = decodeDeleteRequest(body);
-    const id = hex(keyId);
+    const id = bytesToHex(keyId);
     const { vault } = this.#options;
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
@@ -336,7 +338,7 @@ export class Custodian {
   /** Approves an operation of another user, if one is given. Returns all that await approval. */
   approve(body: Uint8Array, user: Uint8Array): Promise<readonly OperationRequest[]> {
     const { keyId, record, subject } = decodeApproveRequest(body);
-    const id = hex(keyId);
+    const id = bytesToHex(keyId);
     const { vault } = this.#options;
     return vault.inTurn(id, async () => {
       const kept = await vault.key(id);
@@ -357,9 +359,9 @@ export class Custodian {
   async audit(body: Uint8Array, user: Uint8Array): Promise<AuditAnswer> {
     const { keyId, from } = decodeAuditRequest(body);
     const { vault } = this.#options;
-    const kept = await readKey(vault, hex(keyId));
+    const kept = await readKey(vault, bytesToHex(keyId));
     if (kept === undefined || !isUser(kept, user)) throw versionUnknown();
-    const { sequence, hash, ...page } = await vault.audit.page(hex(keyId), from);
+    const { sequence, hash, ...page } = await vault.audit.page(bytesToHex(keyId), from);
     return { ...page, head: signHead(keyId, { sequence, hash }, this.#signer) };
   }
 
@@ -392,13 +394,13 @@ export class Custodian {
 
   #record(action: AuditedAction, user: Uint8Array, plan: KeyPlan, digest: Uint8Array | null = null): Promise<void> {
     const entry = { time: this.nowSeconds(), action, version: plan.version, user, digest, refusal: "", seats: [] };
-    return this.#options.vault.audit.record(hex(plan.keyId), entry);
+    return this.#options.vault.audit.record(bytesToHex(plan.keyId), entry);
   }
 
   /** Expects a customer to have room for one more key. @throws SwarmkeepError `custody-full` */
   #expectPlace(customer: Uint8Array): void {
     const { vault, mandates, maximumKeys = MAXIMUM_KEYS } = this.#options;
-    const own = hex(customer);
+    const own = bytesToHex(customer);
     const held = [...vault.known.values()].filter((one) => one.customer === own).length;
     const followed = [...mandates.followed].filter(([id, one]) => one === own && !vault.has(id)).length;
     if (held + followed < maximumKeys) return;

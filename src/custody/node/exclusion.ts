@@ -1,6 +1,5 @@
 /** Custodians that the ledger excludes. */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../../base/encoding/hex.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 
@@ -19,6 +18,6 @@ export function isExcluded(
   const isOut = (device: number | undefined): boolean =>
     device !== undefined && (bitmap.isRevoked(device) || bitmap.isUnattested(device));
   if (isOut(gateway)) return true;
-  const member = projection.members().find(({ contact }) => contact?.tlsPin.toLowerCase() === hexlify(pin));
+  const member = projection.members().find(({ contact }) => contact?.tlsPin.toLowerCase() === toHex0x(pin));
   return member !== undefined && (member.jailedUntil !== 0n || isOut(deviceOfOperator(member.operator)));
 }

@@ -1,5 +1,5 @@
 /** The subkeys that a custodian holds: which ones it admits, and their list for a main key (docs/protocol.md, section 21.13). */
-import { hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { isAmong } from "../core/approval.js";
 import { type KeyPlan, positionOf } from "../core/plan.js";
@@ -16,7 +16,7 @@ import {
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type KeptKey, currentOf } from "./kept-key.js";
 import { beingDeleted, isNextCustomer, isUser } from "./key-versions.js";
-import { type ShareVault, hex, readKey } from "./share-vault.js";
+import { type ShareVault, readKey } from "./share-vault.js";
 
 export class HeldSubkeys {
   readonly #vault: Pick<ShareVault, "key" | "keys" | "inTurn">;
@@ -64,14 +64,14 @@ export class HeldSubkeys {
     const { keyId, after } = decodeSubkeysRequest(body);
     const isKnownTo = (kept: KeptKey): boolean => isUser(kept, user) || isNextCustomer(kept, user);
     const approves = (kept: KeptKey): boolean => isAmong(planInForce(kept).policy.approvers ?? [], user);
-    const main = await readKey(this.#vault, hex(keyId));
+    const main = await readKey(this.#vault, bytesToHex(keyId));
     if (main === undefined || !isKnownTo(main)) return [];
     const withUnmarked = roleOf(keyId) === "unmarked" && approves(main);
-    const first = after === null ? "" : hex(after);
+    const first = after === null ? "" : bytesToHex(after);
     const page: HeldSubkey[] = [];
     for (const id of (await this.#vault.keys()).toSorted()) {
       if (page.length >= SUBKEYS_PAGE) break;
-      if (id <= first || id === hex(keyId)) continue;
+      if (id <= first || id === bytesToHex(keyId)) continue;
       const isSubkey = slotOf(hexToBytes(id), keyId) !== undefined;
       if (!isSubkey && !(withUnmarked && roleOf(hexToBytes(id)) === "unmarked")) continue;
       // A damaged file concerns its own key alone.

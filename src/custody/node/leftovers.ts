@@ -2,6 +2,8 @@
  * Removes what a custodian keeps in vain (docs/protocol.md, section 21.14). Nobody notifies it of a deleted key for which it is on standby,
  * or of a creation that was given up, so it asks the key's custodians. Their silence erases nothing, and neither do liars alone.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type Custodian as KeyCustodian, type KeyPlan, positionOf, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
@@ -9,7 +11,7 @@ import type { CompleteRecord } from "../core/succession.js";
 import type { CustodianClient } from "../client/custodian-client.js";
 import { isComplete, rivalsOf, withoutRivals } from "./kept-key.js";
 import type { Mandates } from "./mandates.js";
-import { type HeldVersion, type ShareVault, hex } from "./share-vault.js";
+import type { HeldVersion, ShareVault } from "./share-vault.js";
 
 export interface LeftoversOptions {
   readonly vault: Pick<ShareVault, "key" | "keep" | "erase" | "inTurn" | "has">;
@@ -79,14 +81,15 @@ export class Leftovers {
     const isAlive = (one: CompleteRecord | undefined): one is CompleteRecord =>
       one !== undefined && one.record.plan.version >= least;
     const found = answers.map((one) => (one.status === "fulfilled" ? one.value : undefined)).filter(isAlive);
-    for (const one of standby === undefined ? [] : found.filter(({ record }) => hex(record.plan.keyId) === id)) {
+    for (const one of standby === undefined ? [] : found.filter(({ record }) => bytesToHex(record.plan.keyId) === id)) {
       // An invalid answer of one does not hide the others.
       await finish(one).catch(() => undefined);
     }
     if (found.length > 0 || sharesOf(others, answers, (one) => !isAlive(one)) < plan.threshold) return;
     await vault.inTurn(id, async () => {
       const now = (await mandates.standby(id)) ?? (await mandates.steps(id)).at(-1);
-      const isSame = now !== undefined && hex(recordDigest(now.record)) === hex(recordDigest(known.record));
+      const isSame =
+        now !== undefined && bytesToHex(recordDigest(now.record)) === bytesToHex(recordDigest(known.record));
       if (isSame && !vault.has(id)) await mandates.erase(id);
     });
   }

@@ -2,6 +2,9 @@
  * Decides what this custodian accepts without the customer (docs/protocol.md, section 21.8). It trusts no report of others: it replaces
  * another custodian only for a reason that it has verified itself, and all that stay have to take part.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { toHex0x } from "../../base/encoding/hex.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { pinOfKey } from "../core/message.js";
@@ -15,7 +18,7 @@ import { Contacts } from "./contacts.js";
 import type { KeptKey } from "./kept-key.js";
 import { isBeside, isSameKey } from "./key-versions.js";
 import type { RepairFiles } from "./repair-files.js";
-import { type HeldVersion, hex } from "./share-vault.js";
+import type { HeldVersion } from "./share-vault.js";
 
 export interface MandatesOptions {
   readonly files: RepairFiles;
@@ -87,7 +90,7 @@ export class Mandates {
   async #note(id: string): Promise<void> {
     const known = (await this.standby(id)) ?? (await this.steps(id)).at(-1);
     if (known === undefined) this.#followed.delete(id);
-    else this.#followed.set(id, hex(known.record.plan.customer));
+    else this.#followed.set(id, bytesToHex(known.record.plan.customer));
   }
 
   /** Reasons to replace custodians of a key, by their position in its plan. */
@@ -100,12 +103,13 @@ export class Mandates {
     const now = nowSeconds();
     // Limits the rate: a disturbance of the network ends sooner than a few replacements.
     const isSettled = now - stored >= silence;
-    const liars = await this.#liars(hex(keyId));
+    const liars = await this.#liars(bytesToHex(keyId));
     for (const [position, target] of custodians.entries()) {
       const { pin, device } = target;
       if (liars.some((one) => one !== undefined && equalBytes(one, pin))) found.set(position, "lie");
       else if (isExcluded(pin, device)) found.set(position, "revoked");
-      else if (isSettled && this.contacts.isSilent(hex(customer), target, silence, now)) found.set(position, "silent");
+      else if (isSettled && this.contacts.isSilent(bytesToHex(customer), target, silence, now))
+        found.set(position, "silent");
     }
     return found;
   }
@@ -131,7 +135,7 @@ export class Mandates {
   async accuse(record: KeyRecord, proof: PartProof): Promise<boolean> {
     const { files, signatures } = this.#options;
     if (culpritOfPart(record, proof, { signatures, bls: blstBls }) === undefined) throw provesNothing();
-    const id = hex(record.plan.keyId);
+    const id = bytesToHex(record.plan.keyId);
     const known = await files.proofs(id);
     if (known.some(({ key }) => equalBytes(key, proof.key))) return false;
     await files.keepProofs(id, [...known, proof]);
@@ -144,7 +148,7 @@ export class Mandates {
 
   /** Whether this custodian is on standby for the key with exactly the version that a plan follows. */
   async isStandbyFor(plan: KeyPlan): Promise<boolean> {
-    const known = await this.#options.files.standby(hex(plan.keyId));
+    const known = await this.#options.files.standby(bytesToHex(plan.keyId));
     return known !== undefined && replacedByMandate(plan, known.record) !== undefined;
   }
 
@@ -166,7 +170,7 @@ export class Mandates {
   ): Promise<void> {
     const { files, signatures } = this.#options;
     const { plan } = next.record;
-    const id = hex(plan.keyId);
+    const id = bytesToHex(plan.keyId);
     const known = await files.standby(id);
     const isStandby = plan.mandate?.standby.some(({ pin }) => equalBytes(pin, own)) ?? false;
     if (known === undefined) {
@@ -194,7 +198,7 @@ export class Mandates {
 
   /** Whether this custodian was replaced after a version. It keeps its shares of a listed key until the customer has them erased. */
   async isReplacedAfter({ plan }: KeyRecord): Promise<boolean> {
-    return (await this.steps(hex(plan.keyId))).some(({ record }) => record.plan.version > plan.version);
+    return (await this.steps(bytesToHex(plan.keyId))).some(({ record }) => record.plan.version > plan.version);
   }
 
   /**
@@ -210,7 +214,7 @@ export class Mandates {
       versions.find(({ record }) => plan.previous !== null && equalBytes(recordDigest(record), plan.previous)) ??
       versions.findLast(({ record }) => record.plan.version < plan.version);
     if (plan.mandate === undefined || before === undefined || isSameSet(before)) return;
-    const id = hex(plan.keyId);
+    const id = bytesToHex(plan.keyId);
     const steps = await this.steps(id);
     const others = steps.filter(({ record }) => record.plan.version < before.record.plan.version);
     await this.#options.files.keepSteps(id, [...others, before, ...(isLeft ? [next] : [])]);
@@ -220,7 +224,7 @@ export class Mandates {
   /** Forgets proofs against custodians that a key does not have any more. */
   async forget(record: KeyRecord): Promise<void> {
     const { files } = this.#options;
-    const id = hex(record.plan.keyId);
+    const id = bytesToHex(record.plan.keyId);
     const liars = await this.#liars(id);
     const isGone = liars.every((pin) => pin === undefined || positionOf(record.plan, pin) === undefined);
     if (liars.length > 0 && isGone) await files.eraseProofs(id);
@@ -246,7 +250,7 @@ export function stranger(customer: Uint8Array): SwarmkeepError {
   return new SwarmkeepError("this custodian keeps no keys for this client", {
     kind: "refused",
     code: "custody-stranger",
-    advice: `Have its operator run \`swarmkeep holder init\` again with --customer 0x${hex(customer)}.`,
+    advice: `Have its operator run \`swarmkeep holder init\` again with --customer ${toHex0x(customer)}.`,
   });
 }
 

@@ -1,5 +1,6 @@
 /** Orders of clients at a custodian (docs/protocol.md, section 21.12): it coordinates them, and takes part in those that others coordinate. */
 import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { verifyByDevice } from "../../base/encoding/cose-key.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
@@ -32,7 +33,7 @@ import { versionOf } from "./kept-key.js";
 import { versionUnknown } from "./key-versions.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 import type { ShareOperations } from "./share-operations.js";
-import { type ShareVault, hex, readKey } from "./share-vault.js";
+import { type ShareVault, readKey } from "./share-vault.js";
 
 export interface OrdersOptions {
   readonly operations: ShareOperations;
@@ -142,7 +143,7 @@ export class Orders {
 
   /** The record that an order names, without its shares. */
   async #record({ keyId, record }: SignedOrder): Promise<KeyRecord> {
-    const kept = await readKey(this.#options.vault, hex(keyId));
+    const kept = await readKey(this.#options.vault, bytesToHex(keyId));
     for (const { shares } of kept?.versions ?? []) {
       for (const { g1, ed25519 } of shares.values()) for (const share of [g1, ed25519]) share.fill(0);
     }
@@ -161,10 +162,10 @@ export class Orders {
       if (others === 0) this.#remembered.delete(owner);
       else this.#remembered.set(owner, others);
     }
-    const name = `${hex(sha256(orderBytes(order)))} ${seat}`;
+    const name = `${bytesToHex(sha256(orderBytes(order)))} ${seat}`;
     const { count = 0, until = now + 2 * ORDER_SECONDS } = this.#uses.get(name) ?? {};
     if (count >= most) throw wrongOrder("was used already");
-    const owner = `${hex(order.keyId)} ${hex(order.coordinator)}`;
+    const owner = `${bytesToHex(order.keyId)} ${bytesToHex(order.coordinator)}`;
     const remembered = (this.#remembered.get(owner) ?? 0) + (count === 0 ? 1 : 0);
     if (remembered > MAXIMUM_REMEMBERED) throw wrongOrder("is one too many for this key at the moment");
     this.#remembered.set(owner, remembered);

@@ -5,6 +5,7 @@
 import { randomBytes } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { FrostNonces } from "../../base/crypto/frost.js";
@@ -40,7 +41,7 @@ import type { AuditLogs } from "./audit-logs.js";
 import { versionOf } from "./kept-key.js";
 import { beingDeleted, versionUnknown } from "./key-versions.js";
 import { type ApprovedUse, type OperationApprovals, approvedUse } from "./operation-approvals.js";
-import { type ShareVault, hex, readKey } from "./share-vault.js";
+import { type ShareVault, readKey } from "./share-vault.js";
 
 export interface ShareOperationsOptions {
   readonly vault: Pick<ShareVault, "key" | "inTurn" | "used" | "countUse"> & {
@@ -191,7 +192,7 @@ export class ShareOperations {
 
   /** Ends the operations that have begun with a version: each has a copy of its shares, and was admitted by its policy. */
   withdraw(record: KeyRecord): void {
-    this.#withdrawn.set(hex(recordDigest(record)), this.#now() + WITHDRAWN_SECONDS);
+    this.#withdrawn.set(bytesToHex(recordDigest(record)), this.#now() + WITHDRAWN_SECONDS);
   }
 
   async #begin(kind: KeyKind, request: CommitRequest, user: Uint8Array): Promise<Uint8Array> {
@@ -199,7 +200,7 @@ export class ShareOperations {
   }
 
   #open(message: Uint8Array, pending: Pending): Uint8Array {
-    return this.#sessions.open({ message, nonces: pending }, hex(pending.held.record.plan.customer));
+    return this.#sessions.open({ message, nonces: pending }, bytesToHex(pending.held.record.plan.customer));
   }
 
   /** Checks everything that an operation needs, except that it is counted in round two. */
@@ -209,7 +210,7 @@ export class ShareOperations {
     user: Uint8Array,
   ): Promise<Admitted> {
     const { vault } = this.#options;
-    const id = hex(keyId);
+    const id = bytesToHex(keyId);
     const kept = await readKey(vault, id);
     if (kept === undefined) throw versionUnknown();
     const held = versionOf(kept, digest);
@@ -241,12 +242,12 @@ export class ShareOperations {
     const { message, nonces: pending } = this.#sessions.take(session) ?? {};
     if (message === undefined || pending === undefined) throw unknownSession();
     const { held, seat } = pending;
-    const operation = { kind, held, seat, user, message, id: hex(held.record.plan.keyId) };
+    const operation = { kind, held, seat, user, message, id: bytesToHex(held.record.plan.keyId) };
     const subject = { record: recordDigest(held.record), seat, input: message, request: body };
     try {
       const part = await this.#recordRefusal(operation, async () => {
         if (!equalBytes(pending.user, user) || held.record.plan.kind !== kind) throw unknownSession();
-        if (this.#withdrawn.has(hex(subject.record))) throw versionUnknown(held.record.plan.version);
+        if (this.#withdrawn.has(bytesToHex(subject.record))) throw versionUnknown(held.record.plan.version);
         await this.#countUse(pending, message);
         return work(message, pending);
       });
@@ -285,7 +286,7 @@ export class ShareOperations {
     const { policy, keyId } = held.record.plan;
     const use = this.#approvedUse(admitted, message);
     if (policy.dailyLimit === 0 && use === undefined) return;
-    const id = hex(keyId);
+    const id = bytesToHex(keyId);
     await vault.inTurn(id, async () => {
       if (policy.dailyLimit !== 0) {
         expectWithinQuota(policy, await vault.used(id, seat, this.#day(), held.shares.size));

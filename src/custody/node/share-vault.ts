@@ -14,6 +14,8 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, extendedTuple, list, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -175,7 +177,7 @@ export class ShareVault {
     else this.#mandated.set(id, held);
     const isCreation = complete === undefined && versions.length === 1 && record.plan.previous === null;
     const creation = isCreation ? held : undefined;
-    this.#known.set(id, { customer: hex(record.plan.customer), deletion, chosen, creation });
+    this.#known.set(id, { customer: bytesToHex(record.plan.customer), deletion, chosen, creation });
   }
 
   async keep(id: string, kept: KeptKey): Promise<void> {
@@ -234,10 +236,6 @@ export class ShareVault {
 
 function keyPurpose(id: string): string {
   return `custody key ${id}`;
-}
-
-export function hex(content: Uint8Array): string {
-  return Buffer.from(content).toString("hex");
 }
 
 async function sealedNames(folder: string): Promise<string[]> {

@@ -5,6 +5,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { checkValidity } from "../../ca/core/certificate.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { derOid } from "../../base/encoding/der.js";
@@ -85,7 +86,7 @@ function judgeMember(member: MemberCertificate, mesh: Mesh, time: number): Verdi
   tryLeaf(trial, member, mesh, time);
   trial.open("Office", "it was a member when the certificate was signed; see the overview for the current committee");
   const facts: Facts = [
-    ["Validator", `0x${bytesToHex(account)}`],
+    ["Validator", toHex0x(account)],
     ["Scope", scope === "" ? "none" : scope],
     ["Names", hosts.dns.join(", ") || "its own only"],
     ["Generation of the keys", String(generation)],

@@ -1,4 +1,6 @@
 /** Runs the verification in a worker, which is stopped when it takes too long and started again for the next object. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { isPem, parsePem } from "../../base/encoding/pem.js";
 import type { Trust } from "../views/certificates/view.js";
 import { decodeText } from "../../base/statements/text.js";
@@ -36,22 +38,18 @@ export function hexOf(text: string): string | undefined {
     if (isPem(text)) {
       // The first certificate of a chain.
       const der = parsePem(text)[0]?.der;
-      return der && hexOfBytes(der);
+      return der && bytesToHex(der);
     }
     const base64 = compact.replace(/-/g, "+").replace(/_/g, "/");
     if (base64.length < 8 || !/^[A-Za-z0-9+/]+={0,2}$/.test(base64)) return undefined;
-    return hexOfBytes(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
+    return bytesToHex(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
   } catch {
     return undefined;
   }
 }
 
-export function hexOfBytes(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
 /** A file is binary, unless its whole content is a text representation of bytes. */
 export function hexOfFile(bytes: Uint8Array): string {
   const text = decodeText(bytes);
-  return (isPem(text) || /^[\t\n\r -~]*$/.test(text) ? hexOf(text) : undefined) ?? hexOfBytes(bytes);
+  return (isPem(text) || /^[\t\n\r -~]*$/.test(text) ? hexOf(text) : undefined) ?? bytesToHex(bytes);
 }

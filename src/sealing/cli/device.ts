@@ -1,6 +1,7 @@
 /** `device` commands for sealed data. */
 import { stat } from "node:fs/promises";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import type { SealOptions, SealedVersion } from "../client/sealing.js";
@@ -46,7 +47,7 @@ export function registerSealingCommands(group: Command, withShards: WithShards):
           (keys, version) => syntheticIv(keys, contextAt(version, given), source, length),
           given,
         );
-        context.print({ iv }, Buffer.from(iv).toString("hex"));
+        context.print({ iv }, bytesToHex(iv));
       }),
     ),
   );

@@ -1,4 +1,5 @@
 /** `device` commands for the key that is rebuilt from shards. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import type { Agent } from "../../device/agent.js";
@@ -31,7 +32,7 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
       withShards(context, async (shards, signal) => {
         const { terms, entry } = await shards.withSeed((_, rebuilt) => rebuilt, { offline, signal });
         const { version, validUntil, threshold, shards: count } = terms;
-        const root = Buffer.from(entry.oneTime.root).toString("hex");
+        const root = bytesToHex(entry.oneTime.root);
         context.print(
           { version, validUntil: when(validUntil), threshold, shards: count, oneTimeKeys: entry.oneTime.count, root },
           [
@@ -57,7 +58,7 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
         const { signature, root } = await shards.signOnce(digest, { offline, signal });
         await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
         const { index, count } = signature;
-        const name = Buffer.from(root).toString("hex");
+        const name = bytesToHex(root);
         const verify = `swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)}`;
         context.print(
           { index, count, root, file: out },

@@ -2,8 +2,8 @@
 import { resolve } from "node:path";
 
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../base/encoding/hex.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { createLogger } from "../../base/runtime/log.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
@@ -85,13 +85,13 @@ export function register(group: Command): void {
             options.ipfsNetwork,
           );
           context.print(
-            { folder: folder.path, endpoint, pin: hexlify(pin) },
+            { folder: folder.path, endpoint, pin: toHex0x(pin) },
             [
-              `pin          ${hexlify(pin)}`,
+              `pin          ${toHex0x(pin)}`,
               ...news,
               settings.customers === undefined || settings.customers.length === 0
-                ? `next         the fleet's registrar: swarmkeep shards offer --device <index> --pin ${hexlify(pin)} --endpoint ${endpoint}`
-                : `next         ${context.next("holder run --mesh <file>")}; then each customer: swarmkeep keys create ... --custodian ${hexlify(pin)}@${endpoint}`,
+                ? `next         the fleet's registrar: swarmkeep shards offer --device <index> --pin ${toHex0x(pin)} --endpoint ${endpoint}`
+                : `next         ${context.next("holder run --mesh <file>")}; then each customer: swarmkeep keys create ... --custodian ${toHex0x(pin)}@${endpoint}`,
             ].join("\n"),
           );
         } finally {
@@ -112,7 +112,7 @@ export function register(group: Command): void {
           const opened = await openHolder(folder, await context.passphrase(folder.path));
           const holder = await startHolder({ folder, ...opened, mesh, log: createLogger({ name: HOLDER_ROLE }) });
           const { host, port } = holder.server;
-          context.print({ ready: true, pin: hexlify(opened.identity.pin), listening: `${host}:${port}` });
+          context.print({ ready: true, pin: toHex0x(opened.identity.pin), listening: `${host}:${port}` });
           await runUntilStopped(holder);
         } finally {
           await folder.close();

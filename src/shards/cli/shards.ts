@@ -3,8 +3,8 @@
  * devices.
  */
 import type { Command } from "commander";
-import { getBytes } from "ethers";
 
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { decodeHolders } from "../core/shard-map.js";
 import { MAXIMUM_INDEXES } from "../../committee/client/proposals/kinds/grant.js";
 import { blockTime, withSender, withLedger } from "../../committee/client/ledger.js";
@@ -210,7 +210,7 @@ function describeRun(run: Run): { readonly fields: Record<string, number | strin
     validSeconds,
     retainSeconds = DEFAULT_RETAIN_SECONDS,
   } = run;
-  const holders = decodeHolders(getBytes(run.holders)).length;
+  const holders = decodeHolders(fromHex0x(run.holders)).length;
   const until = when(validFrom + validSeconds);
   const retained =
     retainSeconds === 0

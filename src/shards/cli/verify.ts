@@ -1,6 +1,7 @@
 /** `swarmkeep shards verify`: verifies a device's one-time signature against its mesh, or under a bare root. */
 import { createReadStream } from "node:fs";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { type OneTimeSigner, type SignerOptions, verifyDeviceSignature } from "../client/one-time-verifier.js";
@@ -63,7 +64,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
   const signer = mesh === undefined ? undefined : await signerOf(signed, digest, mesh, expected);
   const tree = signer?.root ?? parseHex(root ?? "", "--root", 32);
   const seen = used === undefined ? undefined : await readUsed(used);
-  const name = Buffer.from(tree).toString("hex");
+  const name = bytesToHex(tree);
   const indexes = new Set(seen?.[name] ?? []);
   if (!verifyOnce(signed, tree, digest, indexes)) {
     throw new SwarmkeepError(

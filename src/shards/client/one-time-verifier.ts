@@ -1,7 +1,8 @@
 /** Verifies a device's one-time signature against the ledger of its mesh (docs/protocol.md, section 20.6). */
-import { type ContractRunner, getBytes } from "ethers";
+import type { ContractRunner } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { checkEntry, decodeEntry, decodePlacedEntry } from "../keys/entry.js";
 import { ShardError } from "../core/errors.js";
 import { type OneTimeSignature, verifyOnce } from "../keys/one-time-keys.js";
@@ -84,7 +85,7 @@ export async function verifyDeviceSignature(
   const signer = { device, fleetId: fleet.fleetId, version };
   const isUnder = (root: string): boolean => {
     try {
-      checkEntry(placed, getBytes(root), { meshId: new Uint8Array(), device, version });
+      checkEntry(placed, fromHex0x(root), { meshId: new Uint8Array(), device, version });
       return true;
     } catch (error) {
       if (error instanceof ShardError) return false;

@@ -8,6 +8,7 @@ import { type KeyObject, createHash, createPrivateKey, createPublicKey, sign, ve
 
 import { p256 } from "@noble/curves/nist.js";
 import { sha256 as nobleSha256 } from "@noble/hashes/sha2.js";
+import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, oneOf, tuple, uint } from "../../base/encoding/reader.js";
@@ -23,8 +24,8 @@ export const DEFAULT_ONE_TIME_KEYS = 1_024;
 export const MAXIMUM_ONE_TIME_KEYS = 16_384;
 
 /** PKCS#8 header before the 32 bytes of an Ed25519 private key (RFC 8410). */
-const ED25519_PKCS8 = Buffer.from("302e020100300506032b657004220420", "hex");
-const ED25519_SPKI = Buffer.from("302a300506032b6570032100", "hex");
+const ED25519_PKCS8 = hexToBytes("302e020100300506032b657004220420");
+const ED25519_SPKI = hexToBytes("302a300506032b6570032100");
 
 export interface OneTimeKey {
   readonly index: number;
@@ -73,10 +74,16 @@ export function oneTimeKey(seed: Uint8Array, index: number, type: KeyType): OneT
     // 48 bytes modulo the order have a negligible bias (FIPS 186-5, appendix A.2.1).
     const { n } = p256.Point.CURVE();
     const scalar = (bytesToNumberBE(secret) % (n - 1n)) + 1n;
-    const d = Buffer.from(scalar.toString(16).padStart(64, "0"), "hex");
+    const d = hexToBytes(scalar.toString(16).padStart(64, "0"));
     const point = p256.getPublicKey(d, false);
     const coordinate = (from: number): string => Buffer.from(point.subarray(from, from + 32)).toString("base64url");
-    const jwk = { kty: "EC", crv: "P-256", d: d.toString("base64url"), x: coordinate(1), y: coordinate(33) };
+    const jwk = {
+      kty: "EC",
+      crv: "P-256",
+      d: Buffer.from(d.buffer).toString("base64url"),
+      x: coordinate(1),
+      y: coordinate(33),
+    };
     wipe(d);
     const publicKey = Uint8Array.of(2 + ((point[64] as number) & 1), ...point.subarray(1, 33));
     return { index, type, publicKey, privateKey: createPrivateKey({ key: jwk, format: "jwk" }) };

@@ -1,6 +1,5 @@
 /** Key shards in a daemon: their store, and in a validator the signatures for shard maps. */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../../base/encoding/hex.js";
 import { MeshReader } from "../../base/ledger/mesh-reader.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
@@ -52,7 +51,7 @@ export function openHolderShards(
   store: Pick<ShardStoreOptions, "quota" | "ipfs">,
   hasCaughtUp: () => boolean,
 ): Promise<DaemonModule> {
-  const pin = hexlify(host.identity.pin);
+  const pin = toHex0x(host.identity.pin);
   const isOffered = (fleetId: number): boolean => {
     if (!hasCaughtUp()) throw catchingUp();
     return host.projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);

@@ -2,6 +2,7 @@
  * Shard maps for devices, which read no ledger (docs/protocol.md, section 20.5): returns the current version on this
  * member's finalised ledger, and in office this member's part of the swarm's signature over it.
  */
+import { fromHex0x } from "../../base/encoding/hex.js";
 import {
   type ShardMapTerms,
   decodeHolders,
@@ -154,5 +155,5 @@ function payloadOf({ projection }: SigningStatus, version: MapVersion, generatio
 }
 
 function bytesOf(hexadecimal: string): Uint8Array {
-  return Uint8Array.from(Buffer.from(hexadecimal.slice(2), "hex"));
+  return fromHex0x(hexadecimal);
 }

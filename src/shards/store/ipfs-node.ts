@@ -7,6 +7,7 @@
 import { isIPv4, isIPv6 } from "node:net";
 
 import type { Connection, Libp2p, PeerId } from "@libp2p/interface";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { CID } from "multiformats/cid";
 
 import type { Endpoint } from "../../base/net/endpoint.js";
@@ -330,13 +331,13 @@ const NETWORK_KEY = /^\/key\/swarm\/psk\/1\.0\.0\/\r?\n\/base16\/\r?\n([0-9a-f]{
 
 /** Formats a `swarm.key` file. */
 export function formatNetworkKey(key: Uint8Array): string {
-  return `/key/swarm/psk/1.0.0/\n/base16/\n${Buffer.from(key).toString("hex")}\n`;
+  return `/key/swarm/psk/1.0.0/\n/base16/\n${bytesToHex(key)}\n`;
 }
 
 /** Parses a `swarm.key` file. @param name of the file, for errors. @throws SwarmkeepError `ipfs-network` */
 export function parseNetworkKey(text: string, name: string): Uint8Array {
   const [, digits] = NETWORK_KEY.exec(text) ?? [];
-  if (digits !== undefined) return Uint8Array.from(Buffer.from(digits, "hex"));
+  if (digits !== undefined) return hexToBytes(digits);
   throw new SwarmkeepError(`${name} is not a key of a private IPFS network`, {
     kind: "usage",
     code: "ipfs-network",

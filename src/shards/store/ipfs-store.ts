@@ -4,6 +4,8 @@
  * version of a map is announced in the hash table as one topic: announcing a million shards individually would take
  * hours, and would have to be repeated every day.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import type { Logger } from "../../base/runtime/log.js";
 import { sha256 } from "../keys/bytes.js";
 import { TAG } from "../../base/statements/tags.js";
@@ -117,5 +119,5 @@ export async function openIpfsStore(options: IpfsStoreOptions): Promise<IpfsStor
 }
 
 function keyOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
+  return bytesToHex(bytes);
 }

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 import fc from "fast-check";
 
-import { fromHex0x, toHex0x } from "../../../src/base/encoding/hex.js";
+import { fromHex0x, readHex, toHex0x } from "../../../src/base/encoding/hex.js";
 
 describe("hexadecimal with a prefix", () => {
   it("is written and read as by ethers, in both cases", () => {
@@ -19,5 +19,11 @@ describe("hexadecimal with a prefix", () => {
     for (const text of ["", "abcd", "0xabc", "0xabzz", "0x0xab", " 0xab", "0xab\n "]) {
       expect(() => fromHex0x(text), text).to.throw(RangeError);
     }
+  });
+
+  it("is optional in text from a person, which is undefined if it is invalid or has another length", () => {
+    for (const text of ["0xAb01", "ab01"]) expect(readHex(text, 2)).to.deep.equal(Uint8Array.of(0xab, 1));
+    for (const text of ["", "0x", "abc", "abzz", "ab\n\n", 12, undefined]) expect(readHex(text)).to.equal(undefined);
+    expect(readHex("ab01", 1)).to.equal(undefined);
   });
 });

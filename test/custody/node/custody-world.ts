@@ -3,6 +3,8 @@ import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
 import { STEP, signMessage } from "../../../src/custody/core/message.js";
@@ -17,7 +19,7 @@ import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { messageSigner } from "../../../src/custody/node/custodian.js";
 import { RepairFiles } from "../../../src/custody/node/repair-files.js";
-import { ShareVault, hex } from "../../../src/custody/node/share-vault.js";
+import { ShareVault } from "../../../src/custody/node/share-vault.js";
 import { asRecovery, recoveryFile } from "../client/approving.js";
 import {
   type CustodianServer,
@@ -68,7 +70,7 @@ export async function openWorld(count: number) {
       const found: string[] = [];
       for (const name of ["keys", "runs", "use", "approvals", "standby", "lies", "steps"]) {
         const files = await readdir(join(server(i).folder, "custody", name));
-        if (files.some((file) => file.startsWith(hex(plan.keyId)))) found.push(name);
+        if (files.some((file) => file.startsWith(bytesToHex(plan.keyId)))) found.push(name);
       }
       return found;
     },

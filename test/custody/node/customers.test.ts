@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { join as joinPath } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { STEP } from "../../../src/custody/core/message.js";
@@ -16,7 +17,6 @@ import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import { Custodian } from "../../../src/custody/node/custodian.js";
 import { Mandates } from "../../../src/custody/node/mandates.js";
 import { OPEN_RUNS } from "../../../src/custody/node/run-files.js";
-import { hex } from "../../../src/custody/node/share-vault.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, type World, announce, invented, openWorld, withhold } from "./custody-world.js";
 
@@ -40,7 +40,7 @@ describe("customers of the same custodians", function () {
     expect(await codeOf(announce(other.custodians, record, targets))).to.equal("custody-key-exists");
     expect(await world.foldersWith(0, first)).to.deep.equal(["keys"]);
 
-    await world.withFiles(0, (_, files) => files.keepStandby(hex(first.plan.keyId), record));
+    await world.withFiles(0, (_, files) => files.keepStandby(bytesToHex(first.plan.keyId), record));
     expect(await world.foldersWith(0, first)).to.deep.equal(["keys"]);
     expect((await rotateKey(owner, "frozen", { without: [] })).plan.version).to.equal(2);
   });
@@ -83,7 +83,7 @@ describe("customers of the same custodians", function () {
     expect((await rotateKey(other, "unrelated", { without: [] })).plan.version).to.equal(2);
 
     for (let i = 0; i < 3; i++) await withhold(world.as(2), refresh(), first);
-    revokedPins.add(hex(target(2).pin));
+    revokedPins.add(bytesToHex(target(2).pin));
     await world.look(0);
     const repaired = await owner.custodians.successor(first);
     expect(repaired?.record.plan.custodians.map(({ pin }) => pin)).to.deep.equal([0, 1, 3].map((i) => target(i).pin));

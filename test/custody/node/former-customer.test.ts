@@ -1,6 +1,7 @@
 /** What is left to a client after approvers have replaced it: nothing, whatever it has prepared. */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
@@ -12,7 +13,6 @@ import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/suc
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import type { KeptKey } from "../../../src/custody/node/kept-key.js";
 import type { ShareOperations } from "../../../src/custody/node/share-operations.js";
-import { hex } from "../../../src/custody/node/share-vault.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
 
@@ -96,7 +96,7 @@ describe("a client that approvers replace as the customer of a key", function ()
   it("loses a version that release 566d5392 has kept beside the new customer's", async () => {
     const { owner, other } = world;
     const first = await createKey(owner, "stored", world.key());
-    const id = hex(first.plan.keyId);
+    const id = bytesToHex(first.plan.keyId);
     const second = await withhold(owner.custodians, refreshOf(first), first);
     const third = await withhold(owner.custodians, refreshOf(second.record), second.record);
     const shares: HeldKey[] = [];
@@ -116,7 +116,7 @@ describe("a client that approvers replace as the customer of a key", function ()
   it("loses a version with the nonce of a custodian, which release 566d5392 has accepted from it", async () => {
     const { owner, other } = world;
     const first = await createKey(owner, "accepted", world.key());
-    const id = hex(first.plan.keyId);
+    const id = bytesToHex(first.plan.keyId);
     const second = await withhold(owner.custodians, refreshOf(first), first);
     const { record } = await withhold(owner.custodians, refreshOf(second.record), second.record);
     const unmarked = { ...record, plan: { ...record.plan, nonce: custodianNonce(randomBytes) } };
@@ -165,7 +165,7 @@ describe("a client that approvers replace as the customer of a key", function ()
     const { owner, other, target } = world;
     const mandate = { standby: [target(3)], silence: 30 * 86_400, refresh: 0 };
     const first = await createKey(owner, "repair", { ...world.key(), mandate });
-    revokedPins.add(hex(target(2).pin));
+    revokedPins.add(bytesToHex(target(2).pin));
     const plan = mandatedPlan(first, new Map([[2, target(3)]]), custodianNonce(randomBytes));
     await withhold(world.as(0), plan, first).finally(() => revokedPins.clear());
     expect(await world.foldersWith(3, first)).to.include("keys");

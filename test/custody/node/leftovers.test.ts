@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { dealKey } from "../../../src/custody/core/ceremony.js";
@@ -11,7 +12,7 @@ import type { KeyRecord } from "../../../src/custody/core/record.js";
 import type { CompleteRecord } from "../../../src/custody/core/succession.js";
 import { createKey, firstPlan, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { Contacts } from "../../../src/custody/node/contacts.js";
-import { hex, readKey } from "../../../src/custody/node/share-vault.js";
+import { readKey } from "../../../src/custody/node/share-vault.js";
 import { deleteApproved, permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { DAY, HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
@@ -32,7 +33,7 @@ describe("what a custodian keeps of a key", function () {
   const repaired = async (name: string): Promise<KeyRecord> => {
     const mandate = { standby: [3, 4].map(world.target), silence: 300 * 86_400, refresh: 0 };
     const first = await createKey(world.owner, name, { ...world.key(), mandate });
-    revokedPins.add(hex(world.target(2).pin));
+    revokedPins.add(bytesToHex(world.target(2).pin));
     await world.look(0);
     revokedPins.clear();
     return first;
@@ -62,7 +63,7 @@ describe("what a custodian keeps of a key", function () {
 
   it("is also gone if release 566d5392 has deleted the key", async () => {
     const first = await repaired("earlier");
-    const id = hex(first.plan.keyId);
+    const id = bytesToHex(first.plan.keyId);
     const steps: CompleteRecord[] = await world.withFiles(0, (_, files) => files.steps(id));
     await erase("earlier");
     const digest = new Uint8Array(32).fill(4);
@@ -138,7 +139,10 @@ describe("what a custodian keeps of a key", function () {
     const coordination = owner.custodians.coordination(plan);
     await coordination.ask(0, STEP.join, []);
     const folder = join(world.server(0).folder, "custody", "runs");
-    const file = join(folder, (await readdir(folder)).find((name) => name.startsWith(hex(plan.keyId))) as string);
+    const file = join(
+      folder,
+      (await readdir(folder)).find((name) => name.startsWith(bytesToHex(plan.keyId))) as string,
+    );
     const content = await readFile(file);
     // As a reader sees it that has opened the file before it was replaced.
     await writeFile(file, new Uint8Array(content.length));
@@ -150,7 +154,7 @@ describe("what a custodian keeps of a key", function () {
   });
 
   it("is read again if a write has overwritten it under the reader", async () => {
-    const id = hex((await createKey(world.owner, "written", world.key())).plan.keyId);
+    const id = bytesToHex((await createKey(world.owner, "written", world.key())).plan.keyId);
     const file = join(world.server(0).folder, "custody", "keys", `${id}.sealed`);
     await world.withFiles(0, async (vault) => {
       const content = await readFile(file);

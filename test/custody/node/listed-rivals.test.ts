@@ -1,13 +1,13 @@
 /** Two repairs of a listed key with the same number, of which the customer finishes one. */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { custodianNonce } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { type CompleteRecord, mandatedPlan } from "../../../src/custody/core/succession.js";
 import { firstPlan } from "../../../src/custody/client/custody-keys.js";
-import { hex } from "../../../src/custody/node/share-vault.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { DAY, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
@@ -18,12 +18,12 @@ describe("rival repairs of a listed key", function () {
   let [listed, rival] = [] as unknown as [CompleteRecord, CompleteRecord];
 
   const repair = (before: KeyRecord, position: number, by: number): Promise<CompleteRecord> => {
-    revokedPins.add(hex(before.plan.custodians[position]?.pin as Uint8Array));
+    revokedPins.add(bytesToHex(before.plan.custodians[position]?.pin as Uint8Array));
     const plan = mandatedPlan(before, new Map([[position, world.target(by)]]), custodianNonce(randomBytes));
     return withhold(world.as(0), plan, before);
   };
   const stored = async (i: number): Promise<Uint8Array[]> => {
-    const kept = await world.withFiles(i, (vault) => vault.key(hex(listed.record.plan.keyId)));
+    const kept = await world.withFiles(i, (vault) => vault.key(bytesToHex(listed.record.plan.keyId)));
     return (kept?.versions ?? []).map(({ record }) => recordDigest(record));
   };
   const signs = ({ record }: CompleteRecord): Promise<unknown> => codeOf(world.owner.custodians.sign(record, MESSAGE));
@@ -50,7 +50,7 @@ describe("rival repairs of a listed key", function () {
     expect(recordDigest(newest.record)).to.deep.equal(recordDigest(listed.record));
     const refusal = String(await repair(rival.record, 2, 5).catch(String));
     expect(refusal, "a repair of the rival").to.contain("3 of 3 custodians").and.contain("does not permit");
-    revokedPins.delete(hex(target(4).pin));
+    revokedPins.delete(bytesToHex(target(4).pin));
 
     await world.look(4, 0, 1);
     for (const i of [0, 1, 3]) expect(await stored(i)).to.deep.equal([recordDigest(listed.record)]);

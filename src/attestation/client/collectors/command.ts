@@ -6,6 +6,8 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { MAXIMUM_EVIDENCE_FILE } from "../../evidence/evidence-file.js";
 import { evidenceFromFiles } from "../../evidence/vendor-files.js";
 import { readLimited } from "../../../base/runtime/atomic-file.js";
@@ -20,7 +22,7 @@ const MAXIMUM_FILES = 16;
 export function commandSource(command: string): EvidenceSource {
   return async (nonce, signal) => {
     const folder = await mkdtemp(join(tmpdir(), "swarmkeep-evidence-"));
-    const env = { SWARMKEEP_NONCE: Buffer.from(nonce).toString("hex") };
+    const env = { SWARMKEEP_NONCE: bytesToHex(nonce) };
     try {
       await runShell(command, { cwd: folder, env, signal, timeout: TIMEOUT_MILLISECONDS });
       const names = (await readdir(folder)).toSorted().slice(0, MAXIMUM_FILES);

@@ -7,6 +7,8 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import type { TpmCredential } from "../../evidence/tpm/make-credential.js";
 import { parsePublicArea, parseTpmSignature } from "../../evidence/tpm/structures.js";
@@ -166,7 +168,7 @@ export class Tpm {
   /** Quotes registers with the attestation key. */
   quote(registers: readonly number[], nonce: Uint8Array, signal?: AbortSignal): Promise<Quoted> {
     return this.#work(async (session) => {
-      const what = ["-l", `sha256:${registers.join(",")}`, "-q", Buffer.from(nonce).toString("hex")];
+      const what = ["-l", `sha256:${registers.join(",")}`, "-q", bytesToHex(nonce)];
       const outputs = ["-m", session.path("quote"), "-s", session.path("signature"), "-o", session.path("registers")];
       await session.run("tpm2_quote", "-c", HANDLE.attestationKey, "-g", "sha256", "-F", "values", ...what, ...outputs);
       return {

@@ -1,8 +1,7 @@
 /** Connects the parts of a validator for anonymous credentials to its files and the ledger. */
-import { getBytes } from "ethers";
-
 import { AnonymousCredentials__factory } from "../../../../typechain-types/factories/AnonymousCredentials__factory.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { readNewestKey, setKeyData } from "../../ledger/anonymous-credentials.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
@@ -55,7 +54,7 @@ function keyLedger(address: string, { context, source, sender, log }: OpenCreden
   const { chainId, meshId } = context;
   const contract = AnonymousCredentials__factory.connect(address, source.endpoints[0]?.provider);
   return {
-    separator: domainSeparator({ chainId, meshId, verifyingContract: getBytes(address) }),
+    separator: domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) }),
     newest: (finalised) => readNewestKey(source, address, finalised),
     has: async (number) => (await contract.newest()).number >= number,
     async set(key, signal) {

@@ -1,6 +1,7 @@
 /** `device` commands, for the owner of a device. The work is done in src/ca/client/device. */
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { decodeCertificate, type Certificate } from "../../core/certificate.js";
@@ -423,7 +424,7 @@ async function prove(context: CommandContext, options: ProveOptions, text?: stri
       fresh: stapled !== true,
       signal,
     });
-    if (out === undefined) return context.print({ presentation }, Buffer.from(presentation).toString("hex"));
+    if (out === undefined) return context.print({ presentation }, bytesToHex(presentation));
     await writeOutput(out, presentation, PUBLIC_FILE);
     context.print({ file: out, bytes: presentation.length }, `${presentation.length} bytes in ${out}`);
   });

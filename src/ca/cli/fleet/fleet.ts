@@ -1,4 +1,5 @@
 /** `swarmkeep fleet ...`: the registrar's commands, which provision batches of devices and register them. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
@@ -144,7 +145,7 @@ async function init(
 ): Promise<void> {
   const mesh = await readMeshFile(options.mesh);
   const folder = context.dataFolder("registrar");
-  const place = tokenPlace(options, `swarmkeep registrar ${Buffer.from(mesh.meshId).toString("hex").slice(0, 16)}`);
+  const place = tokenPlace(options, `swarmkeep registrar ${bytesToHex(mesh.meshId).slice(0, 16)}`);
   const token = place && { place, pin: await readPin(), mayExist: options.keyLabel !== undefined };
   const registrar = await createRegistrarFolder(folder, await context.passphrase(), mesh, keystoreCost(options), token);
   try {
@@ -206,7 +207,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
       { batch: name, base, count, manifestRoot, folder: batch.path, shardRoots: master !== undefined, isGranted },
       [
         `devices      ${base} to ${base + count - 1}`,
-        `manifest     ${Buffer.from(manifestRoot).toString("hex")}`,
+        `manifest     ${bytesToHex(manifestRoot)}`,
         `folder       ${batch.path}; the delivery of each device is in devices/<position>`,
         master === undefined
           ? "shards       after `swarmkeep shards init`, each device gets its shard root with its first shards"

@@ -3,7 +3,7 @@
  * members, the request needs a single round trip. They are not secret, and each is used once: a repeated request with
  * the same commitments gets new ones.
  */
-import { bytesToHex } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import type { CommitteeMember } from "../../core/committee-list.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
@@ -111,7 +111,7 @@ export class AheadBook {
 
   async save(): Promise<void> {
     const members = [...this.#given].map(([account, ahead]) => [
-      Buffer.from(account, "hex"),
+      hexToBytes(account),
       ahead.map(({ seat, session, hiding, binding }) => [seat, session, hiding, binding]),
     ]);
     await writeAtomically(this.#path, encodeCbor([this.#office, members]));

@@ -4,6 +4,8 @@
  */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, type KeyObject } from "node:crypto";
 
+import { hexToBytes } from "@noble/hashes/utils.js";
+
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { preSharedIdentitySeed } from "../../core/pre-shared-key.js";
 import { KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";
@@ -78,7 +80,7 @@ export function generateDeviceKey(type: KeyType): KeyObject {
 }
 
 /** PKCS#8 header before the 32-byte seed of an Ed25519 key (RFC 8410, section 7). */
-const ED25519_PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
+const ED25519_PKCS8_PREFIX = hexToBytes("302e020100300506032b657004220420");
 
 /**
  * Derives the Ed25519 identity key of a device that has only a pre-shared key.

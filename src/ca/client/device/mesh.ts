@@ -286,7 +286,7 @@ export class Mesh {
             identity: preSharedKeyIdentity(meshId, index),
             key: validatorPreSharedKey(preSharedKey, meshId, member.account),
           };
-    const name = `${member.endpoint} ${Buffer.from(member.tlsPin).toString("hex")} ${showsItself}`;
+    const name = `${member.endpoint} ${bytesToHex(member.tlsPin)} ${showsItself}`;
     const isMet = trust.kind === "pin" && !showsItself;
     const met =
       isMet && !this.#clients.has(name) ? this.#introductions?.handOver(member.endpoint, trust, signal) : undefined;

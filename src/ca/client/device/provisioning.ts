@@ -24,6 +24,7 @@
 import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { checkManifest } from "../../core/manifest.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { Enrolment } from "../../core/request.js";
@@ -80,7 +81,7 @@ export function encodeProvisioning(provisioning: Provisioning): string {
     format: PROVISIONING_FORMAT,
     meshId: bytesToHex(provisioning.meshId),
     chainId: provisioning.chainId.toString(),
-    anchor: `0x${bytesToHex(provisioning.anchor)}`,
+    anchor: toHex0x(provisioning.anchor),
     rootFingerprint: bytesToHex(provisioning.rootFingerprint),
     validators: provisioning.validators,
     periodSeconds: provisioning.periodSeconds,

@@ -14,6 +14,8 @@
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { ManifestTree, manifestLeaf } from "../../core/manifest.js";
 import {
@@ -206,7 +208,7 @@ export function channelKeysPurpose(account: string): string {
 }
 
 function formatFacts(facts: BatchFacts): string {
-  const manifestRoot = Buffer.from(facts.manifestRoot).toString("hex");
+  const manifestRoot = bytesToHex(facts.manifestRoot);
   return `${JSON.stringify({ format: FORMAT, ...facts, manifestRoot }, undefined, 2)}\n`;
 }
 
@@ -231,7 +233,7 @@ function parseFacts(content: Uint8Array): BatchFacts {
   return {
     count: integer("count", MAXIMUM_BATCH),
     base: integer("base", 2 ** 40),
-    manifestRoot: new Uint8Array(Buffer.from(manifestRoot, "hex")),
+    manifestRoot: hexToBytes(manifestRoot),
     deviceClass: integer("deviceClass", 0xff),
     scope,
     lifetimeSeconds: integer("lifetimeSeconds", 0xffff_ffff),

@@ -1,6 +1,5 @@
 /** Sends a registrar's signed message to the validators of the committee, each of which verifies it. */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
 
@@ -24,7 +23,7 @@ export async function deliver(
 ): Promise<readonly Delivery[]> {
   const given = await Promise.all(
     validators.members.map(async (member): Promise<Delivery> => {
-      const account = hexlify(member.account);
+      const account = toHex0x(member.account);
       try {
         await validators.client(member).request({ method: "POST", path, body });
         return { account, error: undefined };

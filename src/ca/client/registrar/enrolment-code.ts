@@ -8,6 +8,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import type { BaseWallet } from "ethers";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   type EnrolmentCode,
@@ -32,7 +33,7 @@ const CODE_BYTES = 16;
 
 /** Creates a code of 128 random bits that a person can type: 26 characters in groups. */
 export function makeCode(): string {
-  let rest = BigInt(`0x${randomBytes(CODE_BYTES).toString("hex")}`);
+  let rest = BigInt(toHex0x(randomBytes(CODE_BYTES)));
   let digits = "";
   for (let i = 0; i < 26; i++, rest >>= 5n) digits = ALPHABET[Number(rest & 31n)] + digits;
   return digits.replace(/(.{5})(?=.)/g, "$1-");

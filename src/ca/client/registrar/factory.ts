@@ -4,9 +4,8 @@
  */
 import { type KeyObject, randomBytes } from "node:crypto";
 
-import { getBytes } from "ethers";
-
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { ManifestTree } from "../../core/manifest.js";
 import { generateDeviceKey, preSharedIdentityKey, softwareIdentity } from "../device/identity.js";
 import {
@@ -164,7 +163,7 @@ function* channelKeyFiles(
     const list = Buffer.alloc(preSharedKeys.size * 36);
     let at = 0;
     for (const [position, preSharedKey] of preSharedKeys) {
-      const key = validatorPreSharedKey(preSharedKey, order.mesh.meshId, getBytes(account));
+      const key = validatorPreSharedKey(preSharedKey, order.mesh.meshId, fromHex0x(account));
       list.writeUInt32BE(position, at);
       list.set(key, at + 4);
       key.fill(0);
@@ -273,7 +272,7 @@ function provisioningFile(
   const provisioning: Provisioning = {
     meshId: context.mesh.meshId,
     chainId: context.mesh.chainId,
-    anchor: getBytes(context.mesh.anchor),
+    anchor: fromHex0x(context.mesh.anchor),
     rootFingerprint: context.mesh.rootFingerprint,
     validators: context.validators,
     periodSeconds: context.periodSeconds,

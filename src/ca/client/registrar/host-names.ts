@@ -2,8 +2,9 @@
  * A fleet's rule on host names (docs/protocol.md, section 14.5), signed by the registrar. Validators apply the newest.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { type BaseWallet, hexlify, recoverAddress } from "ethers";
+import { type BaseWallet, recoverAddress } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -62,7 +63,7 @@ async function giveToCandidates(
       const { tlsPin, endpoint } = await registry.validator(account);
       const client = createClient({
         endpoint: parseEndpoint(endpoint),
-        trust: { kind: "pin", pin: new Uint8Array(Buffer.from(tlsPin.slice(2), "hex")) },
+        trust: { kind: "pin", pin: fromHex0x(tlsPin) },
         timeoutMilliseconds: TIMEOUT_MILLISECONDS,
       });
       await client.request({ method: "POST", path: CA_PATH.hostNames, body }).finally(() => client.close());
@@ -86,7 +87,7 @@ export async function hostNamesOf(
       const rule = decodeHostNameRule((await validators.client(member).request({ method: "GET", path })).body);
       const values = { fleetId, ruleHash: keccak_256(encodeHostNames(rule)), issued: rule.issued };
       const digest = statementDigest(ledger.separator("fleets"), "HostNameRule", values);
-      return recoverAddress(digest, hexlify(rule.signature)) === address ? rule : undefined;
+      return recoverAddress(digest, toHex0x(rule.signature)) === address ? rule : undefined;
     }),
   );
   const rules = answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value ? [answer.value] : []));

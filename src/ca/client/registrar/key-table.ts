@@ -3,6 +3,7 @@
  * read or refused by its line. Only empty rows, comments, the heading and the titles above it are no devices.
  */
 import { p256 } from "@noble/curves/nist.js";
+import { hexToBytes } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { isEd25519Key } from "../../../base/crypto/points.js";
@@ -164,7 +165,7 @@ function hasDamagedKey({ cells }: Row): boolean {
 
 function keyOf(cell: string): DeviceKey | undefined {
   if (!/^(0x)?([0-9a-fA-F]{64}|[0-9a-fA-F]{66})$/.test(cell)) return undefined;
-  const bytes = new Uint8Array(Buffer.from(cell.replace(/^0x/, ""), "hex"));
+  const bytes = hexToBytes(cell.replace(/^0x/, ""));
   if (bytes.length === 32) return isEd25519Key(bytes) ? { type: KEY_TYPE.ed25519, bytes } : undefined;
   return p256.utils.isValidPublicKey(bytes) ? { type: KEY_TYPE.p256, bytes } : undefined;
 }

@@ -1,6 +1,8 @@
 /** Reads public keys that were generated in devices or elsewhere, in common formats. */
 import { createPublicKey } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { isPem, parsePem, unexpected } from "../../../base/encoding/pem.js";
 import { REQUEST_LABELS, verifyCertificateRequest } from "../../core/x509/pkcs10.js";
@@ -46,7 +48,7 @@ export function readPublicKeys(content: Uint8Array, path: string, places: KeyPla
     readKeyTable(table, { take: (key, line) => take(key, `line ${line}`), refusal: (problem) => bad(path, problem) });
   if (!isPem(text)) readTable(text);
   else if (BLOCK_IN_CELL.test(text)) {
-    const digits = pemKeys(text, path).map(({ key }) => Buffer.from(key.bytes).toString("hex"));
+    const digits = pemKeys(text, path).map(({ key }) => bytesToHex(key.bytes));
     readTable(withoutBlocks(text, digits));
   } else {
     for (const { key, name } of pemKeys(text, path)) take(key, name);

@@ -3,8 +3,9 @@
  * keys.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { type BaseWallet, getBytes, hexlify } from "ethers";
+import type { BaseWallet } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { CommitteeMember } from "../../core/committee-list.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -113,7 +114,7 @@ async function registerOnce(
   expectSettled(ledger);
   await expectBase(ledger, batch);
   const { manifestRoot, base, count } = batch.facts;
-  const call = await callOf([hexlify(manifestRoot), base, count]);
+  const call = await callOf([toHex0x(manifestRoot), base, count]);
   const receipt = await sendForBase(ledger, sender, batch, { to: ledger.addresses.fleets, ...call });
   return afterwards(ledger, batch, receipt);
 }
@@ -149,7 +150,7 @@ async function placeOf(
   const { facts } = batch;
   const appended = await contracts.fleets.queryFilter(contracts.fleets.filters.BatchAppended(), from, to);
   const found = appended.find(
-    ({ args }) => args.manifestRoot === hexlify(facts.manifestRoot) && Number(args.base) === facts.base,
+    ({ args }) => args.manifestRoot === toHex0x(facts.manifestRoot) && Number(args.base) === facts.base,
   );
   if (found === undefined) return undefined;
   const [fleetId, number] = [Number(found.args.fleetId), Number(found.args.batch)];
@@ -196,7 +197,7 @@ export function signByAccount(
   values: StatementValues,
 ): Uint8Array {
   const digest = statementDigest(ledger.separator(contract), name, values);
-  return getBytes(wallet.signingKey.sign(digest).serialized);
+  return fromHex0x(wallet.signingKey.sign(digest).serialized);
 }
 
 export interface Upload {
@@ -214,7 +215,7 @@ export async function uploadChannelKeys(
   { batch, fleetId }: Registered,
 ): Promise<readonly Upload[]> {
   const upload = async (member: CommitteeMember): Promise<Upload> => {
-    const account = hexlify(member.account);
+    const account = toHex0x(member.account);
     const keys = await channelKeys(batch, registrar.sealer, account);
     try {
       const list = [...keys].map(([position, key]) => ({ index: batch.facts.base + position, key }));

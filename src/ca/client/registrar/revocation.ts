@@ -2,8 +2,9 @@
  * Revokes a registrar's devices permanently, by the swarm's signature, or holds and releases them with its own
  * transactions.
  */
-import { type BaseWallet, getBytes, hexlify, solidityPackedKeccak256, toBigInt } from "ethers";
+import { type BaseWallet, solidityPackedKeccak256, toBigInt } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { MAXIMUM_REVOKED_AT_ONCE, encodeRevokeRequest } from "../../core/messages.js";
 import { decodePartialAnswer } from "../../../committee/core/api.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -63,7 +64,7 @@ export async function revokeDevices(
   const { reason } = request;
   const expiry = Math.floor(Date.now() / 1000) + LIFETIME_SECONDS;
   const values = {
-    indexesHash: getBytes(solidityPackedKeccak256(["uint64[]"], [indexes])),
+    indexesHash: fromHex0x(solidityPackedKeccak256(["uint64[]"], [indexes])),
     reason,
     expiry,
   };
@@ -79,7 +80,7 @@ export async function revokeDevices(
 
   const data = ledger.contracts.revocations.interface.encodeFunctionData("revoke", [
     [...entries.words],
-    entries.masks.map((mask) => hexlify(mask)),
+    entries.masks.map((mask) => toHex0x(mask)),
     reason,
     expiry,
     signatureStruct(swarm),
@@ -110,7 +111,7 @@ export async function holdDevices(
   const { batch } = found as NonNullable<typeof found>;
   const { words, masks } = revocationEntries(indexes);
   const { interface: abi } = ledger.contracts.revocations;
-  const values: [typeof batch, number[], string[]] = [batch, [...words], masks.map((mask) => hexlify(mask))];
+  const values: [typeof batch, number[], string[]] = [batch, [...words], masks.map((mask) => toHex0x(mask))];
   const data = kind === "hold" ? abi.encodeFunctionData("hold", values) : abi.encodeFunctionData("release", values);
   return sender.send({ to: ledger.addresses.revocations, data, action: `${kind} the devices` });
 }

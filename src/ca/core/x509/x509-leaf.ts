@@ -7,6 +7,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes, toBytes } from "../../../base/crypto/bytes.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { TAG } from "../../../base/statements/tags.js";
@@ -182,7 +183,7 @@ export function memberCertificateToSign(fields: MemberFields, authority: MeshAut
   );
   const name = memberName(label, account);
   const names = { dns: [name, ...hosts.dns], ip: hosts.ip, uri: [memberUri(label, account)] };
-  const subject = distinguishedName(`0x${bytesToHex(account)}`, { organization: meshName(label), unit: "validator" });
+  const subject = distinguishedName(toHex0x(account), { organization: meshName(label), unit: "validator" });
   const leaf = { serial, subject, notBefore, expires, key, names, own: extension(MEMBER, false, own), isClient: true };
   return buildable(() => leafToSign(leaf, authority), key);
 }

@@ -6,6 +6,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 import type { RemoteInfo } from "node:dgram";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Answer, Question } from "dns-packet";
 
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
@@ -150,7 +151,7 @@ export class Responder {
  * and do not identify a device.
  */
 function recordsOf({ address }: Link, service: Service): ServiceRecord[] {
-  const label = randomBytes(8).toString("hex");
+  const label = bytesToHex(randomBytes(8));
   const [instance, host] = [`${service.role}-${label}.${SERVICE_TYPE}`, `swarmkeep-${label}.local`];
   const unique = { ttl: TTL, flush: true };
   return [

@@ -1,4 +1,5 @@
 /** The DNS-SD service of a mesh (RFC 6763; docs/protocol.md, section 24.1). */
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 export const SERVICE_TYPE = "_swarmkeep._tcp.local";
 export const ROLES = ["validator", "neighbour"] as const;
@@ -17,7 +18,7 @@ const MAXIMUM_STRING = 255;
 
 /** Distinguishes meshes on one network. */
 export function meshKey(meshId: Uint8Array): string {
-  return Buffer.from(meshId.subarray(0, 8)).toString("hex");
+  return bytesToHex(meshId.subarray(0, 8));
 }
 
 export function textOf({ meshId, role, endpoint }: Service): string[] {

@@ -45,7 +45,7 @@ export class UseBook {
     for await (const { sequence, payload } of journal.replay()) {
       if (payload.length !== RECORD_LENGTH) throw damaged(payload.length);
       const record = Buffer.from(payload);
-      book.#uses.set(record.subarray(12, 44).toString("hex"), {
+      book.#uses.set(bytesToHex(record.subarray(12, 44)), {
         at: record.readUIntBE(0, 6),
         until: record.readUIntBE(6, 6),
         request: Uint8Array.from(record.subarray(44)),

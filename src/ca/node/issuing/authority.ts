@@ -1,6 +1,5 @@
 /** The mesh's certificate authority as the finalised ledger has it: the newest cross-certificate of the generation in office. */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { type MeshAuthority, authorityToSign, meshAuthority, permittedHosts } from "../../core/x509/x509-authority.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
@@ -30,7 +29,7 @@ export function knownAuthority(projection: Projection, generation: number): Know
   const hex = projection.certificates.get(BigInt(generation));
   if (hex === undefined) return undefined;
   if (last?.hex !== hex) {
-    const crossCertificate = getBytes(hex);
+    const crossCertificate = fromHex0x(hex);
     const facts = readMeshFacts(decodeX509Certificate(crossCertificate, "crossCertificate"), "crossCertificate");
     const known = {
       crossCertificate,

@@ -1,6 +1,5 @@
 /** The trust bundle that this validator serves, proven by signatures of the root and the swarm. */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { MAXIMUM_GENERATIONS, encodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList } from "../../core/committee-list.js";
 import type { Projection } from "../../../base/ledger/projection.js";
@@ -17,7 +16,7 @@ export async function currentBundle(
   const crossCertificates = [...projection.certificates]
     .toSorted(([a], [b]) => Number(a - b))
     .slice(-MAXIMUM_GENERATIONS)
-    .map(([, certificate]) => getBytes(certificate));
+    .map(([, certificate]) => fromHex0x(certificate));
   if (crossCertificates.length === 0) {
     throw new SwarmkeepError("the root CA has not certified the group keys yet", {
       kind: "network",

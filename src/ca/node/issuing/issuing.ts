@@ -2,8 +2,7 @@
  * Issues certificates: checks a device's request, records its serial on disk, and returns this member's part of the
  * signature.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { ManifestNodes } from "../../core/manifest-nodes.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
@@ -61,7 +60,7 @@ export function registeredDevice(projection: Projection, index: number): Registe
   return {
     fleetId: Number(batch.fleetId),
     batch: Number(batch.batch),
-    manifestRoot: getBytes(batch.manifestRoot),
+    manifestRoot: fromHex0x(batch.manifestRoot),
     base: Number(batch.base),
     count: Number(batch.count),
     policy: {
@@ -71,7 +70,7 @@ export function registeredDevice(projection: Projection, index: number): Registe
       joinMethods: Number(policy.joinMethods),
       graceSeconds: Number(policy.graceSeconds),
     },
-    appraisal: appraisal && getBytes(appraisal.digest),
+    appraisal: appraisal && fromHex0x(appraisal.digest),
   };
 }
 

@@ -5,9 +5,9 @@
 import { createHash } from "node:crypto";
 
 import { p256 } from "@noble/curves/nist.js";
-import { getBytes } from "ethers";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { type GenerationTrust, isReplaced } from "../../core/succession.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
@@ -63,13 +63,13 @@ function registeredFields(
   { hosts: permitted }: KnownAuthority,
   account: Uint8Array,
 ): Registered | undefined {
-  const position = projection.members().findIndex((member) => equalBytes(getBytes(member.account), account));
+  const position = projection.members().findIndex((member) => equalBytes(fromHex0x(member.account), account));
   const member = projection.members()[position];
   const contact = member?.contact;
   if (member?.state !== "active" || contact === undefined) return undefined;
   const scope = isScope(contact.scope) ? contact.scope : "";
   const hosts = namedHosts(contact.endpoint, permitted);
-  return { scope, hosts, contact, pin: getBytes(contact.tlsPin), position };
+  return { scope, hosts, contact, pin: fromHex0x(contact.tlsPin), position };
 }
 
 /** Checks the request of another member, or of this one; the certificate is built from the ledger. */
@@ -89,7 +89,7 @@ export function memberTopic(options: {
     const authority = neededAuthority(projection, committee.generation);
     const fields = registeredFields(projection, authority, account);
     const pin = Uint8Array.from(createHash("sha256").update(tlsKey).digest());
-    const isOwn = seated !== undefined && equalBytes(getBytes(seated), account);
+    const isOwn = seated !== undefined && equalBytes(fromHex0x(seated), account);
     if (!isOwn || fields === undefined || !equalBytes(fields.pin, pin)) {
       throw refused(
         "not-a-member",

@@ -1,4 +1,6 @@
 /** The newest signed head of the revocation list with its tree, which devices fetch, also after a restart. */
+import { hexToBytes } from "@noble/hashes/utils.js";
+
 import {
   drlHeadToSign,
   encodeDrlProof,
@@ -41,7 +43,7 @@ export class ListTree {
 }
 
 function wordBytes(word: bigint): Uint8Array {
-  return Uint8Array.from(Buffer.from(word.toString(16).padStart(64, "0"), "hex"));
+  return hexToBytes(word.toString(16).padStart(64, "0"));
 }
 
 /** A head for which proofs are created, and its list. */

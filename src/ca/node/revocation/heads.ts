@@ -4,8 +4,7 @@
  * and the member whose turn it is collects the Ed25519 signature and posts to the ledger. If it does not, the next one
  * does.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import {
   type CommitteeList,
   committeeListPayload,
@@ -200,7 +199,7 @@ export class HeadMaker {
     signal: AbortSignal,
   ): Promise<void> {
     const { voting, context, projection } = this.#options;
-    const checkpoint = { number, blockNumber, blockHash: getBytes(hash) };
+    const checkpoint = { number, blockNumber, blockHash: fromHex0x(hash) };
     const digest = statementDigest(context.separators.revocations, "Checkpoint", checkpoint);
     const signature = await voting.decide(VOTE_KIND.checkpoint, number, digest, signal);
     if (!posted) return;
@@ -276,9 +275,9 @@ function listedMembers(projection: Projection, committee: Committee, block: numb
     const contact = account === undefined ? undefined : projection.memberAt(account, block)?.contact;
     return {
       seat,
-      account: account === undefined ? new Uint8Array(20) : getBytes(account),
+      account: account === undefined ? new Uint8Array(20) : fromHex0x(account),
       endpoint: listedEndpoint(contact?.endpoint ?? ""),
-      tlsPin: contact === undefined ? new Uint8Array(32) : getBytes(contact.tlsPin),
+      tlsPin: contact === undefined ? new Uint8Array(32) : fromHex0x(contact.tlsPin),
       scope: listedScope(contact?.scope ?? ""),
       blsKey: g1,
       ed25519Key: ed25519,

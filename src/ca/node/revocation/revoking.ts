@@ -3,8 +3,8 @@
  * account on the ledger (docs/protocol.md, sections 3.6 and 8).
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { checkManifest } from "../../core/manifest.js";
 import { verifyDeviceRevocation } from "../../core/revocation-request.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
@@ -193,7 +193,7 @@ export async function submitRevocation(options: RevokingOptions, body: Uint8Arra
   const now = nowSeconds();
   const underWay = Math.max(LEAST_UNDER_WAY_SECONDS, Number(projection.genesis?.parameters.phaseSeconds ?? 0n));
   for (const [word, { time }] of submitted) if (time + underWay < now) submitted.delete(word);
-  const wanted = words.map((word, i) => [word, BigInt(hexlify(masks[i] as Uint8Array))] as const);
+  const wanted = words.map((word, i) => [word, BigInt(toHex0x(masks[i] as Uint8Array))] as const);
   const isNew = wanted.some(([word, mask]) => {
     const known = projection.bitmap.at(word, finalised.number).revoked | (submitted.get(word)?.mask ?? 0n);
     return (mask & ~known) !== 0n;
@@ -205,7 +205,7 @@ export async function submitRevocation(options: RevokingOptions, body: Uint8Arra
   for (const [word, mask] of wanted) {
     submitted.set(word, { mask: mask | (submitted.get(word)?.mask ?? 0n), time: now });
   }
-  const values = [words, masks.map((mask) => hexlify(mask)), reason, expiry, signatureStruct(signature)];
+  const values = [words, masks.map((mask) => toHex0x(mask)), reason, expiry, signatureStruct(signature)];
   const data = INTERFACES.revocations.encodeFunctionData("revoke", values);
   try {
     const receipt = await sender.send({ to: context.addresses.revocations, data, action: "revoke devices" });

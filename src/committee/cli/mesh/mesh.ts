@@ -1,8 +1,10 @@
 /** `swarmkeep mesh ...`: creating and managing a mesh. */
 import { createInterface } from "node:readline/promises";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { certifyGroupKeys } from "../../client/mesh/certification.js";
 import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../client/mesh/chains.js";
 import { foundMesh } from "../../client/mesh/founding.js";
@@ -121,7 +123,7 @@ async function init(context: CommandContext, options: InitOptions): Promise<void
     context.print(
       { folder: operator.folder.path, account: operator.address, rootFingerprint: fingerprint, parameters, chain },
       [
-        `root CA      SHA-256 ${Buffer.from(fingerprint).toString("hex")}`,
+        `root CA      SHA-256 ${bytesToHex(fingerprint)}`,
         `account      ${operator.address}; fund it: it pays for the deployment`,
         `parameters   ${parameters}; edit them before the deployment: they cannot be changed later`,
         `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,
@@ -172,7 +174,7 @@ async function deploy(context: CommandContext, options: DeployOptions): Promise<
     context.print(
       { meshId: mesh.meshId, meshFile: path, contracts: { ...addresses } },
       [
-        `mesh         0x${Buffer.from(mesh.meshId).toString("hex")}`,
+        `mesh         ${toHex0x(mesh.meshId)}`,
         ...Object.entries(addresses).map(([name, address]) => `${name.padEnd(12)} ${address}`),
         `mesh file    ${path}; distribute it to validators, registrars and verifiers`,
         `next         swarmkeep validator run for each validator, then ${context.next("mesh certify")}`,
@@ -248,9 +250,9 @@ async function certify(context: CommandContext, options: CertifyCommand): Promis
       { generation: facts.generation, bls, ed25519, certificate, transaction: receipt?.transactionHash },
       [
         `generation   ${facts.generation}${receipt === undefined ? ", already certified" : ""}`,
-        `BLS key      ${Buffer.from(bls).toString("hex")}`,
-        `Ed25519 key  ${Buffer.from(ed25519).toString("hex")}`,
-        `certificate  SHA-256 ${Buffer.from(fingerprintOf(certificate)).toString("hex")}`,
+        `BLS key      ${bytesToHex(bls)}`,
+        `Ed25519 key  ${bytesToHex(ed25519)}`,
+        `certificate  SHA-256 ${bytesToHex(fingerprintOf(certificate))}`,
       ].join("\n"),
     );
   });

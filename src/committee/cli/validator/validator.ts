@@ -1,7 +1,7 @@
 /** `swarmkeep validator ...`: commands for the operator of a validator. */
 import type { Command } from "commander";
-import { hexlify } from "ethers";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { parseListen } from "../../../base/net/endpoint.js";
 import { parseInterfaces } from "../../../ca/nearby/mdns/links.js";
 import { openDataFolder } from "../../../base/runtime/data-folder.js";
@@ -124,7 +124,7 @@ export function register(group: Command): void {
           });
           const { operator } = options;
           const member = operator === undefined ? { account } : await writeMemberFile(folder, account, operator);
-          const pin = settings.customers && { pin: hexlify(await readTlsPin(folder, passphrase)) };
+          const pin = settings.customers && { pin: toHex0x(await readTlsPin(folder, passphrase)) };
           context.print(
             { folder: folder.path, ...member, ...pin },
             [describe({ folder: folder.path, ...member, ...pin }), ...news].join("\n"),

@@ -5,8 +5,8 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
-import { getBytes, hexlify } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { type MeshFacts, createCrossCertificate, isCrlUrl } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
@@ -33,12 +33,12 @@ export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promi
   const { anchor, registry, revocations } = places.first.addresses;
   return {
     generation: Number(office.generation),
-    keys: { bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(), ed25519: getBytes(office.edKey) },
+    keys: { bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(), ed25519: fromHex0x(office.edKey) },
     meshId: mesh.meshId,
     chainId: mesh.chainId,
-    anchor: getBytes(anchor),
-    registry: getBytes(registry),
-    revocationList: getBytes(revocations),
+    anchor: fromHex0x(anchor),
+    registry: fromHex0x(registry),
+    revocationList: fromHex0x(revocations),
   };
 }
 
@@ -141,7 +141,7 @@ export async function certifyGroupKeys(
   );
   const known = posted.at(-1);
   if (known !== undefined && !again)
-    return { facts, certificate: getBytes(known.args.certificate), receipt: undefined };
+    return { facts, certificate: fromHex0x(known.args.certificate), receipt: undefined };
 
   await confirm?.();
   const certificate = await crossCertificate(ledger, root, facts, posted.length);
@@ -153,8 +153,8 @@ export async function certifyGroupKeys(
   const data = contracts.anchor.interface.encodeFunctionData("certifyKeys", [
     facts.generation,
     certificate,
-    hexlify(signature.subarray(0, 32)),
-    hexlify(signature.subarray(32)),
+    toHex0x(signature.subarray(0, 32)),
+    toHex0x(signature.subarray(32)),
   ]);
   const receipt = await sender.send({ to: addresses.anchor, data, action: "certify the group keys" });
   return { facts, certificate, receipt };

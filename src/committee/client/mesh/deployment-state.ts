@@ -1,8 +1,7 @@
 /** State in the operator's folder from which an interrupted deployment continues. */
 import { randomBytes } from "node:crypto";
 
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { Endpoint } from "../../../base/ledger/endpoint.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
@@ -56,7 +55,7 @@ export async function writeDeploymentState(path: string, endpoint: Endpoint): Pr
     firstBlock: Number(await endpoint.send("eth_blockNumber")),
     genesisHash: await genesisHashOf(endpoint),
   };
-  const fields = { ...state, chainId: state.chainId.toString(), nonce: hexlify(state.nonce) };
+  const fields = { ...state, chainId: state.chainId.toString(), nonce: toHex0x(state.nonce) };
   await writeAtomically(path, `${JSON.stringify(fields)}\n`);
   return state;
 }
@@ -75,7 +74,7 @@ function parseState(content: Uint8Array, path: string): DeploymentState {
     if (typeof chainId !== "string" || typeof nonce !== "string" || !Number.isSafeInteger(firstBlock) || !isHash) {
       throw new TypeError("a field is missing");
     }
-    return { chainId: BigInt(chainId), nonce: getBytes(nonce), firstBlock: firstBlock as number, genesisHash };
+    return { chainId: BigInt(chainId), nonce: fromHex0x(nonce), firstBlock: firstBlock as number, genesisHash };
   } catch (cause) {
     throw new SwarmkeepError(`${path} has invalid content`, {
       kind: "environment",

@@ -6,8 +6,9 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Artifact, DeploymentResult, EIP1193Provider } from "@nomicfoundation/ignition-core";
-import { Wallet, type TransactionRequest, hexlify } from "ethers";
+import { Wallet, type TransactionRequest } from "ethers";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../../../base/ledger/contracts.js";
 import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -52,9 +53,9 @@ export async function deployContracts(request: DeploymentRequest): Promise<MeshA
       deploymentDir: join(request.journalFolder, "deployments", `mesh-${chainId}`),
       deploymentParameters: {
         Mesh: {
-          rootX: hexlify(request.root.x),
-          rootY: hexlify(request.root.y),
-          nonce: hexlify(request.nonce),
+          rootX: toHex0x(request.root.x),
+          rootY: toHex0x(request.root.y),
+          nonce: toHex0x(request.nonce),
           ...(request.predecessor === undefined ? {} : { predecessor: request.predecessor }),
         },
       },

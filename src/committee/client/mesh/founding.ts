@@ -3,9 +3,10 @@
  * command can be repeated after a crash.
  */
 import { p256 } from "@noble/curves/nist.js";
-import { AbiCoder, getBytes, hexlify, keccak256 } from "ethers";
+import { AbiCoder, keccak256 } from "ethers";
 
 import { TrustAnchor__factory } from "../../../../typechain-types/factories/TrustAnchor__factory.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { expectAnchor } from "../../../base/ledger/anchor-check.js";
 import type { MeshAddresses } from "../../../base/ledger/contracts.js";
 import type { Endpoint } from "../../../base/ledger/endpoint.js";
@@ -89,7 +90,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     // The journal of a deployment does not show that the chain was reset.
     await expectAnchor(endpoint, addresses.anchor, state.firstBlock);
     const meshId = keccak256(
-      AbiCoder.defaultAbiCoder().encode(["bytes32", "bytes32", "bytes32"], [x, y, state.nonce].map(hexlify)),
+      AbiCoder.defaultAbiCoder().encode(["bytes32", "bytes32", "bytes32"], [x, y, state.nonce].map(toHex0x)),
     );
     const { anchor: _, shards: __, generations: ___, recovery: ____, ...contracts } = addresses;
     const { members, registrars } = options;
@@ -105,7 +106,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
 
     const anonymousCredentials = isFounded ? (await operator.meshFile()).anonymousCredentials : undefined;
     const mesh: MeshFile = {
-      meshId: getBytes(meshId),
+      meshId: fromHex0x(meshId),
       chainId: options.chainId,
       anchor: addresses.anchor,
       deployedBlock: state.firstBlock,
@@ -144,8 +145,8 @@ export async function genesisCall(
   const signature = await operator.root.sign(name, genesisDigest(document, endpoint.chainId, anchor));
   const data = TrustAnchor__factory.createInterface().encodeFunctionData("submitGenesis", [
     genesisStruct(document),
-    hexlify(signature.subarray(0, 32)),
-    hexlify(signature.subarray(32)),
+    toHex0x(signature.subarray(0, 32)),
+    toHex0x(signature.subarray(32)),
   ]);
   return { to: anchor, data, action: "accept the genesis document" };
 }

@@ -1,6 +1,7 @@
 /** The genesis document: the initial state of a mesh, signed by the root CA (docs/protocol.md, section 3.1). */
-import { AbiCoder, getAddress, getBytes, keccak256 } from "ethers";
+import { AbiCoder, getAddress, keccak256 } from "ethers";
 
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type NamedAddresses } from "../../../base/ledger/contracts.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { domainSeparator, statementDigest } from "../../../base/statements/eip712.js";
@@ -54,10 +55,10 @@ export function genesisDigest(document: GenesisDocument, chainId: bigint, anchor
   const parts = INTERFACES.anchor.getFunction("submitGenesis")?.inputs[0]?.components ?? [];
   const hashOf = (name: keyof GenesisDocument): Uint8Array => {
     const types = parts.filter((part) => part.name === name);
-    return getBytes(keccak256(AbiCoder.defaultAbiCoder().encode(types, [struct[name]])));
+    return fromHex0x(keccak256(AbiCoder.defaultAbiCoder().encode(types, [struct[name]])));
   };
-  const meshId = getBytes(document.meshId);
-  const separator = domainSeparator({ chainId, verifyingContract: getBytes(anchor), meshId });
+  const meshId = fromHex0x(document.meshId);
+  const separator = domainSeparator({ chainId, verifyingContract: fromHex0x(anchor), meshId });
   return statementDigest(separator, "Genesis", {
     meshId,
     contractsHash: hashOf("contracts"),

@@ -1,6 +1,8 @@
 /** Current state of a mesh on the ledger, for information only: nothing here is verified. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroAddress } from "ethers";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { newestCeremony } from "../../../base/ledger/newest-ceremony.js";
 import { paysRewards } from "../../../base/ledger/reward-projection.js";
 import { formatEther } from "../../../base/statements/ether.js";
@@ -29,7 +31,7 @@ export async function meshStatus(ledger: MeshLedger) {
   const certificateHash = office.generation === 0n ? undefined : await anchor.certificateHash(office.generation);
   const seats = quorumOf(Number(parameters.committeeSize));
   return {
-    meshId: `0x${Buffer.from(mesh.meshId).toString("hex")}`,
+    meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
     rootFingerprint: mesh.rootFingerprint,
     started: Number(start),
@@ -118,7 +120,7 @@ export function describeStatus(status: MeshStatus): string {
         }`;
   const lines = [
     `mesh         ${status.meshId}`,
-    `root         SHA-256 ${Buffer.from(status.rootFingerprint).toString("hex")}`,
+    `root         SHA-256 ${bytesToHex(status.rootFingerprint)}`,
     `chain        ${status.chainId}, anchor ${status.contracts.anchor}, contracts of release ${status.release}`,
     ...(status.movingTo === undefined
       ? []

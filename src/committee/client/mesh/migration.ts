@@ -4,8 +4,9 @@
  * register, and takes over the office. The state is read from the chain, so that the command can be repeated after any
  * interruption.
  */
-import { ZeroAddress, hexlify } from "ethers";
+import { ZeroAddress } from "ethers";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../../base/ledger/contracts.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { placesOf } from "../../../base/ledger/places.js";
@@ -199,7 +200,7 @@ async function keptProposal(
   path: string,
 ): Promise<SuccessorProposal> {
   const now = BigInt(Math.floor(Date.now() / 1000));
-  const meshId = hexlify(mesh.meshId);
+  const meshId = toHex0x(mesh.meshId);
   const existing = await readReplaced(path, 65_536);
   if (existing !== undefined) {
     const known = SUCCESSOR.parse(decodeText(existing));

@@ -1,9 +1,8 @@
 /**
  * The contracts to which a mesh moves: deployed for the same root key and nonce, with a genesis signed by the root CA.
  */
-import { getBytes } from "ethers";
-
 import { TrustAnchor__factory } from "../../../../typechain-types/factories/TrustAnchor__factory.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type MeshAddresses, addressesAt } from "../../../base/ledger/contracts.js";
 import { NEWEST_RELEASE, releaseOf } from "../../../base/ledger/release.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
@@ -62,7 +61,7 @@ export async function preparePlace(
   if ((await anchor.start()) === 0n) {
     const { registry, ceremony, groupKeys, fleets, revocations, rotation } = addresses;
     const contracts = { registry, ceremony, groupKeys, fleets, revocations, rotation };
-    const meshId = `0x${Buffer.from(ledger.mesh.meshId).toString("hex")}`;
+    const meshId = toHex0x(ledger.mesh.meshId);
     // Members and registrars are copied with the records.
     const document = { meshId, contracts, parameters, members: [], registrars: [] };
     const name = `genesis-${addresses.anchor.slice(2, 10).toLowerCase()}`;
@@ -126,7 +125,7 @@ async function deploy(
     chainId: mesh.chainId,
     privateKey: operator.privateKey,
     root: rootCoordinates(operator),
-    nonce: getBytes(await ledger.contracts.anchor.nonce()),
+    nonce: fromHex0x(await ledger.contracts.anchor.nonce()),
     predecessor: state.from,
     // A journal continues only with the code with which it began.
     journalFolder: operator.folder.file(`ignition-${state.from.slice(2, 10).toLowerCase()}-${NEWEST_RELEASE}`),

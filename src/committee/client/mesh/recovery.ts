@@ -2,8 +2,9 @@
  * Recovery: the root CA requests new group keys if those in office are lost or compromised (docs/protocol.md, section
  * 4.8). Also executes the next step of a recovery.
  */
-import { AbiCoder, getBytes, hexlify, keccak256 } from "ethers";
+import { AbiCoder, keccak256 } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -35,7 +36,7 @@ export function recoveryDigest(request: RecoveryRequest, recovery: Uint8Array): 
   const parts = INTERFACES.recovery.getFunction("requestRecovery")?.inputs[0]?.components ?? [];
   const types = parts.filter(({ name }) => name === "members");
   const members = AbiCoder.defaultAbiCoder().encode(types, [requestStruct(request).members]);
-  const membersHash = getBytes(keccak256(members));
+  const membersHash = fromHex0x(keccak256(members));
   return statementDigest(recovery, "Recovery", {
     number,
     generation,
@@ -68,8 +69,8 @@ export async function requestRecovery(
   );
   const data = contracts.recovery.interface.encodeFunctionData("requestRecovery", [
     requestStruct(request),
-    hexlify(signature.subarray(0, 32)),
-    hexlify(signature.subarray(32)),
+    toHex0x(signature.subarray(0, 32)),
+    toHex0x(signature.subarray(32)),
   ]);
   const receipt = await sender.send({ to: addresses.recovery, data, action: "request new group keys" });
   return { request, receipt };

@@ -1,7 +1,6 @@
 /** History of a mesh's rotations from the ledger: beacons, weights, and the inputs of the weights at the time. */
-import { getBytes } from "ethers";
-
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
 import { Projection } from "../../../base/ledger/projection.js";
 import type { BeaconChain, KeyPeriod } from "../../core/beacon-chain.js";
@@ -26,7 +25,7 @@ export function beaconChainOf(ledger: MeshLedger, projection: Projection): Beaco
   return {
     chainId: ledger.mesh.chainId,
     meshId: ledger.mesh.meshId,
-    rotation: getBytes(ledger.addresses.rotation),
+    rotation: fromHex0x(ledger.addresses.rotation),
     keys: keys.filter((key, i) => i === 0 || !sameKey(key, keys[i - 1] as KeyPeriod)),
     links: [...projection.rotation.turns.values()].flatMap(({ epoch, blockNumber, prevrandao, beacon }) =>
       beacon === undefined
@@ -35,11 +34,11 @@ export function beaconChainOf(ledger: MeshLedger, projection: Projection): Beaco
             {
               epoch,
               blockNumber,
-              prevrandao: getBytes(prevrandao),
-              previous: getBytes(beacon.previous),
-              rotation: getBytes(ledger.places.at(beacon.postedIn).addresses.rotation),
+              prevrandao: fromHex0x(prevrandao),
+              previous: fromHex0x(beacon.previous),
+              rotation: fromHex0x(ledger.places.at(beacon.postedIn).addresses.rotation),
               signature: signatureBytes(beacon.signature),
-              value: getBytes(beacon.value),
+              value: fromHex0x(beacon.value),
             },
           ],
     ),
@@ -72,7 +71,7 @@ export function drawInputsOf(projection: Projection, epoch: bigint): DrawInputs 
   const candidates = projection.membersAt(turn.frozenIn).slice(0, turn.candidates);
   return {
     epoch,
-    beacon: getBytes(turn.beacon.value),
+    beacon: fromHex0x(turn.beacon.value),
     seats: turn.seats,
     weights: turn.weights,
     committee: isOfTurn ? office?.committee : undefined,

@@ -2,8 +2,9 @@
  * Proposals: statements that the swarm signs only if the validators' operators approve them (docs/protocol.md, section 8). A kind of
  * proposal is one definition of its file, description, command and call. `kinds.ts` lists them.
  */
-import { getAddress, getBytes, hexlify } from "ethers";
+import { getAddress } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
@@ -96,7 +97,7 @@ export interface Proposed extends ProposalPlace {
 
 /** Returns the EIP-712 digest that the swarm signs. */
 export function proposedDigest({ chainId, meshId, contract, request }: Proposed): Uint8Array {
-  const separator = domainSeparator({ chainId, meshId: getBytes(meshId), verifyingContract: getBytes(contract) });
+  const separator = domainSeparator({ chainId, meshId: fromHex0x(meshId), verifyingContract: fromHex0x(contract) });
   return statementDigest(separator, request.name, request.values);
 }
 
@@ -154,7 +155,7 @@ export class ProposalKind<
     read: (path: string) => Promise<string>,
   ): Promise<Proposal<Name, Fields>> {
     const { mesh } = ledger;
-    const place = { meshId: hexlify(mesh.meshId), chainId: mesh.chainId };
+    const place = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
     const accepting = { [this.#contractName]: getAddress(acceptingAddress(ledger, this.#contractName)) };
     const fields = await this.#definition.propose(ledger, options, read);
     return { ...place, ...accepting, ...fields } as Proposal<Name, Fields>;
@@ -191,7 +192,7 @@ export class ProposalKind<
     const labels = STATEMENTS[name].split(",").map((field) => field.split(" ")[1] as string);
     const signed = labels.map((label) => [
       label,
-      typeof given[label] === "string" ? getBytes(given[label]) : given[label],
+      typeof given[label] === "string" ? fromHex0x(given[label]) : given[label],
     ]);
     return {
       meshId: proposal.meshId,
@@ -238,7 +239,7 @@ export class ProposalKind<
     const { mesh } = ledger;
     const contractName = this.#contractName;
     if (
-      meshId !== hexlify(mesh.meshId) ||
+      meshId !== toHex0x(mesh.meshId) ||
       chainId !== mesh.chainId ||
       contract !== getAddress(acceptingAddress(ledger, contractName))
     ) {

@@ -2,8 +2,7 @@
  * Read access of a validator or holder to a mesh on the ledger: the endpoints of the mesh file, the current contracts,
  * and finality.
  */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { expectAnchor } from "../../../base/ledger/anchor-check.js";
 import { type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
 import { Endpoint } from "../../../base/ledger/endpoint.js";
@@ -45,7 +44,7 @@ export async function openMeshSource(mesh: MeshFile, endpoints: readonly Endpoin
   const { first, finalityBlocks } = await agreedMesh(endpoints, mesh.anchor, mesh.meshId);
   await expectFitNodes(endpoints, finalityBlocks);
   const source = new LedgerSource({ endpoints, ownNode: mesh.ownNode, finalityBlocks });
-  const name = { meshId: hexlify(mesh.meshId), chainId: mesh.chainId };
+  const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
   const places = await provenPlaces([{ addresses: first, move: undefined }], name, source, await source.finalised());
   return { source, history: new MeshHistory({ source, places, mesh }) };
 }
@@ -83,8 +82,8 @@ async function agreedMesh(
       const places = await placesOf(anchor, provider);
       const contract = contractsAt(places.current.addresses, provider).anchor;
       const found = await contract.meshId();
-      if (found !== hexlify(meshId)) {
-        const expected = hexlify(meshId);
+      if (found !== toHex0x(meshId)) {
+        const expected = toHex0x(meshId);
         throw new SwarmkeepError(`the trust anchor at ${anchor} belongs to mesh ${found}, not to ${expected}`, {
           kind: "usage",
           code: "wrong-mesh",

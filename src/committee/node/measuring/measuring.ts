@@ -6,8 +6,7 @@
  */
 import { randomBytes, randomInt } from "node:crypto";
 
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Round } from "../../../base/ledger/measurement-projection.js";
@@ -158,7 +157,7 @@ export class MeasuringRunner {
     const { projection } = this.#options.signingStatus;
     const round = projection.measurement.rounds.get(office.epoch);
     if (round !== undefined) return { first: round.first, sampled: round.sampled };
-    return sampleOf(projection.members().length, getBytes(office.verificationRoot), office.epoch);
+    return sampleOf(projection.members().length, fromHex0x(office.verificationRoot), office.epoch);
   }
 
   /**
@@ -260,7 +259,7 @@ export class MeasuringRunner {
   }
 
   #commit(report: Report, finalised: FinalisedBlock): void {
-    const commitment = commitmentOf(report, getBytes(this.#options.calls.address));
+    const commitment = commitmentOf(report, fromHex0x(this.#options.calls.address));
     const action = "commit to a report of measurements";
     this.#send(BigInt(report.epoch), "measurement", "commitReport", action, [report.epoch, commitment], finalised);
   }

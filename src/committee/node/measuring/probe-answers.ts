@@ -2,8 +2,7 @@
  * Answers probes (docs/protocol.md, section 15.1) as a candidate, in office or not. Only members in office may probe,
  * within the number in the mesh's parameters; other requests are refused before anything is computed.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
 import { decodeProbe, encodeEcho, encodeProbeAnswer, signSteps } from "../../core/probe.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -39,7 +38,7 @@ export class Probed {
 
   constructor(options: ProbedOptions) {
     this.#options = options;
-    this.#account = getBytes(options.account);
+    this.#account = fromHex0x(options.account);
   }
 
   /** @throws Refusal; SwarmkeepError `not-a-validator`, `not-a-member`, `wrong-epoch`, `too-many-probes` */

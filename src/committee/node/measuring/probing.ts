@@ -6,9 +6,8 @@
  */
 import { randomBytes, randomInt } from "node:crypto";
 
-import { getBytes } from "ethers";
-
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { Member, Projection } from "../../../base/ledger/projection.js";
 import { type Client, type ClientAnswer, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
@@ -213,7 +212,7 @@ export class Probing {
     if (contact === undefined) return;
     one.client = createClient({
       endpoint: parseEndpoint(contact.endpoint),
-      trust: { kind: "pin", pin: getBytes(contact.tlsPin), judge: servers.judgeOf(getBytes(account)) },
+      trust: { kind: "pin", pin: fromHex0x(contact.tlsPin), judge: servers.judgeOf(fromHex0x(account)) },
       credentials,
       timeoutMilliseconds: TIMEOUT_MILLISECONDS,
     });
@@ -238,7 +237,7 @@ export class Probing {
     // The round trip is not subtracted: a candidate could extend it to hide its work.
     one.work = milliseconds;
     const { channelBinding: channel, serverKey } = answer;
-    const subject = { account: getBytes(one.member.account), challenge, channel };
+    const subject = { account: fromHex0x(one.member.account), challenge, channel };
     one.shown = { subject, answer: decodeProbeAnswer(answer.body), serverKey };
   }
 

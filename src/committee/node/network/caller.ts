@@ -5,9 +5,8 @@
  */
 import { createHash } from "node:crypto";
 
-import { hexlify } from "ethers";
-
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
@@ -173,7 +172,7 @@ function byKey({ ledger }: CallerOptions, { key }: X509Certificate): Caller {
 function byMemberCertificate(options: CallerOptions, shown: MemberCertificate): Caller {
   const { signatures, ledger, nowSeconds } = options;
   const { account: bytes, key } = trusted(shown, trustOf(options), nowSeconds(), verifiedOnce(signatures));
-  const account = hexlify(bytes);
+  const account = toHex0x(bytes);
   const member = ledger.projection.member(account);
   if (member !== undefined && hasPin(member, pinOf(key))) {
     return { kind: "validator", account: member.account, tlsKey: subjectPublicKeyInfo(key), by: "certificate" };

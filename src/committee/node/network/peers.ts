@@ -3,8 +3,7 @@
  * key and the swarm's certificate for it (`MemberServers`). This validator presents its own credentials, by which they
  * identify it (`caller.ts`).
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { type Client, type ClientCredentials, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
@@ -71,7 +70,7 @@ export function registeredPeers(
     known?.client.close();
     const client = createClient({
       endpoint: parseEndpoint(contact.endpoint),
-      trust: { kind: "pin", pin: getBytes(contact.tlsPin), judge: servers.judgeOf(getBytes(account)) },
+      trust: { kind: "pin", pin: fromHex0x(contact.tlsPin), judge: servers.judgeOf(fromHex0x(account)) },
       credentials,
       timeoutMilliseconds: TIMEOUT_MILLISECONDS,
       idleMilliseconds: IDLE_MILLISECONDS,

@@ -3,9 +3,10 @@
  * devices of that fleet.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { hexlify, recoverAddress } from "ethers";
+import { recoverAddress } from "ethers";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 
@@ -50,7 +51,7 @@ const signers = new BoundedMap<string, string>(4_096);
 /** Returns the account that signed a digest of 32 bytes, in lower case. */
 export function recover(digest: Uint8Array, signature: Uint8Array): string {
   try {
-    const signer = (): string => recoverAddress(digest, hexlify(signature)).toLowerCase();
+    const signer = (): string => recoverAddress(digest, toHex0x(signature)).toLowerCase();
     return signers.remember(bytesToHex(digest) + bytesToHex(signature), signer);
   } catch (cause) {
     throw new SwarmkeepError("the signature is not a valid signature of an account", {

@@ -3,8 +3,9 @@
  * without an operator's approval. The ledger enforces the grant's number of candidates; the same checks here save the
  * gas of a refused transaction.
  */
-import { getAddress, hexlify } from "ethers";
+import { getAddress } from "ethers";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { verifyCandidacy } from "../../../ca/core/candidacy.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { PartialAnswer } from "../../core/api.js";
@@ -42,7 +43,7 @@ export async function coSignCandidacy(
   expectSameChannel(channelBinding, binding);
   expectExpiry("admission", expiry, now);
   expectValidatorFleet(projection, device.index);
-  expectAllowed(projection, device.index, getAddress(hexlify(account)), finalised.timestamp);
+  expectAllowed(projection, device.index, getAddress(toHex0x(account)), finalised.timestamp);
   await prover.prove(device.index, finalised);
   if (signingStatus.inOffice().signer !== signer) throw notInOffice();
   // The proof may be a few blocks old.

@@ -6,9 +6,10 @@ import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { ZeroAddress, getBytes } from "ethers";
+import { ZeroAddress } from "ethers";
 
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { CeremonyFeed } from "./ceremony-feed.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
 import type { Office } from "../../../base/ledger/projection.js";
@@ -132,7 +133,7 @@ export class CeremonyArchive {
         ceremony: id,
         meshId: context.meshId,
         chainId: context.chainId,
-        contract: getBytes(context.addresses.ceremony),
+        contract: fromHex0x(context.addresses.ceremony),
         office: { generation: office?.generation ?? 0n, epoch: office?.epoch ?? 0n },
         ...(incumbents === undefined ? {} : { incumbents }),
         random: (length) => randomBytes(length),
@@ -150,7 +151,7 @@ export class CeremonyArchive {
     const accounts = office.committee.filter((account) => account !== ZeroAddress);
     const keys = {
       bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(),
-      ed25519: getBytes(office.edKey),
+      ed25519: fromHex0x(office.edKey),
       verificationKeys: [],
     };
     if (this.#isOver(id)) return { accounts, keys };

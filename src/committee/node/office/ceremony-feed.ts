@@ -1,9 +1,10 @@
 /**
  * Converts events of the key ceremony for the state machine (src/committee/core/ceremony), and fetches and checks dealings.
  */
-import { ZeroAddress, getBytes } from "ethers";
+import { ZeroAddress } from "ethers";
 
 import type { GroupName } from "../../../base/crypto/group.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { seatsOf, type CeremonyEvent as EngineEvent } from "../../core/ceremony/events.js";
 import { type DealingShape, readDealing } from "../../../base/ledger/dealing.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
@@ -57,10 +58,10 @@ export class CeremonyFeed {
           ...of,
           dealer: Number(event.args.dealer),
           dealing: bytes,
-          ephemeralHash: getBytes(event.args.ephemeralHash),
-          g1Hash: getBytes(event.args.g1Hash),
-          edHash: getBytes(event.args.edHash),
-          sealedRoot: getBytes(event.args.sealedRoot),
+          ephemeralHash: fromHex0x(event.args.ephemeralHash),
+          g1Hash: fromHex0x(event.args.g1Hash),
+          edHash: fromHex0x(event.args.edHash),
+          sealedRoot: fromHex0x(event.args.sealedRoot),
         };
       }
       case "Dealings":
@@ -77,18 +78,18 @@ export class CeremonyFeed {
       }
       case "Closed": {
         const { counted, qualifiedHash, deadline } = event.args;
-        const hash = getBytes(qualifiedHash);
+        const hash = fromHex0x(qualifiedHash);
         return { name: event.name, ...of, counted: seatsOf(counted), qualifiedHash: hash, deadline: Number(deadline) };
       }
       case "Acknowledged": {
         const { receiver, outcomeHash } = event.args;
-        return { name: event.name, ...of, receiver: Number(receiver), outcomeHash: getBytes(outcomeHash) };
+        return { name: event.name, ...of, receiver: Number(receiver), outcomeHash: fromHex0x(outcomeHash) };
       }
       case "AttemptFailed":
         return { name: event.name, ...of };
       case "Activated": {
         const { generation, epoch, outcomeHash } = event.args;
-        return { name: event.name, ...of, generation, epoch, outcomeHash: getBytes(outcomeHash) };
+        return { name: event.name, ...of, generation, epoch, outcomeHash: fromHex0x(outcomeHash) };
       }
     }
   }

@@ -3,8 +3,7 @@
  * executes the effects. Reports the committee in office, with a signer if this member is in it. The ledger determines
  * the committee, also when the previous one returns to office.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { successionDigest } from "../../../ca/core/succession.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -178,7 +177,10 @@ export class CeremonyRunner {
     const { state } = isRepaired ? { state: settled.member.adopt(repaired.shares) } : settled.member.step(0);
     await this.archive.keep(settled, state);
     const keys = settled.member.outcome();
-    if (keys === undefined || !equalBytes(verificationRoot(keys.verificationKeys), getBytes(office.verificationRoot))) {
+    if (
+      keys === undefined ||
+      !equalBytes(verificationRoot(keys.verificationKeys), fromHex0x(office.verificationRoot))
+    ) {
       throw new SwarmkeepError(`the events of ceremony ${office.ceremony} do not match the committee in office`, {
         kind: "environment",
         code: "ceremony-incomplete",

@@ -2,8 +2,7 @@
  * Generations of the group keys on the finalised ledger: the successions between them, and the keys that are still
  * valid.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type FormerKeys, type Succession, isHandover } from "../../../ca/core/succession.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
@@ -15,7 +14,7 @@ export function successionsOf({ successions }: Projection): Succession[] {
     generation: Number(generation),
     ceremony: Number(ceremony),
     bls: g1FromEip2537(g1Bytes(blsKey)).toBytes(),
-    ed25519: getBytes(edKey),
+    ed25519: fromHex0x(edKey),
     since: Number(since),
     signature: signatureBytes(signature),
   }));
@@ -26,7 +25,7 @@ export function formerKeys(projection: Projection, generation: number, now: numb
   const link = projection.successions.get(BigInt(generation));
   const before = projection.generation(BigInt(generation) - 1n);
   if (link === undefined || before === undefined) return undefined;
-  const keys = { bls: g1FromEip2537(g1Bytes(before.blsKey)).toBytes(), ed25519: getBytes(before.edKey) };
+  const keys = { bls: g1FromEip2537(g1Bytes(before.blsKey)).toBytes(), ed25519: fromHex0x(before.edKey) };
   const former = { generation: generation - 1, keys, since: Number(link.since) };
   return isHandover(former, now) ? former : undefined;
 }

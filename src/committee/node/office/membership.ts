@@ -1,10 +1,9 @@
 /**
  * This validator's entry in the registry: created after its admission, updated when its endpoint or TLS key changes.
  */
-import { getBytes, hexlify } from "ethers";
-
 import { provePossession, type Bls } from "../../../base/crypto/bls.js";
 import { blsKeyHash } from "../../../base/crypto/points.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type MeshContracts } from "../../../base/ledger/contracts.js";
 import { publicKeyStruct, signatureStruct, tlsKeyStruct } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
@@ -59,7 +58,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
       details: { account: sender.address },
     });
   }
-  const tlsPin = hexlify(keys.tls.pin);
+  const tlsPin = toHex0x(keys.tls.pin);
   const { endpoint, scope } = settings;
   const minimum = projection.genesis?.parameters.minimumStake ?? 0n;
   if (member === undefined || member.state === "admitted") {
@@ -100,7 +99,7 @@ export class EntryWatch {
   #warning: string | undefined;
 
   constructor({ projection, sender, settings, keys, log }: MembershipOptions) {
-    this.#look = () => foreignEntry(projection, sender.address, settings, hexlify(keys.tls.pin));
+    this.#look = () => foreignEntry(projection, sender.address, settings, toHex0x(keys.tls.pin));
     this.#log = log;
   }
 
@@ -144,7 +143,7 @@ function registration(options: Omit<MembershipOptions, "projection" | "registry"
   const { context, sender, keys, settings, bls } = options;
   const blsKey = bls.publicKey(keys.blsSecret);
   const digest = statementDigest(context.separators.registry, "ProofOfPossession", {
-    account: getBytes(sender.address),
+    account: fromHex0x(sender.address),
     keyHash: blsKeyHash(blsKey),
   });
   return {
@@ -159,7 +158,7 @@ function registration(options: Omit<MembershipOptions, "projection" | "registry"
 /** Returns the TLS key with the proof that this account holds it. */
 function tlsKey({ context, sender, keys }: Pick<MembershipOptions, "context" | "sender" | "keys">): object {
   const digest = statementDigest(context.separators.registry, "TlsPossession", {
-    account: getBytes(sender.address),
+    account: fromHex0x(sender.address),
     tlsPin: keys.tls.pin,
   });
   return tlsKeyStruct(keys.tls.spki, signWithTlsKey(keys.tls, digest));

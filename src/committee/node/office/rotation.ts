@@ -4,8 +4,7 @@
  * office. Any account may send each of these transactions; members take turns, so that only one pays and no single
  * member is required.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
 import type { Office, Projection } from "../../../base/ledger/projection.js";
@@ -147,8 +146,9 @@ export class RotationRunner {
     }
     if (turn === undefined || book === undefined || this.#beacon !== undefined) return;
     const { epoch, blockNumber, prevrandao } = turn;
-    const previous = getBytes(projection.rotation.lastBeacon ?? context.meshId);
-    const statement = { epoch, previous, blockNumber, prevrandao: getBytes(prevrandao) };
+    const { lastBeacon } = projection.rotation;
+    const previous = lastBeacon === undefined ? context.meshId : fromHex0x(lastBeacon);
+    const statement = { epoch, previous, blockNumber, prevrandao: fromHex0x(prevrandao) };
     const digest = statementDigest(context.placeSeparator("rotation"), "Beacon", statement);
     const vote: BeaconVote = { epoch, voting: book, stop: new AbortController(), signature: undefined };
     this.#beacon = vote;

@@ -6,6 +6,7 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import type { StatementRequest } from "../../core/api.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -19,10 +20,10 @@ export async function approve(folder: string, digest: Uint8Array, statement: Sta
   const values = Object.fromEntries(
     Object.entries(statement.values).map(([name, value]) => [
       name,
-      value instanceof Uint8Array ? `0x${bytesToHex(value)}` : value.toString(),
+      value instanceof Uint8Array ? toHex0x(value) : value.toString(),
     ]),
   );
-  const approval = { name: statement.name, values, digest: `0x${bytesToHex(digest)}` };
+  const approval = { name: statement.name, values, digest: toHex0x(digest) };
   await writeAtomically(approvalPath(folder, digest), `${JSON.stringify(approval, null, 2)}\n`);
 }
 

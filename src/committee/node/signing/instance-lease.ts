@@ -6,9 +6,8 @@
  */
 import { createHash, randomBytes, randomInt } from "node:crypto";
 
-import { getBytes, hexlify } from "ethers";
-
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Member, Office } from "../../../base/ledger/projection.js";
@@ -116,7 +115,7 @@ export class InstanceLease {
 
   constructor(options: InstanceLeaseOptions) {
     this.#options = options;
-    this.#account = getBytes(options.account);
+    this.#account = fromHex0x(options.account);
     this.#current = this.#signed(options.book.number, false);
     options.signingStatus.doubts = () => this.#reasonNotToSign();
   }
@@ -135,7 +134,7 @@ export class InstanceLease {
   async expectAlone(registered: Member | undefined): Promise<void> {
     if (registered?.contact !== undefined) {
       const { endpoint } = registered.contact;
-      const other = await this.#answerAt(endpoint, getBytes(registered.contact.tlsPin)).catch((error: unknown) => {
+      const other = await this.#answerAt(endpoint, fromHex0x(registered.contact.tlsPin)).catch((error: unknown) => {
         this.#options.log.debug({ error, endpoint }, "the registered endpoint does not respond");
         return undefined;
       });
@@ -181,7 +180,7 @@ export class InstanceLease {
     const { book, signingStatus, signatures, separator } = this.#options;
     const { account, tlsKey } = expectValidator(caller);
     const lease = decodeLease(body, separator);
-    const isOwn = equalBytes(lease.account, getBytes(account));
+    const isOwn = equalBytes(lease.account, fromHex0x(account));
     if (!isOwn || !verifyEvidence(tlsKey, lease.message, lease.signature, signatures)) {
       throw new SwarmkeepError(`the instance lease does not belong to its sender ${account}`, {
         kind: "refused",
@@ -294,7 +293,7 @@ export class InstanceLease {
   /** Processes a member's report that another process sent a query for this validator. */
   #noteCopy({ nonce }: SignedLease): void {
     const now = this.#options.clock.now();
-    const name = hexlify(nonce);
+    const name = toHex0x(nonce);
     this.#copy ??= { nonces: new Set(), first: now, last: now };
     if (this.#copy.nonces.has(name)) return;
     this.#copy.nonces.add(name);
@@ -420,7 +419,7 @@ export class InstanceLease {
     const { separator, signingStatus, account, identity, signatures } = this.#options;
     const lease = decodeLease(encoded, separator);
     const pin = createHash("sha256").update(tlsKey).digest();
-    const isKey = equalBytes(pin, identity.pin) || signingStatus.projection.tlsPins(account).includes(hexlify(pin));
+    const isKey = equalBytes(pin, identity.pin) || signingStatus.projection.tlsPins(account).includes(toHex0x(pin));
     const isSigned = verifyEvidence(tlsKey, lease.message, lease.signature, signatures);
     if (isKey && isSigned && equalBytes(lease.account, this.#account)) return lease;
     throw new SwarmkeepError("the received instance lease does not belong to this validator", {
@@ -446,7 +445,7 @@ export class InstanceLease {
   }
 }
 
-const keyOf = ({ number, nonce }: Pick<SignedLease, "number" | "nonce">): string => `${number} ${hexlify(nonce)}`;
+const keyOf = ({ number, nonce }: Pick<SignedLease, "number" | "nonce">): string => `${number} ${toHex0x(nonce)}`;
 
 function anotherInstance(endpoint: string): SwarmkeepError {
   return new SwarmkeepError(`another process of this validator is running at ${endpoint}: the data folder was copied`, {

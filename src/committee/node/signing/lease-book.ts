@@ -2,10 +2,9 @@
  * Persistent state of instance leases (docs/protocol.md, section 9.1): this validator's own number, committee terms
  * with a dispute, and the newest lease of each other member.
  */
-import { hexlify } from "ethers";
-
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { NONCE_LENGTH, type ShownLease } from "../../core/instance-lease.js";
@@ -86,7 +85,7 @@ export class LeaseBook {
       book.#isSilenced = isSilenced;
       book.#number = number;
       book.#disputed = disputed;
-      for (const one of known) book.#known.set(hexlify(one.account), one);
+      for (const one of known) book.#known.set(toHex0x(one.account), one);
     } catch (cause) {
       throw new SwarmkeepError(`${path} contains no valid number of this validator's instance lease`, {
         kind: "environment",
@@ -122,7 +121,7 @@ export class LeaseBook {
   /** Stores another member's lease, durably. */
   async keep(account: string, { number, nonce, encoded, tlsKey }: KnownLease): Promise<void> {
     const name = account.toLowerCase();
-    this.#known.set(name, { account: Buffer.from(name.slice(2), "hex"), number, nonce, encoded, tlsKey });
+    this.#known.set(name, { account: fromHex0x(name), number, nonce, encoded, tlsKey });
     await this.#write();
   }
 

@@ -6,8 +6,10 @@
  */
 import { type KeyObject, type PrivateKeyInput, createPrivateKey } from "node:crypto";
 
+import { hexToBytes } from "@noble/hashes/utils.js";
 import { bech32 } from "@scure/base";
 
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { decodeText } from "../../../base/statements/text.js";
 import {
@@ -156,8 +158,9 @@ function codeOf(error: unknown): string {
  */
 function withoutPublicKey(file: Uint8Array): Uint8Array | undefined {
   // SEQUENCE { version 1, SEQUENCE { OID 1.3.101.110 or 112 }, OCTET STRING { OCTET STRING of 32 bytes } ...
-  const [start, middle] = [Buffer.from("020101300506032b65", "hex"), Buffer.from("04220420", "hex")];
-  const isSecond = start.equals(file.subarray(2, 11)) && middle.equals(file.subarray(12, 16)) && file.length >= 48;
+  const [start, middle] = [hexToBytes("020101300506032b65"), hexToBytes("04220420")];
+  const isSecond =
+    equalBytes(start, file.subarray(2, 11)) && equalBytes(middle, file.subarray(12, 16)) && file.length >= 48;
   return isSecond ? Uint8Array.of(SEQUENCE, 46, 2, 1, 0, ...file.subarray(5, 48)) : undefined;
 }
 

@@ -1,9 +1,8 @@
 /** Batches and policies from the events of the attestation log, and records from the members that keep the batches. */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { decodePolicy } from "../../../attestation/evidence/policy.js";
 import { kindName } from "../../../attestation/evidence/words.js";
 import { type AttestationReason, decodeAttestationPayload } from "../../../attestation/core/attestation-record.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Database } from "../../database.js";
@@ -102,7 +101,7 @@ export function applyToAttestation(database: Database, event: IndexedEvent): voi
 /** The policy from the log itself, since long bytes in decoded arguments are truncated. */
 function policyOf({ name, raw }: IndexedEvent): Pick<PolicyRow, "evidence" | "maximumAge"> & { isNone: boolean } {
   const decoded = INTERFACES.attestations.decodeEventLog(name, raw.data, raw.topics) as unknown as { policy: string };
-  const encoded = Uint8Array.from(Buffer.from(decoded.policy.slice(2), "hex"));
+  const encoded = fromHex0x(decoded.policy);
   try {
     const { kinds, maximumAge } = decodePolicy(encoded);
     return { evidence: kinds.map(({ kind }) => kindName(kind)).join(" "), maximumAge, isNone: false };
@@ -139,7 +138,7 @@ export function addRecords(database: Database, { number, root }: BatchRow, paylo
     const devices = new Set<number>();
     for (const payload of payloads) {
       const { index, issued, expires, kind, reason, detail, policy } = decodeAttestationPayload(payload);
-      const digest = `0x${bytesToHex(policy)}`;
+      const digest = toHex0x(policy);
       database.run(
         "INSERT INTO attestationRecords VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0)",
         index,

@@ -1,4 +1,5 @@
 /** Expiry of the root CA's certificate for the group keys, from the ledger's event. */
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { Args } from "../../json.js";
 import { textOf } from "../../records.js";
@@ -8,7 +9,7 @@ export function certificateEnd(args: Args): number | undefined {
   const hex = textOf(args, "certificate");
   if (!/^0x([0-9a-f]{2})+$/i.test(hex)) return undefined;
   try {
-    return decodeX509Certificate(new Uint8Array(Buffer.from(hex.slice(2), "hex")), "cross-certificate").notAfter;
+    return decodeX509Certificate(fromHex0x(hex), "cross-certificate").notAfter;
   } catch {
     return undefined;
   }

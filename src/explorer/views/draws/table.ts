@@ -2,8 +2,7 @@
  * Weights of the candidates with their history, and the order of each draw, replayed with the frozen weights by the same
  * code as on validators.
  */
-import { getBytes } from "ethers";
-
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { permutation } from "../../../committee/core/sortition.js";
 import type { Database } from "../../database.js";
 import { type EventRow, argsOf, numberOf, textOf } from "../../records.js";
@@ -57,7 +56,7 @@ function storeDraw(database: Database, { id, block, args }: IndexedEvent): void 
   const accounts = new Map(weights.map(({ rank, account }) => [rank, account]));
   for (const { rank, weight } of weights) byRank[rank] = weight;
   const places: DrawnPlace[] = [];
-  for (const { leaf, weight, sum } of permutation(byRank, getBytes(textOf(args, "beacon")))) {
+  for (const { leaf, weight, sum } of permutation(byRank, fromHex0x(textOf(args, "beacon")))) {
     places.push({ account: accounts.get(leaf) ?? "", weight, left: sum });
     if (places.length === PLACES) break;
   }

@@ -1,6 +1,5 @@
 /** Versions of custody keys from the events of the directory: the current one of each key has no end. */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { montgomeryCoordinate } from "../../../custody/core/threshold-x25519.js";
 import { type ShortRecord, decodeShortRecords } from "../../../custody/core/directory.js";
@@ -30,13 +29,11 @@ export interface KeyRow extends Omit<KeyLine, "custodians" | "source">, Source {
   readonly custodians: string;
 }
 
-const hex = (bytes: Uint8Array): string => `0x${bytesToHex(bytes)}`;
-
 /** Records from the log itself, since long bytes in decoded arguments are truncated. Empty if they are not valid records. */
 function recordsOf({ name, raw }: IndexedEvent): readonly ShortRecord[] {
   const { records } = INTERFACES.directory.decodeEventLog(name, raw.data, raw.topics) as unknown as { records: string };
   try {
-    return decodeShortRecords(Uint8Array.from(Buffer.from(records.slice(2), "hex")));
+    return decodeShortRecords(fromHex0x(records));
   } catch (error) {
     if (error instanceof Refusal) return [];
     throw error;
@@ -46,10 +43,10 @@ function recordsOf({ name, raw }: IndexedEvent): readonly ShortRecord[] {
 /** As software uses it. */
 function publicKeyOf({ kind, publicKey }: ShortRecord): string {
   try {
-    return hex(kind === "x25519" ? montgomeryCoordinate(publicKey) : publicKey);
+    return toHex0x(kind === "x25519" ? montgomeryCoordinate(publicKey) : publicKey);
   } catch {
     // Custodians that cheat together can list a key that is not a point.
-    return hex(publicKey);
+    return toHex0x(publicKey);
   }
 }
 
@@ -58,7 +55,7 @@ export function applyToKeys(database: Database, event: IndexedEvent): void {
   const { block, time, hash, args } = event;
   const customer = textOf(args, "customer").toLowerCase();
   for (const record of recordsOf(event)) {
-    const keyId = hex(record.keyId);
+    const keyId = toHex0x(record.keyId);
     const before = "UPDATE custodyKeys SET until = ? WHERE customer = ? AND keyId = ? AND until IS NULL";
     database.run(before, block, customer, keyId);
     // One event can change several keys.
@@ -72,9 +69,9 @@ export function applyToKeys(database: Database, event: IndexedEvent): void {
       record.kind,
       publicKeyOf(record),
       record.threshold,
-      JSON.stringify(record.custodians.map(({ pin, shares }) => ({ pin: hex(pin), shares }))),
-      hex(record.policyDigest),
-      hex(record.digest),
+      JSON.stringify(record.custodians.map(({ pin, shares }) => ({ pin: toHex0x(pin), shares }))),
+      toHex0x(record.policyDigest),
+      toHex0x(record.digest),
       block,
       time,
       hash,

@@ -1,4 +1,5 @@
 /** Returns the list's state and history, and creates proofs for devices under the newest head on the ledger. */
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { WORD_BITS, encodeDrlProof, isListed, drlPosition } from "../../../ca/core/drl.js";
 import { DrlTree, MAXIMUM_WORDS } from "../../../ca/core/drl-tree.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
@@ -77,7 +78,7 @@ function treeOf(
   if (head.words > MAXIMUM_WORDS) throw notFound(`list of ${head.words} words that a proof can be made from`);
   const tree = new DrlTree(head.words);
   for (const { word, value } of wordsAt(database, head.blockNumber)) if (word < head.words) tree.setWord(word, value);
-  if (`0x${bytesToHex(tree.root())}` !== head.root) {
+  if (toHex0x(tree.root()) !== head.root) {
     throw new HttpError(`the index does not match the root of head ${head.number}`, {
       status: 503,
       kind: "environment",
@@ -102,7 +103,7 @@ function proofOf(database: Database, index: number): Proof {
   const { word, path } = tree.prove(position);
   const { number, words, issued, expires, blockNumber } = head;
   const proof = encodeDrlProof({
-    head: { number, root: hexToBytes(head.root.slice(2)), words, issued, expires, blockNumber },
+    head: { number, root: fromHex0x(head.root), words, issued, expires, blockNumber },
     algorithm: COSE_ALG.bls,
     signature,
     word,

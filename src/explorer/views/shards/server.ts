@@ -2,8 +2,9 @@
  * Lists shard maps, shows a single one with its versions, holders and limits, and finds the holders of a shard by its
  * id.
  */
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { hexToBytes } from "@noble/hashes/utils.js";
 
+import { toHex0x } from "../../../base/encoding/hex.js";
 import type { Holder } from "../../../shards/core/shard-map.js";
 import { holdersOf } from "../../../shards/keys/placement.js";
 import type { Database } from "../../database.js";
@@ -68,7 +69,7 @@ function whose(query: Query): Whose {
 
 /** Finds the owner of a holder's key on the ledger: a validator, or a device that its registrar offered. */
 function holderLine(database: Database, fleetId: number, { tlsPin, endpoint }: Holder): HolderLine {
-  const pin = `0x${bytesToHex(tlsPin)}`;
+  const pin = toHex0x(tlsPin);
   const line = { tlsPin: pin, endpoint };
   const offer = database.get<{ device: number }>(
     "SELECT device FROM shardOffers WHERE fleetId = ? AND tlsPin = ? AND until IS NULL AND isOpen = 1 LIMIT 1",

@@ -1,4 +1,5 @@
 /** Versions of shard maps, limits and offered holders with their history: the current state of each has no end. */
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders } from "../../../shards/core/shard-map.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Database } from "../../database.js";
@@ -96,7 +97,7 @@ export function holdersOfRow({ holders }: Pick<VersionRow, "holders">): readonly
 /** Holders from the log itself, since long bytes in decoded arguments are truncated. */
 function rawHolders({ name, raw }: IndexedEvent): Uint8Array {
   const { holders } = INTERFACES.shards.decodeEventLog(name, raw.data, raw.topics) as unknown as { holders: string };
-  return new Uint8Array(Buffer.from(holders.slice(2), "hex"));
+  return fromHex0x(holders);
 }
 
 /** What events change. */

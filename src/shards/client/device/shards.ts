@@ -12,6 +12,8 @@
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
 import { decodeCertificate } from "../../../ca/core/certificate.js";
@@ -243,7 +245,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     ids: readonly Uint8Array[],
     signal: AbortSignal | undefined,
   ): Promise<readonly (Uint8Array | null)[]> => {
-    const name = `${holder.endpoint} ${Buffer.from(holder.tlsPin).toString("hex")}`;
+    const name = `${holder.endpoint} ${bytesToHex(holder.tlsPin)}`;
     let client = clients.get(name);
     if (client === undefined) {
       client = transport(holder.endpoint, { kind: "pin", pin: holder.tlsPin }, () => shown);

@@ -1,6 +1,7 @@
 /** Access of the shard generator to holders: reads them from the ledger, delivers shards and requests samples. */
-import { type BaseWallet, getBytes, hexlify } from "ethers";
+import type { BaseWallet } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders, encodeHolders } from "../../core/shard-map.js";
 import { type Client, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
@@ -97,7 +98,7 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
   const { ledger, wallet, nowSeconds } = access;
   const clients = new Map<string, Client>();
   const openClient = (holder: Holder): Client => {
-    const name = hexlify(holder.tlsPin);
+    const name = toHex0x(holder.tlsPin);
     const client = clients.get(name) ?? clientOf(holder);
     clients.set(name, client);
     return client;
@@ -106,7 +107,7 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
     const expiry = nowSeconds() + LIFETIME_SECONDS;
     const values = { fleetId, contentHash: contentHash(content), expiry };
     const digest = statementDigest(ledger.separator("shards"), "ShardDelivery", values);
-    const signature = getBytes(wallet.signingKey.sign(digest).serialized);
+    const signature = fromHex0x(wallet.signingKey.sign(digest).serialized);
     return encodeSignedContent({ content, expiry, signature });
   };
   const deliverTo: OpenHolders["deliverTo"] = async (holder, { fleetId, subject, version }, rows) => {

@@ -4,8 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders, encodeHolders } from "../../core/shard-map.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { MAXIMUM_IDS } from "../../core/messages.js";
@@ -44,7 +43,7 @@ interface Drawn {
 /** Challenges each holder of a version. */
 export async function checkHolders(generator: Generator, run: Run): Promise<readonly HolderCheck[]> {
   const entries = await openEntryFile(runFolder(generator.folder, run), run);
-  const holders = openHolders(generator, decodeHolders(getBytes(run.holders)));
+  const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));
   try {
     const drawn = await drawShards(entries, holders.list, run);
     return await Promise.all(
@@ -101,7 +100,7 @@ function isCopy(shown: Uint8Array | null | undefined, hash: Uint8Array): shown i
 export async function replaceHolders(generator: Generator, run: Run, failed: readonly Holder[]): Promise<Run> {
   const { ledger, sender } = generator;
   const isFailed = namedIn(failed);
-  const before = decodeHolders(getBytes(run.holders));
+  const before = decodeHolders(fromHex0x(run.holders));
   const wasThere = namedIn(before);
   const remaining = before.filter((holder) => !isFailed(holder));
   const registered = await registeredHolders(ledger, run.fleetId);
@@ -125,7 +124,7 @@ export async function replaceHolders(generator: Generator, run: Run, failed: rea
       const chunk = await entries.read(at, Math.min(COPIED_AT_ONCE, total - at));
       await copyShards({ generator, run, open, before, after, isFailed, recipient }, chunk);
     }
-    const holders = hexlify(encodeHolders(after));
+    const holders = toHex0x(encodeHolders(after));
     const values = [run.fleetId, run.subject, run.version, holders] as const;
     const data = ledger.contracts.shards.interface.encodeFunctionData("replaceHolders", [...values]);
     await sender.send({ to: ledger.addresses.shards, data, action: "replace the holders" });
@@ -137,8 +136,8 @@ export async function replaceHolders(generator: Generator, run: Run, failed: rea
 }
 
 function namedIn(holders: readonly Holder[]): (holder: Holder) => boolean {
-  const pins = new Set(holders.map(({ tlsPin }) => hexlify(tlsPin)));
-  return ({ tlsPin }) => pins.has(hexlify(tlsPin));
+  const pins = new Set(holders.map(({ tlsPin }) => toHex0x(tlsPin)));
+  return ({ tlsPin }) => pins.has(toHex0x(tlsPin));
 }
 
 interface Copying {
@@ -201,7 +200,7 @@ async function movingOf(copying: Copying, encoded: Uint8Array): Promise<Moving[]
   const entry = decodeEntry(encoded);
   const { device, shards } = entry;
   const isOwnEntry = (shown: Uint8Array): boolean => {
-    checkEntry(decodePlacedEntry(shown), getBytes(run.root), { meshId, device, version: run.version });
+    checkEntry(decodePlacedEntry(shown), fromHex0x(run.root), { meshId, device, version: run.version });
     return true;
   };
   const wanted = [
@@ -263,11 +262,11 @@ export async function goodCopies(
   }
   const lost = moving.find((_, i) => copies[i] === undefined);
   if (lost === undefined) return copies as readonly Uint8Array[];
-  throw new SwarmkeepError(`no holder has a valid copy of shard ${hexlify(lost.id).slice(0, 18)}...`, {
+  throw new SwarmkeepError(`no holder has a valid copy of shard ${toHex0x(lost.id).slice(0, 18)}...`, {
     kind: "refused",
     code: "shards-lost",
     advice: "Generate the next version: the device's key of this version is lost.",
-    details: { id: hexlify(lost.id), device: lost.device },
+    details: { id: toHex0x(lost.id), device: lost.device },
   });
 }
 

@@ -9,6 +9,8 @@
  */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
@@ -59,7 +61,7 @@ export async function createTokenMaster(registrar: RegistrarFolder, place: Token
 }
 
 async function nameOf(source: KeySource): Promise<string> {
-  return Buffer.from(await masterName(source)).toString("hex");
+  return bytesToHex(await masterName(source));
 }
 
 async function expectNone(registrar: RegistrarFolder): Promise<void> {

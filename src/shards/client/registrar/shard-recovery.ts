@@ -3,8 +3,9 @@
  * or has another attempt under its number: its settings are then read from the ledger, and its entries from the holders,
  * each verified against the map's root.
  */
-import { getBytes, keccak256 } from "ethers";
+import { keccak256 } from "ethers";
 
+import { fromHex0x } from "../../../base/encoding/hex.js";
 import { decodeHolders } from "../../core/shard-map.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
@@ -169,14 +170,14 @@ async function storeEntries(generator: Generator, run: Run): Promise<void> {
 /** @throws SwarmkeepError `shards-lost` */
 async function fetchEntries(generator: Generator, run: Run, from: number, count: number): Promise<PlacedEntry[]> {
   const { meshId } = generator.ledger.mesh;
-  const holders = openHolders(generator, decodeHolders(getBytes(run.holders)));
+  const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));
   try {
     const wanted: Wanted[] = [];
     for (let position = from; position < from + count; position++) {
       const context = { meshId, device: deviceAt(run, position), version: run.version };
       const id = await entryIdOf(generator.source, meshId, context.device, run.version);
       const isGood = (shown: Uint8Array): boolean => {
-        checkEntry(decodePlacedEntry(shown), getBytes(run.root), context);
+        checkEntry(decodePlacedEntry(shown), fromHex0x(run.root), context);
         return true;
       };
       wanted.push({ id, device: context.device, isGood, from: holdersOf(id, holders.list, run.replicas) });

@@ -5,9 +5,8 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { getBytes, hexlify } from "ethers";
-
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { SHARD_ROOT_FILE } from "../../../ca/client/device/keystore.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
@@ -36,7 +35,7 @@ export async function rootRecipients(
     const { facts, file, records: read } = await openBatchFolder(join(batches, name));
     // The ledger has a batch before `fleet register` records that in its folder, and a backup may be older than both.
     const listed = appended.find(
-      ({ args }) => args.manifestRoot === hexlify(facts.manifestRoot) && Number(args.base) === facts.base,
+      ({ args }) => args.manifestRoot === toHex0x(facts.manifestRoot) && Number(args.base) === facts.base,
     );
     if (listed === undefined && facts.registered?.fleetId !== fleetId) continue;
     const hasRoots = (await readIfPresent(file(...deliveryPath(0), SHARD_ROOT_FILE))) !== undefined;
@@ -46,7 +45,7 @@ export async function rootRecipients(
     const root = manifestOf(records, facts.base, facts.deviceClass).root();
     const onLedger = (listed ?? appended.find(({ args }) => Number(args.batch) === facts.registered?.batch))?.args
       .manifestRoot;
-    if (onLedger === undefined || !equalBytes(root, getBytes(onLedger))) throw otherManifest(name, root, onLedger);
+    if (onLedger === undefined || !equalBytes(root, fromHex0x(onLedger))) throw otherManifest(name, root, onLedger);
     parts.push({ first: facts.base + given, end: facts.base + facts.count, base: facts.base, records });
   }
   return (device) => {
@@ -60,6 +59,6 @@ function otherManifest(name: string, root: Uint8Array, onLedger: string | undefi
     kind: "environment",
     code: "batch-damaged",
     advice: "Restore the batch's folder from a backup.",
-    details: { batch: name, root: hexlify(root), onLedger },
+    details: { batch: name, root: toHex0x(root), onLedger },
   });
 }

@@ -6,8 +6,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { decodeHolders, encodeHolders } from "../../core/shard-map.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -112,7 +111,7 @@ export async function generateShards(
   const { key, ending } = await beginVersion(access, run, await blockTime(ledger.endpoint));
   if (ending.erasedNow.length + ending.erasedNext.length > 0) onEnding?.(ending);
   const entries = await openEntryFile(path, run);
-  const holders = openHolders(generator, decodeHolders(getBytes(run.holders)));
+  const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));
   let chain: Uint8Array | undefined;
   try {
     await saveRun(path, run);
@@ -160,7 +159,7 @@ function checkOrder(order: ShardOrder): void {
 async function resumable(path: string, order: ShardOrder): Promise<Run | undefined> {
   const run = await readRun(path);
   if (run === undefined || !isDeepStrictEqual(run, { ...run, ...order })) return undefined;
-  const holders = decodeHolders(getBytes(run.holders));
+  const holders = decodeHolders(fromHex0x(run.holders));
   return (await reachableHolders(holders)).length === holders.length ? run : undefined;
 }
 
@@ -179,7 +178,7 @@ async function newRun({ ledger }: Generator, order: ShardOrder, version: number)
   }
   const begun = { subject: 0, version, validFrom: 0, root: "", generated: 0, placed: 0, isOnLedger: false };
   const { retainSeconds = DEFAULT_RETAIN_SECONDS } = order;
-  return { ...order, ...begun, retainSeconds, holders: hexlify(encodeHolders(holders)), devices };
+  return { ...order, ...begun, retainSeconds, holders: toHex0x(encodeHolders(holders)), devices };
 }
 
 interface Work {
@@ -260,7 +259,7 @@ async function placeAll({ generator, path, entries, holders }: Work, begun: Run)
     }
   }
   const tree = new EntryTree(leaves);
-  let run = await saveRun(path, { ...begun, root: hexlify(tree.root()) });
+  let run = await saveRun(path, { ...begun, root: toHex0x(tree.root()) });
   while (run.placed < total) {
     const chunk = await entries.read(run.placed, Math.min(CHUNK, total - run.placed));
     const rows = [];

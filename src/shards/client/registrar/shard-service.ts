@@ -3,8 +3,7 @@
  * that was shortened or invalidated or devices joined the fleet. Challenges holders, and replaces one that fails twice
  * in a row.
  */
-import { getBytes, hexlify } from "ethers";
-
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
 import { type Clock, seconds, systemClock } from "../../../base/runtime/clock.js";
 import type { KeySource } from "../../keys/derivation.js";
@@ -106,7 +105,7 @@ async function look(generator: Generator, { changes, clock, onEvent }: ServiceOp
   if (run === undefined) return;
   const gone: Holder[] = [];
   for (const { holder, isGood, problem } of await checkHolders(generator, run)) {
-    const name = hexlify(holder.tlsPin);
+    const name = toHex0x(holder.tlsPin);
     const count = isGood ? 0 : (failures.get(name) ?? 0) + 1;
     failures.set(name, count);
     if (!isGood) onEvent({ event: "holder-failed", holder, problem: problem ?? "" });
@@ -114,7 +113,7 @@ async function look(generator: Generator, { changes, clock, onEvent }: ServiceOp
   }
   if (gone.length === 0) return;
   const { holders } = await replaceHolders(generator, run, gone);
-  onEvent({ event: "holders-replaced", holders: decodeHolders(getBytes(holders)) });
+  onEvent({ event: "holders-replaced", holders: decodeHolders(fromHex0x(holders)) });
 }
 
 /** Reports once that a version was not created with this folder. */

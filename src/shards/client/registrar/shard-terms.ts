@@ -2,8 +2,7 @@
  * A registrar's changes to existing shard maps: ends versions early, excludes devices, and adds gateway-class devices
  * as holders. Each takes effect from its block on.
  */
-import { hexlify } from "ethers";
-
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
 import type { MapName } from "../../core/messages.js";
@@ -90,7 +89,7 @@ export async function offerHolder(
   endpoint: string,
 ): Promise<Receipt> {
   parseEndpoint(endpoint);
-  const values = [await batchOfDevice(ledger, index), index, hexlify(tlsPin), endpoint] as const;
+  const values = [await batchOfDevice(ledger, index), index, toHex0x(tlsPin), endpoint] as const;
   const data = ledger.contracts.shards.interface.encodeFunctionData("addHolder", [...values]);
   return sender.send({ to: ledger.addresses.shards, data, action: "offer a holder" });
 }

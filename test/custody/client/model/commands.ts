@@ -2,6 +2,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
@@ -23,7 +24,6 @@ import {
 import { addRecord } from "../../../../src/custody/client/exported-keys.js";
 import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
 import { readRecoveryFile } from "../../../../src/custody/client/recovery-files.js";
-import { hex } from "../../../../src/custody/node/share-vault.js";
 import { asRecovery } from "../approving.js";
 import { codeOf } from "../custodian-servers.js";
 import type { Client } from "./client.js";
@@ -84,13 +84,13 @@ export async function create(world: World, { values: { killed } }: Step<"create"
   const deal = (access: KeyAccess): Promise<KeyRecord> =>
     access.folder.alone(() => withCustodians(access, NAME, settings, (key) => createKey(access, NAME, key)));
   const run = (kill: Kill): Promise<KeyRecord> => owner.command(deal, kill);
-  const deleted = world.versions.size === 0 ? undefined : hex(world.record.plan.keyId);
+  const deleted = world.versions.size === 0 ? undefined : bytesToHex(world.record.plan.keyId);
   if (killed !== "never") await run(killed).catch(ignore);
   await run("never").catch((error: { code?: string }) => {
     if (killed === "never" || error.code !== "key-exists") throw error;
   });
   world.record = await newestOf(owner);
-  expect(hex(world.record.plan.keyId), "the id of the new key").not.to.equal(deleted);
+  expect(bytesToHex(world.record.plan.keyId), "the id of the new key").not.to.equal(deleted);
   world.versions.clear();
   world.withheld = [];
   world.isCrowded = killed !== "never";

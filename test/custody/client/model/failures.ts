@@ -1,8 +1,8 @@
 /** Events of machines and time: crashes, backups, failed custodians and their repair. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { positionOf } from "../../../../src/custody/core/plan.js";
-import { hex } from "../../../../src/custody/node/share-vault.js";
 import { revokedPins } from "../custodian-servers.js";
 import type { Client } from "./client.js";
 import { agent, approve, complete, newestOf, replacing } from "./commands.js";
@@ -45,7 +45,7 @@ export async function fail(world: World, { values: { cause, place } }: Step<"fai
   const liar = world.liars.find(({ target }) => positionOf(world.record.plan, target.pin) !== undefined);
   const machine = (cause === "lie" ? liar : undefined) ?? world.machineAt(place);
   world.failed = { machine, cause };
-  if (cause === "revoked") revokedPins.add(hex(machine.target.pin));
+  if (cause === "revoked") revokedPins.add(bytesToHex(machine.target.pin));
   else if (cause === "lie") machine.server.lie();
   else await (cause === "silent" ? machine.crash() : machine.restore());
   machine.isOutdated ||= cause === "silent" || cause === "outdated";
@@ -75,7 +75,7 @@ export async function repair(world: World): Promise<void> {
   world.failed = undefined;
   world.approved = undefined;
   // The machine returns, since it keeps other keys.
-  revokedPins.delete(hex(machine.target.pin));
+  revokedPins.delete(bytesToHex(machine.target.pin));
   await machine.restart();
   // One look lists the repair, and the next one has older shares erased.
   for (let look = 0; look < 2; look++) await agent(world);

@@ -1,6 +1,8 @@
 /** All parties of a run: the owner's clients, a second customer, custodians, and what attackers have collected. */
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
 import { type KeyRecord, recordDigest } from "../../../../src/custody/core/record.js";
@@ -9,7 +11,6 @@ import type { TlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { CustodianClient } from "../../../../src/custody/client/custodian-client.js";
 import { type Rotation, createKey } from "../../../../src/custody/client/custody-keys.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
-import { hex } from "../../../../src/custody/node/share-vault.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { CustodianServer, newKey, revokedPins } from "../custodian-servers.js";
 import { Client } from "./client.js";
@@ -123,7 +124,7 @@ export class World {
 
   /** An honest custodian that serves both customers. */
   async newMachine(): Promise<Machine> {
-    const customers = [...this.#clients, this.neighbour].map(({ identity }) => hex(identity.pin));
+    const customers = [...this.#clients, this.neighbour].map(({ identity }) => bytesToHex(identity.pin));
     const machine = new Machine(await CustodianServer.start(this.newPath(), customers, this.clock));
     this.machines.push(machine);
     return machine;
@@ -158,7 +159,7 @@ export class World {
   }
 
   note(record: KeyRecord): void {
-    this.versions.set(hex(recordDigest(record)), record);
+    this.versions.set(bytesToHex(recordDigest(record)), record);
   }
 
   /** Lets time pass, and has each running custodian do its periodic work once. */
@@ -173,7 +174,7 @@ export class World {
   async close(): Promise<void> {
     for (const client of this.#connections.values()) client.close();
     for (const machine of this.machines) {
-      revokedPins.delete(hex(machine.target.pin));
+      revokedPins.delete(bytesToHex(machine.target.pin));
       await machine.stop();
     }
   }

@@ -1,8 +1,9 @@
 /** Grants: permission for a registrar to register devices. */
 import { randomBytes } from "node:crypto";
 
-import { AbiCoder, getBytes, hexlify, keccak256 } from "ethers";
+import { AbiCoder, keccak256 } from "ethers";
 
+import { fromHex0x, toHex0x } from "../../../../base/encoding/hex.js";
 import { MAXIMUM_WORDS } from "../../../../ca/core/drl-tree.js";
 import { parseAddress } from "../../../../base/ledger/address.js";
 import { checkedScope, parseCount } from "../../../../base/runtime/option-values.js";
@@ -65,7 +66,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       indexes: BigInt(parseCount(indexes, "--indexes", MAXIMUM_INDEXES)),
       candidates: BigInt(parseCount(candidates, "--candidates", MAXIMUM_CANDIDATES)),
       expiry: expiryOf(options),
-      salt: hexlify(randomBytes(32)),
+      salt: toHex0x(randomBytes(32)),
     };
   },
   read(file) {
@@ -84,7 +85,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
     };
   },
   values: ({ scopes }) => ({
-    scopesHash: getBytes(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [scopes]))),
+    scopesHash: fromHex0x(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [scopes]))),
   }),
   describe: ({ meshId, chainId, fleets, registrar, scopes, indexes, candidates, expiry }) => [
     `The account ${registrar} may register up to ${indexes} devices`,

@@ -1,7 +1,8 @@
 /** Successors: the mesh continues with other contracts, or on another chain. */
-import { getAddress, getBytes, hexlify } from "ethers";
+import { getAddress } from "ethers";
 
 import { TrustAnchor__factory } from "../../../../../typechain-types/factories/TrustAnchor__factory.js";
+import { fromHex0x, toHex0x } from "../../../../base/encoding/hex.js";
 import { releaseOf } from "../../../../base/ledger/release.js";
 import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import { readMeshFile } from "../../../../base/runtime/mesh-file.js";
@@ -41,7 +42,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
     if (options.successor === undefined) throw optionMissing("succeed", "--successor");
     const next = await readMeshFile(options.successor);
     const isHere = next.chainId === mesh.chainId && getAddress(next.anchor) === getAddress(addresses.anchor);
-    if (isHere || hexlify(next.meshId) === hexlify(mesh.meshId)) {
+    if (isHere || toHex0x(next.meshId) === toHex0x(mesh.meshId)) {
       throw new SwarmkeepError("a mesh cannot be its own successor", {
         kind: "usage",
         code: "same-mesh",
@@ -51,7 +52,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
     return {
       nextChainId: next.chainId,
       nextAnchor: next.anchor,
-      nextMeshId: hexlify(next.meshId),
+      nextMeshId: toHex0x(next.meshId),
       expiry: expiryOf(options),
     };
   },
@@ -71,8 +72,8 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
   }),
   values: ({ nextChainId, nextAnchor, nextMeshId }) => ({
     chainId: nextChainId,
-    anchor: getBytes(nextAnchor),
-    meshId: getBytes(nextMeshId),
+    anchor: fromHex0x(nextAnchor),
+    meshId: fromHex0x(nextMeshId),
   }),
   describe: ({ meshId, chainId, anchor, nextChainId, nextAnchor, nextMeshId, expiry, parameters }) => [
     `The mesh ${meshId}`,
