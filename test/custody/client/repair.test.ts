@@ -142,6 +142,8 @@ describe("custodians of a key with a mandate", function () {
   });
 
   it("follow no other customer's key under the same id while they are on standby", async () => {
+    // A repair sends the record to those on standby.
+    await replaceLiar();
     const spare = server(5);
     const own = await tlsIdentity(await generateTlsKey());
     const { plan } = current;
@@ -152,7 +154,6 @@ describe("custodians of a key with a mandate", function () {
         ...plan,
         customer: stranger.folder.identity.pin,
         version: 99,
-        previous: recordDigest(current),
         custodians,
       },
     };
