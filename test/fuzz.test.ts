@@ -9,6 +9,7 @@ import { attestationTargets } from "./attestation/evidence/fuzz-targets.js";
 import { certificateTargets } from "./ca/core/fuzz-targets.js";
 import { credentialTargets } from "./attestation/anonymous/fuzz-targets.js";
 import { custodyTargets } from "./custody/core/fuzz-targets.js";
+import { ecdsaTargets } from "./base/crypto/ecdsa/fuzz-targets.js";
 import { fleetIssuerTargets } from "./ca/core/issuer/fleet-issuer-targets.js";
 import { mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
@@ -75,6 +76,7 @@ describe("decoders with hostile inputs", () => {
       ...protocolTargets,
       ...fleetIssuerTargets,
       ...custodyTargets,
+      ...ecdsaTargets(),
       ...shardTargets,
       ...credentialTargets,
       ...attestationTargets(),

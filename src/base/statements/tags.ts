@@ -92,6 +92,8 @@ export const TAG = {
   /** Disclosure of single measurements. */
   claimSalt: "swarmkeep/claim-salt/v1",
   claimCommitment: "swarmkeep/claim-commitment/v1",
+  /** Threshold ECDSA (section 27.1): prefix of all its hashes, and the tag of its second generator. */
+  thresholdEcdsa: "swarmkeep/threshold-ecdsa/v1",
   /** Not part of the protocol: files on the local disk. */
   sealedFile: "swarmkeep/sealed-file/v1",
   journalRecord: "swarmkeep/journal-record/v1",

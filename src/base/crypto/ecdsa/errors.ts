@@ -1,0 +1,47 @@
+/** Errors of threshold ECDSA. Bytes that are not a message of the protocol are a `Refusal` with the code `malformed`. */
+import { SwarmkeepError, refused } from "../../statements/errors.js";
+import type { Fault } from "./types.js";
+
+/** A well-formed request that breaks a rule of the protocol. */
+export function badRequest(problem: string): SwarmkeepError {
+  return refused(
+    "ecdsa-bad-request",
+    `the request for threshold ECDSA is invalid: ${problem}`,
+    "The sender has to follow docs/protocol.md, section 27.1, with the committee of the finalised ledger.",
+  );
+}
+
+export function nonceGone(problem: string): SwarmkeepError {
+  return refused("ecdsa-nonce-gone", `the dealing of this nonce ${problem}`, "Begin again with a new order.");
+}
+
+export function tooManyOrders(limit: number, seconds: number): SwarmkeepError {
+  return refused(
+    "ecdsa-busy",
+    `this caller has ordered ${limit} signatures within ${seconds} s`,
+    "Order fewer signatures, or wait for that time.",
+    { limit },
+  );
+}
+
+export function erased(): SwarmkeepError {
+  return refused("ecdsa-erased", "this member has erased its keys of the term", "Ask the committee that is in office.");
+}
+
+/** Fewer members than needed remain after the faults of one run. */
+export class TooFewMembers extends SwarmkeepError {
+  override readonly name = "TooFewMembers";
+  readonly faults: readonly Fault[];
+
+  constructor(needed: number, left: number, faults: readonly Fault[]) {
+    const reasons = faults.map(({ seat, reason }) => `seat ${seat}: ${reason}`).join("; ");
+    super(`threshold ECDSA needs ${needed} members, and ${left} can take part (${reasons})`, {
+      kind: "network",
+      code: "ecdsa-too-few",
+      advice: "Check the health of the named members, and try again.",
+      details: { needed, left, seats: faults.map(({ seat }) => seat) },
+      cause: faults.find(({ cause }) => cause !== undefined)?.cause,
+    });
+    this.faults = faults;
+  }
+}

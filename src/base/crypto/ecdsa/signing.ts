@@ -1,0 +1,132 @@
+/** Public rules of signing and blame, which signers and owners apply alike. */
+import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
+
+import { malformed } from "../../encoding/refusal.js";
+import { lagrangeAtZero } from "../lagrange.js";
+import { type Curve, CURVES, type Point } from "./curve.js";
+import { expand, hash, type PublicEngine } from "./engine.js";
+import type { NonceOrder } from "./messages.js";
+import type { Claim } from "./proof.js";
+import { commitmentsOf } from "./term.js";
+import type { SharedKey, Term } from "./types.js";
+
+/** A dealer of a nonce deals three polynomials: the nonce k, the blind b, and the hider of commitments to b. */
+export const NONCE_POLYNOMIALS = 3;
+
+export function nonceOrderDigest(engine: PublicEngine, term: Term, order: NonceOrder): Uint8Array {
+  return hash(engine, "nonceOrder", term.id, order.key, order.digest, order.subject, ...order.signers);
+}
+
+/** The public values of the second round. */
+export interface Round {
+  readonly key: SharedKey;
+  readonly seats: readonly number[];
+  /** The digest that is signed, as a scalar. */
+  readonly h: bigint;
+  /** Summed commitments to the nonce. */
+  readonly nonce: readonly Point[];
+  /** c: the hash of all that the signers must see alike. */
+  readonly context: Uint8Array;
+  /** d: the nonce of the signature is k + d, so that no party knows r before all of c is fixed. */
+  readonly shift: bigint;
+  readonly r: bigint;
+  /** Recovery identifier of the signature before s is made low. */
+  readonly recovery: number;
+}
+
+export interface RoundOptions extends Pick<Round, "key" | "seats" | "h" | "nonce"> {
+  readonly order: Uint8Array;
+  /** Digests of the t dealings. */
+  readonly dealings: readonly Uint8Array[];
+  /** The encoding of `nonce`. */
+  readonly commitments: Uint8Array;
+}
+
+export function roundOf(engine: PublicEngine, options: RoundOptions): Round {
+  const { key, seats, h, nonce, order, dealings, commitments } = options;
+  const curve = CURVES[key.term.curve];
+  const context = hash(engine, "context", order, commitments, ...dealings);
+  const shift = curve.reduce(expand(engine, "shift", 1, context)[0] as Uint8Array);
+  const { x, y } = (nonce[0] as Point).add(curve.base(engine, shift)).toAffine();
+  const r = x % curve.order;
+  // Takes a preimage of the hash. With r = 0 the signature would not depend on the key.
+  if (r === 0n) throw malformed("commitments", "give r = 0");
+  return { key, seats, h, nonce, context, shift, r, recovery: Number(y & 1n) | (x === r ? 0 : 2) };
+}
+
+export function weightOf({ key, seats }: Round, seat: number): bigint {
+  return lagrangeAtZero(seats, CURVES[key.term.curve].order)[seats.indexOf(seat)] as bigint;
+}
+
+/**
+ * The numbers of one pair: its masks of u and v and, with `count` 4, the hiders of their commitments. The lower seat
+ * adds the masks, and the higher one subtracts them.
+ */
+export function maskNumbers(engine: PublicEngine, seed: Uint8Array, context: Uint8Array, count: 2 | 4): Uint8Array[] {
+  return expand(engine, "masks", count, seed, context);
+}
+
+/** Statement of a dealer: this is my dealing, and these are the commitments to its blind. */
+export function testimonyDigest(engine: PublicEngine, dealing: Uint8Array, blinds: Uint8Array): Uint8Array {
+  return hash(engine, "testimony", dealing, blinds);
+}
+
+/** Statement of a signer: these are the commitments to my masks under this context. */
+export function accountDigest(
+  engine: PublicEngine,
+  context: Uint8Array,
+  seat: number,
+  masks: readonly Uint8Array[],
+): Uint8Array {
+  return hash(engine, "account", context, seat, ...masks);
+}
+
+/** A Pedersen commitment to values that are public, since their seed was opened. */
+export function openCommitment(curve: Curve, value: Uint8Array, hider: Uint8Array): Point {
+  return mulAddUnsafe(curve.Point, [curve.Point.BASE, curve.H], [curve.reduce(value), curve.reduce(hider)]);
+}
+
+export interface PartOptions {
+  readonly seat: number;
+  /** u and v */
+  readonly part: readonly bigint[];
+  readonly masks: readonly Uint8Array[];
+  /** Summed Pedersen commitments to the blind. */
+  readonly blinds: readonly Point[];
+}
+
+/**
+ * The claim that a part consists of the committed masks and the committed share of the blind. Its witness is that
+ * share, its hider, and the signed sums of the hiders of the masks of u and of v.
+ * @throws Refusal `malformed` unless there are two points for each other signer
+ */
+export function partClaim(engine: PublicEngine, round: Round, { seat, part, masks, blinds }: PartOptions): Claim {
+  const curve = CURVES[round.key.term.curve];
+  const { BASE, ZERO } = curve.Point;
+  if (masks.length !== round.seats.length) {
+    throw malformed("masks", `must have ${round.seats.length} items, not ${masks.length}`);
+  }
+  let unmasked = part.map((scalar) => curve.base(engine, scalar));
+  for (const [i, peer] of round.seats.entries()) {
+    const points = curve.points(masks[i] as Uint8Array, peer === seat ? 0 : 2, `masks[${i}]`);
+    if (peer === seat) continue;
+    unmasked = unmasked.map((sum, j) => (seat < peer ? sum.subtract(points[j] as Point) : sum.add(points[j] as Point)));
+  }
+  const weight = weightOf(round, seat);
+  const nonce = curve.commitmentAt(round.nonce, seat).add(curve.base(engine, round.shift));
+  const share = curve.commitmentAt(commitmentsOf(round.key), seat);
+  const forU = nonce.multiplyUnsafe(weight);
+  const forV = share
+    .multiplyUnsafe((weight * round.r) % curve.order)
+    .add(curve.base(engine, (weight * round.h) % curve.order));
+  const minusH = curve.H.negate();
+  return {
+    context: accountDigest(engine, round.context, seat, masks),
+    rows: [
+      [BASE, curve.H, ZERO, ZERO],
+      [forU, ZERO, minusH, ZERO],
+      [forV, ZERO, ZERO, minusH],
+    ],
+    images: [curve.commitmentAt(blinds, seat), ...unmasked],
+  };
+}

@@ -1,0 +1,122 @@
+/**
+ * Native code for threshold ECDSA: OpenSSL for multiples of points, hashes and ciphers, and HACL* for scalars.
+ * docs/threat-model.md states what their constant time covers.
+ */
+import {
+  createCipheriv,
+  createDecipheriv,
+  createECDH,
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  type KeyObject,
+  sign,
+  verify,
+} from "node:crypto";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../collections/bounded-map.js";
+import { CURVES, scalarBytes } from "../crypto/ecdsa/curve.js";
+import type { Engine, Field, PublicEngine } from "../crypto/ecdsa/engine.js";
+import type { CurveName } from "../crypto/ecdsa/types.js";
+import { loadField } from "./hacl-field.js";
+
+const NONCE = new Uint8Array(12);
+const TAG_BYTES = 16;
+const JWK_CURVE = { p256: "P-256", secp256k1: "secp256k1" } as const;
+
+/** One object for each curve: a new one costs more than a multiplication. */
+const ecdh = { p256: createECDH("prime256v1"), secp256k1: createECDH("secp256k1") };
+const publicKeys = new BoundedMap<string, KeyObject>(256);
+
+/** `slice` of a Buffer is a view, which callers of a pure core do not expect. */
+const plain = (bytes: Buffer): Uint8Array => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+
+function jwkOf(curve: CurveName, point: Uint8Array): { kty: string; crv: string; x: string; y: string } {
+  const bytes = Buffer.from(point);
+  return {
+    kty: "EC",
+    crv: JWK_CURVE[curve],
+    x: bytes.toString("base64url", 1, 33),
+    y: bytes.toString("base64url", 33),
+  };
+}
+
+/** The engine of an owner or a proposer, which needs no package. */
+export const publicEcdsaEngine: PublicEngine = {
+  sha256: (data) => plain(createHash("sha256").update(data).digest()),
+  shake256: (data, outputLength) => plain(createHash("shake256", { outputLength }).update(data).digest()),
+  seal(key, text) {
+    const cipher = createCipheriv("aes-256-gcm", key, NONCE);
+    return plain(Buffer.concat([cipher.update(text), cipher.final(), cipher.getAuthTag()]));
+  },
+  unseal(key, sealed) {
+    if (sealed.length < TAG_BYTES) return undefined;
+    const decipher = createDecipheriv("aes-256-gcm", key, NONCE).setAuthTag(sealed.subarray(-TAG_BYTES));
+    const text = decipher.update(sealed.subarray(0, -TAG_BYTES));
+    try {
+      decipher.final();
+      return plain(text);
+    } catch {
+      text.fill(0);
+      return undefined;
+    }
+  },
+  multiplyBase(curve, scalar) {
+    ecdh[curve].setPrivateKey(scalar);
+    return plain(ecdh[curve].getPublicKey());
+  },
+  verify(curve, publicKey, message, signature) {
+    try {
+      const key = publicKeys.remember(`${curve}/${bytesToHex(publicKey)}`, () =>
+        createPublicKey({ format: "jwk", key: jwkOf(curve, publicKey) }),
+      );
+      return verify("sha256", message, { key, dsaEncoding: "ieee-p1363" }, signature);
+    } catch {
+      return false;
+    }
+  },
+};
+
+/** ECPrivateKey (RFC 5915) on P-256, before and after its 32 bytes. A JWK would leave the key in a string. */
+const SEC1 = [Buffer.from("30310201010420", "hex"), Buffer.from("a00a06082a8648ce3d030107", "hex")] as const;
+
+function signWith(secret: Uint8Array, message: Uint8Array): Uint8Array {
+  const der = Buffer.concat([SEC1[0], secret, SEC1[1]]);
+  const key = createPrivateKey({ key: der, format: "der", type: "sec1" });
+  der.fill(0);
+  return plain(sign("sha256", message, { key, dsaEncoding: "ieee-p1363" }));
+}
+
+async function fieldsOf(curve: CurveName): Promise<{ scalars: Field; coordinates: Field }> {
+  const { Fn, Fp } = CURVES[curve].Point;
+  return { scalars: await loadField(Fn.ORDER), coordinates: await loadField(Fp.ORDER) };
+}
+
+async function load(): Promise<Engine> {
+  const fields = { p256: await fieldsOf("p256"), secp256k1: await fieldsOf("secp256k1") };
+  return {
+    ...publicEcdsaEngine,
+    scalars: (curve) => fields[curve].scalars,
+    coordinates: (curve) => fields[curve].coordinates,
+    multiplyToX(curve, point, scalar) {
+      ecdh[curve].setPrivateKey(scalar);
+      return plain(ecdh[curve].computeSecret(point));
+    },
+    sign: signWith,
+    wipe() {
+      for (const one of Object.values(ecdh)) one.setPrivateKey(scalarBytes(1n));
+    },
+  };
+}
+
+let loaded: Promise<Engine> | undefined;
+
+/**
+ * The engine of a member; it is loaded once.
+ * @throws SwarmkeepError `ecdsa-unavailable` without the package `hacl-wasm`
+ */
+export function loadEcdsaEngine(): Promise<Engine> {
+  return (loaded ??= load());
+}
