@@ -1,11 +1,10 @@
 /**
- * Keys in PKCS#11 tokens (OASIS, version 2.40), for HMAC-SHA-256 and for ECDSA over secp256k1: in a hardware security
+ * Keys in PKCS#11 tokens (OASIS, version 2.40), for HMAC-SHA-256 and for ECDSA over secp256k1 and P-256: in a hardware security
  * module or in software such as SoftHSM2. The binding to the vendor's library, `pkcs11js`, is an optional peer
  * dependency, loaded on first use.
  */
-import { hexToBytes } from "@noble/hashes/utils.js";
-
 import { SwarmkeepError } from "../statements/errors.js";
+import { CKA, CKF, CKK, CKM, CKO, CKR, CKU_USER } from "./pkcs11-constants.js";
 
 /** Location of a key. Contains no secret. */
 export interface TokenPlace {
@@ -27,7 +26,7 @@ export interface TokenKey {
   close(): void;
 }
 
-/** A private key over secp256k1 in a token. */
+/** A private key for ECDSA in a token. */
 export interface TokenSigner {
   /** Uncompressed point, 65 bytes. */
   readonly publicKey: Uint8Array;
@@ -68,49 +67,6 @@ interface Attribute {
   readonly value?: boolean | number | string | Buffer;
 }
 
-/** Constants of the standard (pkcs11t.h). */
-const CKF = { serial: 0x4, writable: 0x2 } as const;
-const CKU_USER = 1;
-const CKO = { publicKey: 2, privateKey: 3, secretKey: 4 } as const;
-const CKK = { ec: 3, genericSecret: 0x10 } as const;
-const CKM = { genericSecretKeyGen: 0x350, sha256Hmac: 0x251, ecKeyPairGen: 0x1040, ecdsa: 0x1041 } as const;
-const CKA = {
-  class: 0x0,
-  token: 0x1,
-  private: 0x2,
-  label: 0x3,
-  keyType: 0x100,
-  sensitive: 0x103,
-  derive: 0x10c,
-  sign: 0x108,
-  verify: 0x10a,
-  valueLength: 0x161,
-  extractable: 0x162,
-  local: 0x163,
-  neverExtractable: 0x164,
-  alwaysSensitive: 0x165,
-  ecParameters: 0x180,
-  ecPoint: 0x181,
-  modifiable: 0x170,
-} as const;
-const CKR = {
-  pinIncorrect: 0xa0,
-  pinInvalid: 0xa1,
-  pinLengthRange: 0xa2,
-  pinExpired: 0xa3,
-  pinLocked: 0xa4,
-  deviceError: 0x30,
-  deviceRemoved: 0x32,
-  keyHandleInvalid: 0x60,
-  sessionClosed: 0xb0,
-  sessionHandleInvalid: 0xb3,
-  tokenNotPresent: 0xe0,
-  tokenNotRecognized: 0xe1,
-  userAlreadyLoggedIn: 0x100,
-  userNotLoggedIn: 0x101,
-  notInitialized: 0x190,
-  alreadyInitialized: 0x191,
-} as const;
 const WRONG_PIN: ReadonlySet<number> = new Set([CKR.pinIncorrect, CKR.pinInvalid, CKR.pinLengthRange]);
 /** Errors after which a new session is needed. */
 const SESSION_OVER: ReadonlySet<number> = new Set([
@@ -125,8 +81,12 @@ const SESSION_OVER: ReadonlySet<number> = new Set([
   CKR.notInitialized,
 ]);
 const KEY_BYTES = 32;
-/** The curve's object identifier, 1.3.132.0.10 (SEC 2), in DER. */
-const SECP256K1 = Buffer.from(hexToBytes("06052b8104000a"));
+/** Object identifiers of the curves in DER: 1.3.132.0.10 and 1.2.840.10045.3.1.7 (SEC 2). */
+const CURVES = {
+  secp256k1: Buffer.of(0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x0a),
+  "P-256": Buffer.of(0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07),
+} as const;
+export type TokenCurve = keyof typeof CURVES;
 /** DER header of an OCTET STRING with an uncompressed point. */
 const POINT_HEADER = [0x04, 0x41, 0x04] as const;
 
@@ -157,12 +117,12 @@ export async function openTokenKey(place: TokenPlace, pin: string): Promise<Toke
   return { mac: sign, close };
 }
 
-/** Opens a private key over secp256k1. @throws SwarmkeepError as `openTokenKey` */
-export async function openTokenSigner(place: TokenPlace, pin: string): Promise<TokenSigner> {
+/** Opens a private key. @throws SwarmkeepError as `openTokenKey` */
+export async function openTokenSigner(place: TokenPlace, pin: string, curve: TokenCurve = "secp256k1"): Promise<TokenSigner> {
   const binding = await loadBinding(place);
   const { sign, close } = keyOf(binding, place, pin, ECDSA);
   try {
-    return { publicKey: explained(place, () => publicKeyOf(binding, place, pin)), sign, close };
+    return { publicKey: explained(place, () => publicKeyOf(binding, place, pin, curve)), sign, close };
   } catch (error) {
     close();
     throw error;
@@ -170,11 +130,11 @@ export async function openTokenSigner(place: TokenPlace, pin: string): Promise<T
 }
 
 /**
- * Generates a key pair over secp256k1 inside the token, unless one with this label exists.
+ * Generates a key pair inside the token, unless one with this label exists.
  * @returns whether it was created
  * @throws SwarmkeepError as `openTokenKey`
  */
-export async function createTokenSigner(place: TokenPlace, pin: string): Promise<boolean> {
+export async function createTokenSigner(place: TokenPlace, pin: string, curve: TokenCurve = "secp256k1"): Promise<boolean> {
   const binding = await loadBinding(place);
   return inSession(binding, place, pin, (session) => {
     if (findKey(binding, session, place, CKO.privateKey) !== undefined) return false;
@@ -182,7 +142,7 @@ export async function createTokenSigner(place: TokenPlace, pin: string): Promise
     binding.C_GenerateKeyPair(
       session,
       { mechanism: CKM.ecKeyPairGen },
-      [...kept, { type: CKA.ecParameters, value: SECP256K1 }, { type: CKA.verify, value: true }],
+      [...kept, { type: CKA.ecParameters, value: CURVES[curve] }, { type: CKA.verify, value: true }],
       [...kept, ...SIGNS_INSIDE],
     );
     return true;
@@ -208,22 +168,22 @@ const SIGNS_INSIDE: readonly Attribute[] = [
   { type: CKA.sign, value: true },
 ];
 
-function publicKeyOf(binding: Binding, place: TokenPlace, pin: string): Uint8Array {
+function publicKeyOf(binding: Binding, place: TokenPlace, pin: string, curve: TokenCurve): Uint8Array {
   return inSession(binding, place, pin, (session) => {
     const key = findKey(binding, session, place, CKO.publicKey);
     const values =
       key && binding.C_GetAttributeValue(session, key, [{ type: CKA.ecPoint }, { type: CKA.ecParameters }]);
-    const [point, curve] = (values ?? []).map(({ value }) => value);
-    const isOnCurve = curve !== undefined && SECP256K1.equals(curve);
+    const [point, parameters] = (values ?? []).map(({ value }) => value);
+    const isOnCurve = parameters !== undefined && CURVES[curve].equals(parameters);
     const encoded = Uint8Array.from(point ?? []);
     if (isOnCurve && encoded.length === 67 && POINT_HEADER.every((byte, i) => encoded[i] === byte)) {
       return encoded.subarray(2);
     }
     throw refusal(
-      `the token ${place.token} has no public key over secp256k1 labelled ${place.key}`,
+      `the token ${place.token} has no public key over ${curve} labelled ${place.key}`,
       "token-key-absent",
       {
-        advice: "Give the label of the key that was created for this account.",
+        advice: "Give the label of the key that was created for this purpose.",
         place,
         cause: undefined,
       },

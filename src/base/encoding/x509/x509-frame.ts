@@ -20,6 +20,7 @@ export const EXTENSION = {
 } as const;
 /** KeyUsage (RFC 5280, section 4.2.1.3). */
 const KEY_CERT_SIGN = 0b0000_0100;
+const CRL_SIGN = 0b0000_0010;
 
 /** Readers of the fields that depend on the algorithms. Each throws SwarmkeepError for one it does not support. */
 export interface X509Profile<Algorithm, Key> {
@@ -50,6 +51,8 @@ export interface X509Frame<Algorithm, Key> {
   readonly signature: Uint8Array;
   /** Whether it may sign certificates: CA:TRUE and keyCertSign. */
   readonly isAuthority: boolean;
+  /** Whether it may sign revocation lists: cRLSign. */
+  readonly signsCrls: boolean;
   /** Number of authorities allowed below it; Infinity if not limited. */
   readonly pathLength: number;
   readonly subjectKeyId: Uint8Array | undefined;
@@ -165,6 +168,7 @@ export function readX509<Algorithm, Key>(
     algorithm,
     signature,
     isAuthority: isCa && (usage & KEY_CERT_SIGN) !== 0,
+    signsCrls: (usage & CRL_SIGN) !== 0,
     pathLength,
     subjectKeyId,
     nameConstraints: constraints,

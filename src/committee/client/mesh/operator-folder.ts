@@ -3,6 +3,11 @@
  *
  * ```
  * root.pem, root-key.sealed   the root CA (root-ca.ts); without the key if that is elsewhere
+ * root-token.json             the place of its key in a PKCS#11 token
+ * p256/                       the P-256 root, with the same files
+ * issuer-chain.cbor           the newest issuer chain
+ * root-crl.der                the newest CRL of the root CA
+ * drafts/                     times of documents that wait for a root's signature
  * to-sign/                    requests for a root whose key is elsewhere
  * account.json                the account for transactions, a Web3 keystore
  * mesh-parameters.json        parameters of the genesis, which can be edited before the deployment
@@ -38,6 +43,8 @@ const FILE = {
 export interface OperatorFolder {
   readonly folder: DataFolder;
   readonly root: RootAuthority;
+  /** Seals keys in this folder, until it is closed. */
+  readonly sealer: Sealer;
   /** Key of the account for transactions: `0x` and 64 digits. */
   readonly privateKey: string;
   readonly address: string;
@@ -121,11 +128,11 @@ function noOperator(path: string): SwarmkeepError {
 
 async function opened(folder: DataFolder, passphrase: string, sealer: Sealer): Promise<OperatorFolder> {
   const root = await openRoot(folder.path, sealer);
-  sealer.wipe();
   const { address, privateKey } = await readAccountKeystore(folder.file(FILE.account), passphrase);
   return {
     folder,
     root,
+    sealer,
     address,
     privateKey,
     async parameters() {
@@ -141,6 +148,9 @@ async function opened(folder: DataFolder, passphrase: string, sealer: Sealer): P
         details: { path: folder.path },
       });
     },
-    close: () => folder.close(),
+    close() {
+      sealer.wipe();
+      return folder.close();
+    },
   };
 }

@@ -1,6 +1,6 @@
 /**
- * The root CA of a mesh, which signs only a few times. Its key is sealed in the operator's data folder, or elsewhere
- * (an HSM, a machine without a network) and signs files that are transferred to it.
+ * A root CA of a mesh, which signs only a few times. Its key is sealed in the operator's data folder, or in a PKCS#11
+ * token, or elsewhere (an HSM, a machine without a network) and signs files that are transferred to it.
  */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
 import { join } from "node:path";
@@ -16,6 +16,10 @@ import { deviceKeyOf } from "../../../ca/client/device/identity.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import type { TokenPlace } from "../../../base/runtime/pkcs11.js";
+import type { Signer } from "../../../base/encoding/cose.js";
+import { openTokenRoot, otherKey, readTokenRoot, rememberTokenRoot } from "./root-token.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { decodeText } from "../../../base/statements/text.js";
 
@@ -24,6 +28,7 @@ export interface RootAuthority {
   readonly certificate: Uint8Array;
   /** P-256. */
   readonly key: DeviceKey;
+  readonly keptIn: "file" | "token" | "elsewhere";
   /**
    * Signs `message` with ECDSA and SHA-256: r | s, 64 bytes, s in the lower half, as the ledger requires.
    * @param name of the message, for files and errors: lower-case letters, digits, hyphens
@@ -48,18 +53,39 @@ export async function createRoot(folder: string, sealer: Sealer, name: string, n
   } finally {
     pkcs8.fill(0);
   }
+  const key = deviceKeyOf(createPublicKey(privateKey));
+  await certifyRoot(folder, name, now, key, (tbs) => sign("sha256", tbs, { key: privateKey, dsaEncoding: "ieee-p1363" }));
+  return openRoot(folder, sealer);
+}
+
+/** Same as `createRoot` with a key that is generated in a token; one with this label is used if it exists. */
+export async function createRootInToken(folder: string, place: TokenPlace, name: string, now: number): Promise<void> {
+  const root = await openTokenRoot(place, "create");
+  await rememberTokenRoot(folder, root);
+  await certifyRoot(folder, name, now, root.key, root.sign);
+}
+
+/**
+ * Lets a root whose key is elsewhere sign in a token from now on.
+ * @throws SwarmkeepError `root-key-differs`, and those of tokens
+ */
+export async function linkRootToToken(folder: string, { key }: RootAuthority, place: TokenPlace): Promise<void> {
+  const root = await openTokenRoot(place, "open");
+  if (equalBytes(root.key.bytes, key.bytes)) return rememberTokenRoot(folder, root);
+  throw otherKey(place);
+}
+
+async function certifyRoot(folder: string, name: string, now: number, key: DeviceKey, signer: Signer): Promise<void> {
   const serial = randomBytes(16);
   serial[0] = (serial[0] as number) & 0x7f;
-  const certificate = await createRootCertificate({
-    key: deviceKeyOf(createPublicKey(privateKey)),
-    commonName: name,
-    serial,
-    notBefore: now,
-    notAfter: now + Math.floor(ROOT_YEARS * YEAR),
-    sign: (tbs) => sign("sha256", tbs, { key: privateKey, dsaEncoding: "ieee-p1363" }),
-  });
+  const validity = { notBefore: now, notAfter: now + Math.floor(ROOT_YEARS * YEAR) };
+  const certificate = await createRootCertificate({ key, commonName: name, serial, ...validity, sign: signer });
   await writeAtomically(join(folder, CERTIFICATE_FILE), pem("CERTIFICATE", certificate), PUBLIC_FILE);
-  return openRoot(folder, sealer);
+}
+
+/** Whether the folder has a complete root. */
+export async function hasRoot(folder: string): Promise<boolean> {
+  return (await readIfPresent(join(folder, CERTIFICATE_FILE), 16_384)) !== undefined;
 }
 
 /**
@@ -87,12 +113,17 @@ export async function openRoot(folder: string, sealer: Sealer): Promise<RootAuth
   const certificate = certificateOf(decodeText(content));
   const key = rootKey(certificate);
   const pkcs8 = await sealer.readIfPresent(join(folder, KEY_FILE), KEY_PURPOSE);
-  if (pkcs8 === undefined) return { certificate, key, sign: externalSigner(folder, key) };
+  if (pkcs8 === undefined) {
+    const inToken = await readTokenRoot(folder, key);
+    if (inToken !== undefined) return { certificate, key, keptIn: "token", sign: async (_, message) => inToken(message) };
+    return { certificate, key, keptIn: "elsewhere", sign: externalSigner(folder, key) };
+  }
   const privateKey = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });
   pkcs8.fill(0);
   return {
     certificate,
     key,
+    keptIn: "file",
     sign: async (_, message) =>
       normalizeP256Signature(sign("sha256", message, { key: privateKey, dsaEncoding: "ieee-p1363" })),
   };
