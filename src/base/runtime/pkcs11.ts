@@ -118,7 +118,11 @@ export async function openTokenKey(place: TokenPlace, pin: string): Promise<Toke
 }
 
 /** Opens a private key. @throws SwarmkeepError as `openTokenKey` */
-export async function openTokenSigner(place: TokenPlace, pin: string, curve: TokenCurve = "secp256k1"): Promise<TokenSigner> {
+export async function openTokenSigner(
+  place: TokenPlace,
+  pin: string,
+  curve: TokenCurve = "secp256k1",
+): Promise<TokenSigner> {
   const binding = await loadBinding(place);
   const { sign, close } = keyOf(binding, place, pin, ECDSA);
   try {
@@ -134,7 +138,11 @@ export async function openTokenSigner(place: TokenPlace, pin: string, curve: Tok
  * @returns whether it was created
  * @throws SwarmkeepError as `openTokenKey`
  */
-export async function createTokenSigner(place: TokenPlace, pin: string, curve: TokenCurve = "secp256k1"): Promise<boolean> {
+export async function createTokenSigner(
+  place: TokenPlace,
+  pin: string,
+  curve: TokenCurve = "secp256k1",
+): Promise<boolean> {
   const binding = await loadBinding(place);
   return inSession(binding, place, pin, (session) => {
     if (findKey(binding, session, place, CKO.privateKey) !== undefined) return false;

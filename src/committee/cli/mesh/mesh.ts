@@ -1,6 +1,4 @@
 /** `swarmkeep mesh ...`: creating and managing a mesh. */
-import { createInterface } from "node:readline/promises";
-
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
@@ -21,6 +19,8 @@ import { type CommandContext, action, readInput } from "../../../cli/shared/comm
 import { type KeystoreOptions, checkedRpc, choose, fastKeystore, keystoreCost } from "../../../cli/shared/options.js";
 import { meshFileOf, text, withOperator } from "../../../cli/shared/sessions.js";
 import { registerAnonymousCredentials } from "../../../attestation/cli/anonymous-credentials.js";
+import { ownTerminal } from "../../../cli/shared/terminal.js";
+import { issuerStatus, registerIssuer } from "../../../ca/cli/mesh-issuer.js";
 import { registerGovernance } from "./govern.js";
 import { registerMigrate } from "./migrate.js";
 import { registerRecover } from "./recover.js";
@@ -80,6 +80,7 @@ export function register(group: Command): void {
     .command("attestation-log")
     .description("add the log of attestation records to a mesh that has none, and to its mesh file")
     .action(action(attestationLog));
+  registerIssuer(group);
   registerAnonymousCredentials(group);
   registerGovernance(group);
   registerRecover(group);
@@ -186,7 +187,8 @@ async function deploy(context: CommandContext, options: DeployOptions): Promise<
 async function status(context: CommandContext, options: { readonly mesh?: string }): Promise<void> {
   await withLedger(await meshFileOf(context, options.mesh), async (ledger) => {
     const found = await meshStatus(ledger);
-    context.print(found, describeStatus(found));
+    const { report, lines } = await issuerStatus(ledger);
+    context.print({ ...found, issuer: lines.length === 0 ? undefined : report }, describeStatus(found, lines));
   });
 }
 
@@ -218,30 +220,15 @@ interface CertifyCommand {
   readonly yes?: boolean;
 }
 
-/** Asks only at a terminal: scripts have their own checks. */
-async function askAtTerminal(question: string): Promise<string> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    return await terminal.question(question);
-  } finally {
-    terminal.close();
-  }
-}
-
 async function certify(context: CommandContext, options: CertifyCommand): Promise<void> {
   const { crlUrl, again, yes = false } = options;
-  const isTerminal = process.stdin.isTTY && process.stderr.isTTY;
-  const terminal = {
-    write: (text: string) => void process.stderr.write(text),
-    ask: isTerminal ? askAtTerminal : undefined,
-  };
   await withOperator(context, async (operator) => {
     const { facts, certificate, receipt } = await withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.privateKey, (sender) =>
         certifyGroupKeys(ledger, operator.root, sender, {
           crlUrl,
           again,
-          confirm: async () => confirmHolders(await keyHolders(ledger), terminal, yes),
+          confirm: async () => confirmHolders(await keyHolders(ledger), ownTerminal(), yes),
         }),
       ),
     );

@@ -109,8 +109,8 @@ function seatOf(committee: readonly string[], account: string): number | undefin
 
 export type MeshStatus = Awaited<ReturnType<typeof meshStatus>>;
 
-/** Formats the status as text, with a line or two on each subject. */
-export function describeStatus(status: MeshStatus): string {
+/** Formats the status as text, with a line or two on each subject. @param issuer lines that the ledger does not have */
+export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
   const { office, ceremony, members, head, quorum } = status;
   const keys =
     office === undefined
@@ -126,6 +126,7 @@ export function describeStatus(status: MeshStatus): string {
       ? []
       : [`moving       to the trust anchor ${status.movingTo} (swarmkeep mesh migrate)`]),
     `keys         ${keys}`,
+    ...issuer,
     `quorum       ${quorum.signatures} of ${quorum.seats} validators sign, ${quorum.faulty} may be faulty`,
     `ceremony     ${
       ceremony === undefined ? "none yet" : `number ${ceremony.number}, attempt ${ceremony.attempt}, ${ceremony.phase}`

@@ -54,7 +54,9 @@ export async function createRoot(folder: string, sealer: Sealer, name: string, n
     pkcs8.fill(0);
   }
   const key = deviceKeyOf(createPublicKey(privateKey));
-  await certifyRoot(folder, name, now, key, (tbs) => sign("sha256", tbs, { key: privateKey, dsaEncoding: "ieee-p1363" }));
+  await certifyRoot(folder, name, now, key, (tbs) =>
+    sign("sha256", tbs, { key: privateKey, dsaEncoding: "ieee-p1363" }),
+  );
   return openRoot(folder, sealer);
 }
 
@@ -69,10 +71,11 @@ export async function createRootInToken(folder: string, place: TokenPlace, name:
  * Lets a root whose key is elsewhere sign in a token from now on.
  * @throws SwarmkeepError `root-key-differs`, and those of tokens
  */
-export async function linkRootToToken(folder: string, { key }: RootAuthority, place: TokenPlace): Promise<void> {
-  const root = await openTokenRoot(place, "open");
-  if (equalBytes(root.key.bytes, key.bytes)) return rememberTokenRoot(folder, root);
-  throw otherKey(place);
+export async function linkRootToToken(folder: string, root: RootAuthority, place: TokenPlace): Promise<RootAuthority> {
+  const inToken = await openTokenRoot(place, "open");
+  if (!equalBytes(inToken.key.bytes, root.key.bytes)) throw otherKey(place);
+  await rememberTokenRoot(folder, inToken);
+  return { ...root, keptIn: "token", sign: async (_, message) => inToken.sign(message) };
 }
 
 async function certifyRoot(folder: string, name: string, now: number, key: DeviceKey, signer: Signer): Promise<void> {
@@ -115,7 +118,8 @@ export async function openRoot(folder: string, sealer: Sealer): Promise<RootAuth
   const pkcs8 = await sealer.readIfPresent(join(folder, KEY_FILE), KEY_PURPOSE);
   if (pkcs8 === undefined) {
     const inToken = await readTokenRoot(folder, key);
-    if (inToken !== undefined) return { certificate, key, keptIn: "token", sign: async (_, message) => inToken(message) };
+    if (inToken !== undefined)
+      return { certificate, key, keptIn: "token", sign: async (_, message) => inToken(message) };
     return { certificate, key, keptIn: "elsewhere", sign: externalSigner(folder, key) };
   }
   const privateKey = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });

@@ -1,0 +1,89 @@
+/**
+ * A document that roots sign, in the operator's folder. Each version is on disk before it is sent, and the time of a
+ * version before it is signed. So a command that was killed, or that stopped for an external signature, can be repeated.
+ */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { PUBLIC_FILE, makeFolder, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { decodeText } from "../../../base/statements/text.js";
+import type { DocumentKind, Signed } from "../../core/issuer/document-kinds.js";
+import { type Published, fetchDocument, publishDocument } from "./document-holders.js";
+import type { OperatedMesh } from "./operated-mesh.js";
+
+/** Seconds for which a draft keeps its time; afterwards an external root has to sign again. */
+export const DRAFT_SECONDS = 6 * 86_400;
+
+export class DocumentDesk<T extends Signed> {
+  readonly #kind: DocumentKind<T>;
+  readonly #folder: string;
+  readonly #mesh: Pick<OperatedMesh, "holders" | "quorum">;
+
+  constructor(kind: DocumentKind<T>, folder: string, mesh: Pick<OperatedMesh, "holders" | "quorum">) {
+    this.#kind = kind;
+    this.#folder = folder;
+    this.#mesh = mesh;
+  }
+
+  /**
+   * Returns the newest version of the folder and the validators: a folder from a backup may lack one that has revoked
+   * an issuer. @throws SwarmkeepError `validators-unreachable`; Refusal for a damaged file
+   */
+  async newest(): Promise<T | undefined> {
+    const kind = this.#kind;
+    const { holders, quorum } = this.#mesh;
+    const stored = await readIfPresent(join(this.#folder, kind.file), kind.maximumLength);
+    const own = stored && kind.verify(stored);
+    const { newest, answering } = await fetchDocument(kind, holders);
+    if (answering <= quorum.f) {
+      throw new SwarmkeepError(`only ${answering} validators answered, but ${quorum.f + 1} are needed`, {
+        kind: "network",
+        code: "validators-unreachable",
+        advice: "Check that the validators run and can be reached from this machine. Nothing was signed.",
+        details: { answering, needed: quorum.f + 1 },
+      });
+    }
+    return own === undefined || (newest !== undefined && kind.numberOf(newest) >= kind.numberOf(own)) ? newest : own;
+  }
+
+  /**
+   * Signs, stores and returns the version after `previous`.
+   * @param make gets its number, and a time that stays the same if the command is repeated
+   */
+  async sign(previous: T | undefined, now: number, make: (number: number, time: number) => Promise<T>): Promise<T> {
+    const kind = this.#kind;
+    const number = previous === undefined ? 1 : kind.numberOf(previous) + 1;
+    const drafts = join(this.#folder, "drafts");
+    const draft = join(drafts, `${kind.file}.${number}`);
+    const kept = await readIfPresent(draft, 64);
+    let time = kept === undefined ? NaN : Number(decodeText(kept));
+    if (!(time <= now && now < time + DRAFT_SECONDS)) {
+      time = now;
+      await makeFolder(drafts);
+      await writeAtomically(draft, `${time}\n`);
+    }
+    // Verified as validators do, so that the folder never has a version that they refuse.
+    const document = kind.verify((await make(number, time)).encoded);
+    await writeAtomically(join(this.#folder, kind.file), document.encoded, PUBLIC_FILE);
+    await rm(draft);
+    return document;
+  }
+
+  /**
+   * Sends a version to all validators. With f + 1 members, an honest one has it and passes it on.
+   * @throws SwarmkeepError `not-published`
+   */
+  async publish(document: T, needed = this.#mesh.quorum.f + 1): Promise<Published> {
+    const published = await publishDocument(this.#kind, document, this.#mesh.holders);
+    if (published.members >= needed) return published;
+    const { members, failures } = published;
+    const problem = `only ${members} members have stored the ${this.#kind.name}, but ${needed} are needed`;
+    throw new SwarmkeepError(`${problem}: ${failures.join("; ")}`, {
+      kind: "network",
+      code: "not-published",
+      advice: "Start or update these validators, and run this command again.",
+      details: { members, needed },
+    });
+  }
+}

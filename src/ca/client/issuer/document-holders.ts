@@ -1,0 +1,101 @@
+/** The validators as holders of the documents that roots sign. The documents verify themselves, so no holder is trusted. */
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
+import { createClient } from "../../../base/net/client.js";
+import { parseEndpoint } from "../../../base/net/endpoint.js";
+import { RemoteError } from "../../../base/net/error-body.js";
+import { type MeshLedger, VALIDATOR_STATES } from "../../../committee/client/ledger.js";
+import type { DocumentKind, Signed } from "../../core/issuer/document-kinds.js";
+
+const TIMEOUT_MILLISECONDS = 5_000;
+/** Enough for the longest document, and for a list of records. */
+const MAXIMUM_ANSWER_BYTES = 65_536;
+
+export interface DocumentHolder {
+  readonly endpoint: string;
+  readonly isInOffice: boolean;
+  /** GET, or POST with a body. @throws SwarmkeepError of kind `network`; RemoteError */
+  request(path: string, body?: Uint8Array): Promise<Uint8Array>;
+}
+
+/** Returns the members of the committee, and with `all` the other registered validators too. */
+export async function documentHolders(
+  { contracts }: MeshLedger,
+  which: "committee" | "all",
+): Promise<DocumentHolder[]> {
+  const [{ committee }, candidates] = await Promise.all([
+    contracts.groupKeys.office(),
+    contracts.registry.candidates(),
+  ]);
+  const accounts = candidates.filter((account) => which === "all" || committee.includes(account));
+  const entries = await Promise.all(accounts.map((account) => contracts.registry.validator(account)));
+  return entries.flatMap(({ endpoint, tlsPin, state }, position) => {
+    const isInOffice = committee.includes(accounts[position] as string);
+    if (!isInOffice && VALIDATOR_STATES[Number(state)] !== "active") return [];
+    return { endpoint, isInOffice, request: (path, body) => requestOnce(endpoint, fromHex0x(tlsPin), path, body) };
+  });
+}
+
+async function requestOnce(endpoint: string, pin: Uint8Array, path: string, body?: Uint8Array): Promise<Uint8Array> {
+  const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin } });
+  try {
+    const limits = { maximumAnswerBytes: MAXIMUM_ANSWER_BYTES, timeoutMilliseconds: TIMEOUT_MILLISECONDS };
+    const request = body === undefined ? { method: "GET" as const } : { method: "POST" as const, body };
+    return (await client.request({ path, ...request, ...limits })).body;
+  } finally {
+    client.close();
+  }
+}
+
+export interface Fetched<T> {
+  /** The valid version with the highest number. */
+  readonly newest: T | undefined;
+  /** Numbers of the holders that have it, and of those that answered at all. */
+  readonly holding: number;
+  readonly answering: number;
+}
+
+/** Asks all holders for their version. */
+export async function fetchDocument<T extends Signed>(
+  kind: DocumentKind<T>,
+  holders: readonly DocumentHolder[],
+): Promise<Fetched<T>> {
+  const answers = await Promise.allSettled(holders.map(async (each) => kind.verify(await each.request(kind.path))));
+  const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value as T] : []));
+  const without = answers.filter((answer) => answer.status === "rejected" && isAbsent(answer.reason));
+  const [newest] = valid.toSorted((a, b) => kind.numberOf(b) - kind.numberOf(a));
+  const holding = valid.filter(({ encoded }) => newest !== undefined && equalBytes(encoded, newest.encoded));
+  return { newest, holding: holding.length, answering: valid.length + without.length };
+}
+
+function isAbsent(error: unknown): boolean {
+  return error instanceof RemoteError && error.status === 404;
+}
+
+export interface Published {
+  /** Number of the members in office that have stored the document. */
+  readonly members: number;
+  /** For each validator that has not: its endpoint and the reason. */
+  readonly failures: readonly string[];
+}
+
+/** Sends a version to all holders. */
+export async function publishDocument<T extends Signed>(
+  kind: DocumentKind<T>,
+  document: T,
+  holders: readonly DocumentHolder[],
+): Promise<Published> {
+  const problemOf = async (holder: DocumentHolder): Promise<string | undefined> => {
+    try {
+      const stored = await holder.request(kind.path, document.encoded);
+      return equalBytes(stored, document.encoded) ? undefined : `keeps version ${kind.numberOf(kind.verify(stored))}`;
+    } catch (error) {
+      return isAbsent(error) ? "runs an earlier program" : error instanceof Error ? error.message : String(error);
+    }
+  };
+  const problems = await Promise.all(holders.map(problemOf));
+  return {
+    members: holders.filter(({ isInOffice }, position) => isInOffice && problems[position] === undefined).length,
+    failures: problems.flatMap((problem, position) => (problem ? `${holders[position]?.endpoint}: ${problem}` : [])),
+  };
+}

@@ -1,0 +1,51 @@
+/** Obtains the public key that the committee has generated for an issuer number. */
+import { p256 } from "@noble/curves/nist.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { blstBls } from "../../../base/runtime/blst.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import {
+  RECORDS_PATH,
+  type RecordTrust,
+  decodeIssuerRecords,
+  publicKeyOfRecord,
+  verifyIssuerRecord,
+} from "../../core/issuer/record.js";
+import type { DocumentHolder } from "./document-holders.js";
+
+/**
+ * Returns a key (SEC 1, compressed) whose record the swarm has signed, so that t members hold shares of it. Of several,
+ * it is the one that most members name first.
+ * @throws SwarmkeepError `issuer-key-missing`
+ */
+export async function generatedKey(
+  holders: readonly DocumentHolder[],
+  number: number,
+  trust: RecordTrust,
+): Promise<Uint8Array> {
+  const members = holders.filter(({ isInOffice }) => isInOffice);
+  const answers = await Promise.allSettled(
+    members.map(async (member) => decodeIssuerRecords(await member.request(`${RECORDS_PATH}/${number}`))[0]),
+  );
+  const records = answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value) || []);
+  const named = records.map((record) => ({ record, key: bytesToHex(publicKeyOfRecord(record)) }));
+  const votes = (key: string): number => named.filter((each) => each.key === key).length;
+  const ranked = named.toSorted((a, b) => votes(b.key) - votes(a.key) || a.key.localeCompare(b.key));
+  let problem = `none of ${members.length} members has a record of it`;
+  for (const { record } of ranked) {
+    try {
+      if (record.number !== number) throw new RangeError(`a member sent the record of issuer ${record.number}`);
+      verifyIssuerRecord(record, trust, blstBls);
+      return p256.Point.fromBytes(publicKeyOfRecord(record)).toBytes(true);
+    } catch (error) {
+      problem = error instanceof Error ? error.message : String(error);
+    }
+  }
+  throw new SwarmkeepError(`the committee has not generated the key of issuer ${number}: ${problem}`, {
+    kind: "network",
+    code: "issuer-key-missing",
+    advice:
+      "Check the validators' /health, and run this command again: it continues with this number, unless `swarmkeep mesh issuer revoke` gave that up.",
+    details: { number },
+  });
+}

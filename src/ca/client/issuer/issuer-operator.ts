@@ -1,0 +1,297 @@
+/**
+ * The operator's changes of the issuer chain (docs/protocol.md, section 27.4). Each function continues from the newest
+ * chain, so it can be repeated after it was killed or has stopped for an external signature. Experimental.
+ */
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { retry } from "../../../base/runtime/retry.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { when } from "../../../base/statements/time.js";
+import type { RootAuthority } from "../../../committee/client/mesh/root-ca.js";
+import {
+  type CertifiedIssuer,
+  type IssuerChain,
+  type IssuerChainFields,
+  MAXIMUM_ISSUERS,
+  createIssuerChain,
+  usableIssuers,
+} from "../../core/issuer/chain.js";
+import { chainKind } from "../../core/issuer/document-kinds.js";
+import { ISSUER_LIFETIME, createIssuerCertificate } from "../../core/issuer/issuer-certificate.js";
+import type { IssuerRevocationReason, RevokedIssuer } from "../../core/issuer/root-crl.js";
+import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../core/issuer/root-deadlines.js";
+import { DRAFT_SECONDS, DocumentDesk } from "./document-desk.js";
+import type { Published } from "./document-holders.js";
+import { generatedKey } from "./issuer-key.js";
+import type { CertifiedKeys, OperatedMesh } from "./operated-mesh.js";
+import { lifetimeOf, rootList } from "./root-lists.js";
+import { type NewRoot, type RootKeeper, createSecondRoot, openSecondRoot, secondRootFolder } from "./second-root.js";
+
+const POLL_MILLISECONDS = 400;
+
+export interface IssuerOperatorOptions {
+  readonly keeper: RootKeeper;
+  readonly mesh: OperatedMesh;
+  /** Seconds since 1970. */
+  readonly now: () => number;
+  /** Seconds to wait for the committee's key; 120 by default. */
+  readonly patience?: number;
+  /** Called with a sentence before the wait for a key. */
+  readonly onWait?: (what: string) => void;
+  readonly signal?: AbortSignal;
+}
+
+export interface AddOptions extends NewRoot {
+  /** Accepts a folder without the chain's P-256 root, which ends all issuers under the former one. */
+  readonly replaceRoot?: boolean | undefined;
+  /** Called before a root signs for a mesh without the issuer; a rejection prevents that. */
+  readonly confirm?: () => Promise<void>;
+}
+
+export interface ChainChange extends Published {
+  readonly chain: IssuerChain;
+  /** Whether a root has signed in this call. */
+  readonly isChanged: boolean;
+}
+
+export class IssuerOperator {
+  readonly #options: IssuerOperatorOptions;
+  readonly #desk: DocumentDesk<IssuerChain>;
+
+  constructor(options: IssuerOperatorOptions) {
+    const { keeper, mesh } = options;
+    this.#options = options;
+    this.#desk = new DocumentDesk(chainKind(mesh, nativeSignatures), keeper.folder.path, mesh);
+  }
+
+  /**
+   * Creates the P-256 root, has the committee generate a key, and certifies it. Same as `renew` on a mesh that has the
+   * issuer. @throws SwarmkeepError `open-admission`, and those of `renew` and `createSecondRoot`
+   */
+  async add({ confirm, replaceRoot = false, ...place }: AddOptions = {}): Promise<ChainChange> {
+    const { keeper, mesh, now } = this.#options;
+    this.#expectClosedAdmission();
+    await mesh.keys();
+    const known = await this.#desk.newest();
+    const existing = await openSecondRoot(keeper);
+    if (known !== undefined && (!replaceRoot || isRootOf(existing, known))) return this.#renew(known, false);
+    await confirm?.();
+    const second = existing ?? (await createSecondRoot(keeper, mesh.meshId, place, now()));
+    const root = decodeX509Certificate(second.certificate, "root");
+    const number = (known?.lastNumber ?? 0) + 1;
+    const begun = await this.#sign(known, async (sequence, time) => {
+      const rootCrl = await rootList(second, root, {
+        number: sequence,
+        time,
+        entries: [],
+        lifetime: lifetimeOf(undefined),
+      });
+      return { root, rootCrl, lastNumber: number, wanted: number, issuers: [] };
+    });
+    return this.#renew(begun, false);
+  }
+
+  /**
+   * Has a new key generated and certifies it if that is due, or with `force`; replaces the root's CRL if that is due.
+   * The previous issuer stays until its certificate ends.
+   * @throws SwarmkeepError `no-issuer`, `issuers-overlap`, `p256-root-differs`, `issuer-key-missing`,
+   * `root-signature-needed`, and those of `DocumentDesk`
+   */
+  async renew(force = false): Promise<ChainChange> {
+    this.#expectClosedAdmission();
+    return this.#renew(await this.#chain(), force);
+  }
+
+  /**
+   * Lists an issuer in the root's CRL and takes it out of the chain; gives up a number that is not certified yet.
+   * @throws SwarmkeepError `issuer-number-unknown`
+   */
+  async revoke(number: number, reason: IssuerRevocationReason): Promise<ChainChange> {
+    const chain = await this.#chain();
+    if (number === chain.wanted) {
+      return this.#published(await this.#sign(chain, async () => ({ ...chain, wanted: undefined })), true);
+    }
+    const issuer = chain.issuers.find((each) => each.number === number);
+    if (issuer === undefined) {
+      // Earlier numbers have expired or are listed already, as after a run that was killed before it published.
+      if (number >= 1 && number <= chain.lastNumber) return this.#published(chain, false);
+      throw new SwarmkeepError(`the mesh has no P-256 issuer ${number}`, {
+        kind: "usage",
+        code: "issuer-number-unknown",
+        advice: "Give a number that `swarmkeep mesh issuer show` lists.",
+        details: { number },
+      });
+    }
+    const second = await this.#secondRoot(chain);
+    const next = await this.#sign(chain, async (sequence, time) => {
+      const entries = [...stillListed(chain), { serial: issuer.certificate.serial, revoked: time, reason }];
+      const rootCrl = await rootList(second, chain.root, {
+        number: sequence,
+        time,
+        entries,
+        lifetime: lifetimeOf(chain.rootCrl),
+      });
+      return { ...chain, rootCrl, issuers: chain.issuers.filter((each) => each !== issuer) };
+    });
+    return this.#published(next, true);
+  }
+
+  /** Signs the root's CRL again. @param lifetime in seconds; by default that of the last list */
+  async renewCrl(lifetime?: number): Promise<ChainChange> {
+    return this.#renewCrl(await this.#chain(), lifetime);
+  }
+
+  async #renewCrl(chain: IssuerChain, lifetime?: number): Promise<ChainChange> {
+    const second = await this.#secondRoot(chain);
+    const next = await this.#sign(chain, async (number, time) => {
+      const fields = { number, time, entries: stillListed(chain), lifetime: lifetime ?? lifetimeOf(chain.rootCrl) };
+      return { ...chain, rootCrl: await rootList(second, chain.root, fields) };
+    });
+    return this.#published(next, true);
+  }
+
+  async #renew(known: IssuerChain, force: boolean): Promise<ChainChange> {
+    const { mesh, now } = this.#options;
+    const newest = newestIssuer(known, mesh.generation);
+    // An issuer that has not begun is the result of this command, which may have been killed before it published.
+    const isForced = force && !(newest !== undefined && now() < newest.leavesFrom);
+    const ends = newest?.certificate.notAfter ?? 0;
+    const isDue = now() >= ends - RENEWAL_SECONDS && ends < known.root.notAfter;
+    if (known.wanted === undefined && !isDue && !isForced) {
+      return now() < replacedFrom(known.rootCrl, RENEWAL_SECONDS)
+        ? this.#published(known, false)
+        : this.#renewCrl(known);
+    }
+    const [keys, second] = [await mesh.keys(), await this.#secondRoot(known)];
+    const wanting = known.wanted === undefined ? await this.#want(known) : known;
+    const number = wanting.lastNumber;
+    await this.#desk.publish(wanting, mesh.quorum.t);
+    const publicKey = await this.#awaitKey(number, keys);
+    return this.#published(await this.#certify(wanting, second, keys, publicKey), true);
+  }
+
+  /** Signs the order to generate a key. */
+  #want(chain: IssuerChain): Promise<IssuerChain> {
+    const { mesh, now } = this.#options;
+    const [oldest, ...others] = usableIssuers(chain, mesh.generation, now());
+    if (oldest !== undefined && others.length + 1 >= MAXIMUM_ISSUERS) {
+      const until = when(oldest.certificate.notAfter);
+      throw new SwarmkeepError(`issuer ${oldest.number} is valid beside its successor until ${until}`, {
+        kind: "usage",
+        code: "issuers-overlap",
+        advice: "Wait until then, or end it with `swarmkeep mesh issuer revoke`.",
+      });
+    }
+    const number = chain.lastNumber + 1;
+    return this.#sign(chain, async () => ({ ...chain, lastNumber: number, wanted: number }));
+  }
+
+  #awaitKey(number: number, keys: CertifiedKeys): Promise<Uint8Array> {
+    const { mesh, patience = 120, onWait, signal } = this.#options;
+    onWait?.(`waiting for the committee to generate the key of issuer ${number}`);
+    const deadline = performance.now() + 1_000 * patience;
+    const isPending = (error: unknown): boolean =>
+      error instanceof SwarmkeepError && error.code === "issuer-key-missing";
+    return retry(() => generatedKey(mesh.holders, number, keys), {
+      attempts: Math.ceil((1_000 * patience) / POLL_MILLISECONDS),
+      delayAfter: (error) => (isPending(error) && performance.now() < deadline ? POLL_MILLISECONDS : undefined),
+      signal,
+    });
+  }
+
+  #certify(
+    chain: IssuerChain,
+    second: RootAuthority,
+    keys: CertifiedKeys,
+    publicKey: Uint8Array,
+  ): Promise<IssuerChain> {
+    const { keeper, mesh } = this.#options;
+    const { root, lastNumber: number } = chain;
+    const { generation, hosts, crlUrl } = keys;
+    return this.#sign(chain, async (sequence, time) => {
+      const notBefore = time - CLOCK_SKEW_SECONDS;
+      // RFC 5280, section 4.1.2.5: both ends are inclusive.
+      const notAfter = Math.min(notBefore + ISSUER_LIFETIME - 1, root.notAfter);
+      const fields = { root, meshId: mesh.meshId, number, publicKey, hosts, crlUrl, notBefore, notAfter };
+      const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign(`issuer-${number}`, tbs);
+      const certificate = await createIssuerCertificate({ ...fields, sign });
+
+      const kept = usableIssuers(chain, generation, time);
+      // The keys of replaced generations sign no CRLs any more, and their holders may be the reason of a recovery.
+      const replaced = chain.issuers.filter((each) => !kept.includes(each) && time <= each.certificate.notAfter);
+      const entries = [...stillListed(chain), ...replaced.map((each) => replacedAt(each, time))];
+      const lifetime = lifetimeOf(chain.rootCrl);
+      const isListKept = replaced.length === 0 && time < replacedFrom(chain.rootCrl, RENEWAL_SECONDS);
+      const rootCrl = isListKept
+        ? chain.rootCrl
+        : await rootList(second, root, { number: sequence, time, entries, lifetime });
+
+      // Within a CRL's lifetime each verifier fetches the lists again, and with them that of the new issuer.
+      const isSlow = [keeper.root, second].some(({ keptIn }) => keptIn === "elsewhere");
+      const delay = kept.length === 0 ? 0 : 2 * mesh.crlLifetime + (isSlow ? DRAFT_SECONDS : 0);
+      const issuers = [...kept, { number, generation, leavesFrom: time + delay, certificate }];
+      return { ...chain, rootCrl, wanted: undefined, issuers };
+    });
+  }
+
+  #sign(
+    previous: IssuerChain | undefined,
+    change: (sequence: number, time: number) => Promise<Omit<IssuerChainFields, "meshId" | "sequence">>,
+  ): Promise<IssuerChain> {
+    const { keeper, mesh, now } = this.#options;
+    return this.#desk.sign(previous, now(), async (sequence, time) =>
+      createIssuerChain({ ...(await change(sequence, time)), meshId: mesh.meshId, sequence }, (message) =>
+        keeper.root.sign(`issuer-chain-${sequence}`, message),
+      ),
+    );
+  }
+
+  async #published(chain: IssuerChain, isChanged: boolean): Promise<ChainChange> {
+    return { chain, isChanged, ...(await this.#desk.publish(chain)) };
+  }
+
+  async #chain(): Promise<IssuerChain> {
+    const chain = await this.#desk.newest();
+    if (chain !== undefined) return chain;
+    throw new SwarmkeepError("the mesh has no P-256 issuer", {
+      kind: "usage",
+      code: "no-issuer",
+      advice: "Add it with `swarmkeep mesh issuer add`.",
+    });
+  }
+
+  async #secondRoot(chain: IssuerChain): Promise<RootAuthority> {
+    const { keeper } = this.#options;
+    const second = await openSecondRoot(keeper);
+    if (second !== undefined && isRootOf(second, chain)) return second;
+    throw new SwarmkeepError(`${secondRootFolder(keeper)} does not have the P-256 root of the mesh's issuer chain`, {
+      kind: "usage",
+      code: "p256-root-differs",
+      advice: "Restore that folder from a backup. If the key is lost, run `swarmkeep mesh issuer add --replace-root`.",
+    });
+  }
+
+  #expectClosedAdmission(): void {
+    const { hasOpenAdmission, quorum } = this.#options.mesh;
+    if (!hasOpenAdmission) return;
+    throw new SwarmkeepError(
+      `the mesh has open admission, where anyone who wins ${quorum.f + 1} of ${quorum.n} seats could compute the P-256 key`,
+      { kind: "refused", code: "open-admission", advice: "Use the Ed25519 issuer, or a mesh that admits by approval." },
+    );
+  }
+}
+
+function isRootOf(second: RootAuthority | undefined, { root }: IssuerChain): boolean {
+  return second !== undefined && equalBytes(second.certificate, root.encoded);
+}
+
+/** Returns the entries to keep. RFC 5280, section 3.3, lets one go once a list has had it after its certificate's end. */
+function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
+  return rootCrl.entries.filter(({ revoked }) => rootCrl.thisUpdate <= revoked + ISSUER_LIFETIME);
+}
+
+function replacedAt({ certificate }: CertifiedIssuer, time: number): RevokedIssuer {
+  return { serial: certificate.serial, revoked: time, reason: "replaced" };
+}
