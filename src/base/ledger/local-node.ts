@@ -27,6 +27,8 @@ export interface LocalNodeOptions {
   readonly port?: number;
   /** anvil only: file that keeps the chain across restarts. */
   readonly stateFile?: string;
+  /** anvil only: seconds between two saves of the whole chain to `stateFile`, default 2. It is also saved at `stop`. */
+  readonly saveSeconds?: number;
   /** Number of funded accounts, default 20. Hardhat always has 20. */
   readonly accounts?: number;
   /** anvil only: seconds between blocks, default 1; 0 for a block with each transaction, and no others. */
@@ -105,6 +107,8 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
 
   const port = await Promise.race([portOf(child, lines), ended]);
   if (typeof port !== "number") throw port ?? new LedgerError("node-ended", `the local ${kind} node was stopped`);
+  // It would print a line for each request, and the chain would halt whenever this process is too busy to read them.
+  if (kind === "anvil") await configure(port, "anvil_setLoggingEnabled", false);
   return {
     kind,
     url: `http://127.0.0.1:${port}`,
@@ -113,7 +117,9 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
     ended,
     stop: async () => {
       stopping = true;
-      if (kind === "anvil") await stopMining(`http://127.0.0.1:${port}`);
+      // A block mined while a long state is being written would be missing in it; clients of the finalised chain would
+      // find another block in its place after the restart, and stop.
+      if (kind === "anvil") await configure(port, "evm_setIntervalMining", 0);
       child.kill("SIGTERM");
       await ended;
     },
@@ -132,20 +138,16 @@ function stopAfterUs(pid: number | undefined): ChildProcess | undefined {
   return guard.on("error", () => undefined);
 }
 
-const STOP_MINING_MILLISECONDS = 2_000;
+const CONFIGURE_MILLISECONDS = 2_000;
 /** Time for the last lines of a node that has exited. */
 const LAST_LINES_MILLISECONDS = 1_000;
 
-/**
- * Stops mining before the state is saved. A block mined while a long state is being written would be missing in it;
- * clients of the finalised chain would find another block in its place after the restart, and stop.
- */
-async function stopMining(url: string): Promise<void> {
-  const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "evm_setIntervalMining", params: [0] });
+/** Changes a setting of anvil. A node that does not answer is used, or stopped, nevertheless. */
+async function configure(port: number, method: string, value: unknown): Promise<void> {
+  const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method, params: [value] });
   const headers = { "content-type": "application/json" };
-  const signal = AbortSignal.timeout(STOP_MINING_MILLISECONDS);
-  // A node that does not answer is stopped nevertheless.
-  await fetch(url, { method: "POST", headers, body, signal }).catch(() => undefined);
+  const signal = AbortSignal.timeout(CONFIGURE_MILLISECONDS);
+  await fetch(`http://127.0.0.1:${port}`, { method: "POST", headers, body, signal }).catch(() => undefined);
 }
 
 function argumentsOf(kind: LocalNodeKind, options: LocalNodeOptions): string[] {
@@ -165,7 +167,7 @@ function argumentsOf(kind: LocalNodeKind, options: LocalNodeOptions): string[] {
   if (options.stateFile !== undefined) {
     // Without the states of past blocks, which would multiply the size of each save by a hundred. Requests for the
     // finalised block right after a restart have to wait for two new blocks.
-    list.push("--state", options.stateFile, "--state-interval", "2");
+    list.push("--state", options.stateFile, "--state-interval", String(options.saveSeconds ?? 2));
   }
   return list;
 }
