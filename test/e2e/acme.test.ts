@@ -60,7 +60,6 @@ describe("ACME", function () {
     for (let i = 0; i < SIZE; i++) views.push(await startNameServer());
     mesh = await LocalMesh.found({
       validators: SIZE,
-      parameters: { phaseSeconds: 30 },
       settings: (number) => ({
         acmeNetworks: [ADDRESS],
         acmeResolvers: [(views[number - 1] as NameServer).endpoint],

@@ -9,17 +9,11 @@ import { artifacts } from "hardhat";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
+import { ON_DEMAND, rotate } from "./epochs.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
-const ROTATING = {
-  epochSeconds: 40,
-  phaseSeconds: 30,
-  probationSeconds: 60,
-  probationHeads: 2,
-  headSeconds: 4,
-} as const;
 const SESSION = [`--session-key=${"11".repeat(32)}`, `--challenge=${"22".repeat(16)}`, "--audience=gate 7"];
 
 describe("anonymous credentials in a swarm of processes", function () {
@@ -31,7 +25,7 @@ describe("anonymous credentials in a swarm of processes", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 4, parameters: ROTATING });
+    mesh = await LocalMesh.found({ validators: 4, parameters: ON_DEMAND });
     const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
     const { agent, path } = await openFrom(fleet, 0);
     await agent.enrol().finally(() => agent.close());
@@ -96,10 +90,11 @@ describe("anonymous credentials in a swarm of processes", function () {
       expect(await sessions.getFunction("admittedUntil")(address)).to.be.above(0n);
       return keyNumber;
     }
-    // Repeated, since the period may end, and a busy machine may see several committees during one attempt.
+    // Repeated, since the period may end.
     const earlier = await eventually("a credential is presented", () => presented(0), 240);
     expect((await command([...verifier, "--audience=gate 8"]).ended).code).to.equal(4);
 
+    await rotate(mesh);
     await eventually("a credential of the next committee is presented", () => presented(earlier), 240);
 
     await rm(join(device, "credentials.sealed"));

@@ -10,7 +10,7 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { expectFailure } from "../device/device-fixture.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
@@ -23,7 +23,7 @@ describe("a fleet with an appraisal policy", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 4 });
+    mesh = await sharedMesh("four");
     machine = await createDemoMachine(join(mesh.folder, "machine"));
     await machine.boot("good");
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
@@ -38,7 +38,6 @@ describe("a fleet with an appraisal policy", function () {
   after(async () => {
     await device?.agent.close();
     await machine?.off();
-    await mesh?.close();
   });
 
   it("certifies its machine while that is good, and again after a repair", async () => {

@@ -15,6 +15,7 @@ import { setAppraisalPolicy } from "../../src/attestation/client/attestation-log
 import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
+import { ON_DEMAND, rotate } from "./epochs.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
@@ -32,10 +33,7 @@ describe("a mesh that requires attested validators", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({
-      validators: SEATS,
-      parameters: { epochSeconds: 60, phaseSeconds: 15, headSeconds: 4 },
-    });
+    mesh = await LocalMesh.found({ validators: SEATS, parameters: ON_DEMAND });
     image = join(mesh.folder, "image");
     await writeFile(image, "validator 1.0");
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: SEATS }], {}, GATEWAY);
@@ -84,14 +82,7 @@ describe("a mesh that requires attested validators", function () {
     );
     await succeed([...decide, `--statement=${statement}`]);
 
-    // A handover that is under way may have its seats already.
-    const isDrawn = await mesh.ledger.contracts.rotation.isFrozen();
-    const epoch = (await groupKeys.epoch()) + (isDrawn ? 2n : 1n);
-    await eventually(
-      `epoch ${epoch} has begun`,
-      async () => ((await groupKeys.epoch()) >= epoch ? true : undefined),
-      600,
-    );
+    await rotate(mesh);
     expect([...(await groupKeys.committee())]).to.have.members(accounts);
     const { rotation } = mesh.ledger.contracts;
     const weights = await Promise.all([...Array(2 * SEATS).keys()].map((rank) => rotation.weightOf(rank)));

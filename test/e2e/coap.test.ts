@@ -39,7 +39,6 @@ import { gatewayKeys } from "../../src/ca/client/registrar/gateway-keys.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { MAIN } from "../cli/command-line.js";
 import { errorOf } from "../errors.js";
 import { type CoapOutcome, buildExample, coapClient, posting, withHeaders, withMbedTls } from "../ca/coap/clients.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
@@ -47,6 +46,7 @@ import { run, withTool } from "../tools.js";
 import { type Fleet, makeFleet, provisioningOf } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
+import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 const GATEWAY = "hall-3";
@@ -71,7 +71,7 @@ describe("a CoAP gateway", function () {
   };
 
   before(async () => {
-    mesh = await sharedMesh();
+    mesh = await sharedMesh("four");
     fleet = await makeFleet(mesh, [{ join: "pre-shared-key", count: 5 }], { maximumLifetime: 3_600 });
     keys = await gatewayKeys(fleet.batch, { gateway: GATEWAY, meshId: mesh.mesh.meshId, devicePassphrase: PASSPHRASE });
     for (let position = 0; position < keys.size; position++) {
@@ -95,7 +95,7 @@ describe("a CoAP gateway", function () {
         const validators = endpoints().flatMap((endpoint) => ["--validator", formatEndpoint(endpoint)]);
         const words = ["--json", "--data", folder(), "coap", "run", "--listen", "127.0.0.1:0", ...validators];
         const env = { ...process.env, SWARMKEEP_PASSPHRASE: "of the gateway", SWARMKEEP_LOG: "warn" };
-        const started = spawn(process.execPath, [MAIN, ...words], { env, stdio: ["ignore", "pipe", "inherit"] });
+        const started = spawn(process.execPath, [program(), ...words], { env, stdio: ["ignore", "pipe", "inherit"] });
         guarded((child = started));
         const signal = AbortSignal.timeout(120_000);
         const [line] = (await once(createInterface(started.stdout), "line", { signal })) as [string];
@@ -129,14 +129,14 @@ describe("a CoAP gateway", function () {
       });
       after(() => stop("SIGKILL"));
 
-      for (const [program, position, blocks] of [
+      for (const [tool, position, blocks] of [
         ["coap-client-openssl", BY_OPENSSL, []],
         ["coap-client-gnutls", BY_GNUTLS, ["-b", "64"]],
       ] as const) {
-        withTool(program, "EST over CoAP", () => {
-          it(`${program} enrols, renews after the gateway was killed, and changes its key`, async () => {
+        withTool(tool, "EST over CoAP", () => {
+          it(`${tool} enrols, renews after the gateway was killed, and changes its key`, async () => {
             const ask = (name: string, ...options: string[]): Promise<CoapOutcome> =>
-              coapClient(program, file(position), url(name), ...blocks, ...options);
+              coapClient(tool, file(position), url(name), ...blocks, ...options);
             const certificatesOf = ({ body, said }: CoapOutcome): Uint8Array[] => {
               expect(body, said).not.to.equal(undefined);
               return decodeCertsOnly(body as Uint8Array);
@@ -172,12 +172,12 @@ describe("a CoAP gateway", function () {
 
       withHeaders(["sodium.h"], "libsodium-dev", () => {
         it("the client in C enrols and renews", async () => {
-          const program = await buildExample("client");
+          const client = await buildExample("client");
           const validator = clientOf(0);
           const authorities = await validator.authorities().finally(() => validator.close());
           const serials = new Set<string>();
           for (const operation of ["enrol", "renew"]) {
-            const { code, stderr } = await run(program, [file(IN_C), "127.0.0.1", String(port), operation], "", 120);
+            const { code, stderr } = await run(client, [file(IN_C), "127.0.0.1", String(port), operation], "", 120);
             expect(code, stderr).to.equal(0);
             serials.add(String((await verified(IN_C, read(IN_C, "certificate.der"), authorities)).serial));
           }

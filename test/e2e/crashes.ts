@@ -19,7 +19,7 @@ export const FOUNDING_FAILPOINTS: readonly (readonly string[])[] = [
 /** Places at which validators are killed while a device enrols. */
 export const ISSUING_FAILPOINTS = ["issued.before-append", "issued.after-append", "issuing.before-answer"] as const;
 
-/** Places at which validators are killed during a handover (rotation.test.ts, soak.test.ts). */
+/** Places at which validators are killed during a handover (rotation-crashes.test.ts, soak.test.ts). */
 export const ROTATION_FAILPOINTS = [
   "ceremony.before-erase",
   "ceremony.after-erase",

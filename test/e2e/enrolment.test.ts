@@ -34,7 +34,7 @@ describe("enrolment in a swarm of processes", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await sharedMesh();
+    mesh = await sharedMesh("four");
     fleet = await makeFleet(mesh, [
       { join: "identity-key", keyType: KEY_TYPE.ed25519, count: 2 },
       { join: "identity-key", keyType: KEY_TYPE.p256, count: 1 },

@@ -49,7 +49,7 @@ describe("the explorer over a live swarm", function () {
 
   before(async function () {
     skipWithoutBrowser(this);
-    mesh = await sharedMesh();
+    mesh = await sharedMesh("four");
     proxy = await new Proxy(mesh.node.url).start();
     explorer = await startExplorer({
       rpc: proxy.url,

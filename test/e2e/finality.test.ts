@@ -16,7 +16,8 @@ import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { EXIT } from "../cli/command-line.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
-import { MAIN, guarded } from "./processes.js";
+import { guarded } from "./processes.js";
+import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 const FINALITY_LAG = 90;
@@ -35,7 +36,7 @@ describe("a mesh on a chain with slow finality", function () {
       // Finality by the chain's own tag, as on public chains. The command that deploys the mesh measures the chain and
       // sets the parameters.
       parameters: { ...fittingTimes(LOCAL_PARAMETERS, PACE), finalityBlocks: 0, committeeSize: VALIDATORS },
-      pace: { blockSeconds: PACE.blockSeconds, finalityLag: FINALITY_LAG },
+      pace: { blockSeconds: PACE.blockSeconds, finalityLag: FINALITY_LAG, eager: false },
     });
   });
   after(() => mesh?.close());
@@ -53,7 +54,7 @@ describe("a mesh on a chain with slow finality", function () {
   it("has its keys certified again at a terminal only after a confirmation of their holders", async function () {
     const version = spawnSync("script", ["--version"], { encoding: "utf8" });
     if (!/util-linux/.test(version.stdout ?? "")) this.skip();
-    const words = [process.execPath, MAIN, "mesh", "certify", "--again", "--data", join(mesh.folder, "operator")];
+    const words = [process.execPath, program(), "mesh", "certify", "--again", "--data", join(mesh.folder, "operator")];
     // Runs the command in a separate terminal. @returns its exit code
     const child = spawn("script", ["-qec", words.map((word) => `'${word}'`).join(" "), "/dev/null"], {
       env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE },

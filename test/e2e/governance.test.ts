@@ -1,5 +1,5 @@
 /** Scenario: governance statements of the swarm, each approved by operators on their own machines. */
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -11,7 +11,7 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { LocalMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -24,13 +24,14 @@ describe("governance of a swarm of processes", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await sharedMesh();
+    // Not a shared mesh: its keys are replaced, and it ends with a successor.
+    mesh = await LocalMesh.found({ validators: 4 });
     newcomer = await mesh.makeValidator(mesh.size + 1, await freePorts(3));
     await mesh.fund([newcomer.place.account]);
   });
   after(async () => {
-    await newcomer.kill();
-    await rm(newcomer.place.folder, { recursive: true, force: true });
+    await newcomer?.kill();
+    await mesh?.close();
   });
 
   const mine = (name: string): string => join(mesh.folder, name);

@@ -32,15 +32,19 @@ import { forgetPid, succeed, watchPid } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { ValidatorProcess } from "./validator-process.js";
 
+/** A chain that mines each transaction at once, and saves its megabytes of state only when it is stopped. */
+export const CHAIN = { kind: "anvil", eager: true, saveSeconds: 86_400 } as const;
 const ETHER = 10n ** 18n;
+/** Long, so that no member misses a phase on busy cores. A phase ends early when all members have acted. */
+const PHASE_SECONDS = 60;
 /** Scopes that the registrar of every mesh may use. */
 export const SCOPES = ["grp:city", "geo:u33"];
 
 export interface MeshOptions {
   readonly validators: number;
   readonly parameters?: Partial<MeshParameters>;
-  /** Speed of the chain. By default, a block each second that is final two blocks later. */
-  readonly pace?: Pick<LocalNodeOptions, "blockSeconds" | "finalityLag">;
+  /** Speed of the chain. By default, a block each second and for each transaction, final two blocks later. */
+  readonly pace?: Pick<LocalNodeOptions, "blockSeconds" | "finalityLag" | "eager">;
   /** Validator i runs on host i + 1; by default all run on this host. */
   readonly network?: SlowNetwork;
   /** Further settings of a validator, by its number. */
@@ -124,7 +128,7 @@ export class LocalMesh {
     const operatorFolder = join(this.folder, "operator");
     const operator = await createOperatorFolder(operatorFolder, PASSPHRASE, {
       rootName: "Test root CA",
-      parameters: { ...LOCAL_PARAMETERS, committeeSize: count, ...parameters },
+      parameters: { ...LOCAL_PARAMETERS, phaseSeconds: PHASE_SECONDS, committeeSize: count, ...parameters },
       now: Math.floor(Date.now() / 1000),
       cost: LIGHT_KDF,
     });
@@ -218,7 +222,7 @@ export class LocalMesh {
   /** Starts the chain, or continues with its state after `stopNode`. */
   async startNode(port: number): Promise<void> {
     const stateFile = join(this.folder, "chain.json");
-    this.node = await startLocalNode({ kind: "anvil", port, stateFile, ...this.#pace });
+    this.node = await startLocalNode({ ...CHAIN, port, stateFile, ...this.#pace });
     watchPid(this.node.pid);
   }
 
@@ -280,15 +284,22 @@ export class LocalMesh {
 }
 
 const open = new Set<LocalMesh>();
-let shared: Promise<LocalMesh> | undefined;
+
+/** Meshes that scenarios share. Seven validators tolerate two faults, and found their mesh while they are killed. */
+const SHARED = {
+  seven: { validators: 7, start: startWithCrashes },
+  four: { validators: 4 },
+} satisfies Record<string, MeshOptions>;
+const shared = new Map<keyof typeof SHARED, Promise<LocalMesh>>();
 
 /**
- * The mesh of seven that scenarios share, founded while its validators are killed repeatedly (crashes.ts). Phases are
- * long, so that no member misses one; they end early when all members have acted. A test that changes the mesh restores
- * it.
+ * Returns a mesh that is founded once in a process. scripts/test.mjs gives files that name the same one to the same
+ * process. A test that changes the mesh restores it, or founds its own.
  */
-export function sharedMesh(): Promise<LocalMesh> {
-  return (shared ??= LocalMesh.found({ validators: 7, parameters: { phaseSeconds: 30 }, start: startWithCrashes }));
+export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<LocalMesh> {
+  const mesh = shared.get(name) ?? LocalMesh.found(SHARED[name]);
+  shared.set(name, mesh);
+  return mesh;
 }
 
 /** Adds the validators' last log lines to the message of a failed test. */

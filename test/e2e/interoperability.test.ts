@@ -141,7 +141,7 @@ describe("interoperability", function () {
   after(() => servers.forEach((server) => server.kill()));
 
   before(async () => {
-    mesh = await sharedMesh();
+    mesh = await sharedMesh("four");
     folder = join(mesh.folder, "interoperability");
     await mkdir(folder);
     for (let position = 0; position < COUNT; position++) {

@@ -20,7 +20,8 @@ import type { Host } from "./network/host.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { type Running, Segments, addressOf } from "./network/segments.js";
 import { noSlowNetwork } from "./network/slow-network.js";
-import { type Ended, MAIN, command } from "./processes.js";
+import { type Ended, command } from "./processes.js";
+import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 const LIAR = fileURLToPath(new URL("./network/liar.ts", import.meta.url));
@@ -60,7 +61,7 @@ async function succeeds<T = Record<string, unknown>>(device: Device | undefined,
 }
 
 function keepRunning(device: Device | undefined, ...words: string[]): Running {
-  const line = [process.execPath, MAIN, "device", ...words, `--data=${device?.path}`];
+  const line = [process.execPath, program(), "device", ...words, `--data=${device?.path}`];
   return network.start(device?.host, line, { SWARMKEEP_PASSPHRASE: PASSPHRASE });
 }
 
@@ -86,7 +87,7 @@ describeInNamespace({
       await network.add(HOST.site, [1]);
       mesh = await LocalMesh.found({
         validators: 4,
-        parameters: { phaseSeconds: 60, headLifetimeSeconds: 600 },
+        parameters: { headLifetimeSeconds: 600 },
         settings: (number) => ({
           listen: endpointOf(number),
           endpoint: endpointOf(number),

@@ -8,9 +8,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import type { Host } from "./network/host.js";
+import { program } from "./program.js";
 import { PASSPHRASE } from "./waiting.js";
 
-export const MAIN = fileURLToPath(new URL("../../dist/src/cli/main.js", import.meta.url));
 const GUARD = fileURLToPath(new URL("./guard.mjs", import.meta.url));
 
 let guard: ChildProcess | undefined;
@@ -75,8 +75,8 @@ export interface Command {
 
 /** Starts the command `swarmkeep` like a user, by default on this host. */
 export function command(args: readonly string[], environment: Record<string, string> = {}, host?: Host): Command {
-  const [program = "", ...words] = [...(host?.enter ?? []), process.execPath, MAIN, ...args];
-  const child = spawn(program, words, {
+  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, program(), ...args];
+  const child = spawn(file, words, {
     env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", "pipe"],
   });
@@ -119,8 +119,8 @@ export function daemon(
   host?: Host,
 ): { readonly child: ChildProcess; readonly ready: Promise<string>; readonly ended: Promise<NodeJS.Signals | number> } {
   const log = openSync(logFile, "a");
-  const [program = "", ...words] = [...(host?.enter ?? []), process.execPath, MAIN, ...args];
-  const child = spawn(program, words, {
+  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, program(), ...args];
+  const child = spawn(file, words, {
     env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", log],
   });

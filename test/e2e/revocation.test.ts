@@ -17,10 +17,12 @@ describe("revocation in a swarm of processes", function () {
   let fleet: Fleet;
   let verifier: OfflineVerifier;
   const devices: Device[] = [];
+  /** Time of the newest head with which each device was accepted. */
+  const acceptedAt = new Map<Device, number>();
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await sharedMesh();
+    mesh = await sharedMesh("four");
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 4 }]);
     verifier = new OfflineVerifier((await mesh.clients()).trust);
     for (let i = 0; i < 4; i++) {
@@ -36,9 +38,10 @@ describe("revocation in a swarm of processes", function () {
    * Returns the verdict for a presentation with the newest proof. A stolen device may present an old one, which a test
    * below covers.
    */
-  async function judge({ agent }: Device): Promise<string> {
+  async function judge(device: Device): Promise<string> {
     try {
-      const verdict = await verifier.judge((challenge) => agent.prove(challenge));
+      const verdict = await verifier.judge((challenge) => device.agent.prove(challenge));
+      if (verdict.accepted) acceptedAt.set(device, verdict.head.issued);
       return verdict.accepted ? "accepted" : verdict.code;
     } catch (error) {
       return (error as { code: string }).code;
@@ -51,10 +54,9 @@ describe("revocation in a swarm of processes", function () {
       (await judge(device)) === verdict ? true : undefined,
     );
 
-  it("a registrar revokes: no renewal from the block on, and no verifier accepts with the next head", async function () {
+  it("a registrar revokes: no renewal from the block on, and no verifier accepts with the next head", async () => {
     const [device, untouched] = devices as [Device, Device];
     const { privateKey } = mesh.registrar;
-    const begun = performance.now();
     const { receipt } = await withSender(mesh.ledger.endpoint, privateKey, async (sender) =>
       revokeDevices(mesh.ledger, await mesh.clients(), sender, mesh.registrar, {
         indexes: [indexOf(device)],
@@ -64,14 +66,10 @@ describe("revocation in a swarm of processes", function () {
     await untilRead(mesh, receipt.blockNumber);
     expect(await codeOf(device.agent.renew())).to.equal("revoked");
     expect(await codeOf(device.agent.enrol())).to.equal("revoked");
-    const refused = performance.now();
+    const block = await mesh.ledger.endpoint.provider.getBlock(receipt.blockNumber);
     await untilJudged(device, "revoked");
-    const seconds = (since: number): string => ((since - begun) / 1000).toFixed(1);
-    const { headSeconds } = await mesh.ledger.contracts.anchor.parameters();
-    expect((performance.now() - begun) / 1000).to.be.lessThan(Number(headSeconds) + 20);
-    if (this.test !== undefined) {
-      this.test.title += ` (${seconds(refused)} s and ${seconds(performance.now())} s)`;
-    }
+    // In the ledger's time, which does not depend on the load of this machine.
+    expect(acceptedAt.get(device), "the newest head that accepts it").to.be.below(block?.timestamp ?? 0);
     expect(await judge(untouched)).to.equal("accepted");
     await untouched.agent.renew();
   });

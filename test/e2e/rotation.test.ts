@@ -11,21 +11,18 @@ import { payIntoPool } from "../../src/committee/client/validators/rewards.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { swarmkeep } from "../cli/command-line.js";
 import { DESK, EPOCH_SHOWN, noBrowser, openPage, picture, settled, startBrowser, until } from "../explorer/browser.js";
-import { ROTATION_FAILPOINTS } from "./crashes.js";
 import { makeFleet, openFrom } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
-import { command, succeed } from "./processes.js";
-import { soak } from "./soaking.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
 /** Short times that seven processes on one core can still meet. */
-export const ROTATING = {
+const ROTATING = {
   committeeSize: 4,
   epochSeconds: 12,
   phaseSeconds: 30,
-  probationSeconds: 40,
-  // A validator that is killed right after the activation would miss the only head of a shorter probation.
+  // No committee fails here, and a probation ends with its heads.
+  probationSeconds: 300,
   probationHeads: 2,
   headSeconds: 4,
 } as const;
@@ -195,87 +192,5 @@ describe("rotation of the committee", function () {
     );
     const logs = await Promise.all(mesh.validators.map(({ logFile }) => readFile(logFile, "utf8")));
     expect(logs.some((log) => log.includes("old shares erased"))).to.equal(true);
-  });
-
-  it("members that lose power while they erase or take over records return, and the committee continues to change under the same key", async () => {
-    const { groupKeys } = mesh.ledger.contracts;
-    const key = await groupKeys.edKey();
-    await Promise.all(
-      ROTATION_FAILPOINTS.map(async (failpoint, i) => {
-        const validator = mesh.validator(i + 1);
-        await validator.kill();
-        expect(await validator.spawn({ failpoint }).ended).to.equal("SIGKILL");
-        await validator.start();
-      }),
-    );
-    await untilEpoch((await epoch()) + 1n);
-    expect(await groupKeys.edKey()).to.equal(key);
-  });
-
-  /** Changes the number of seats by a statement of the swarm. */
-  async function resize(seats: number): Promise<void> {
-    const operator = `--data=${join(mesh.folder, "operator")}`;
-    const statement = join(mesh.folder, `resize-${seats}.json`);
-    await succeed(["mesh", "resize", operator, `--seats=${seats}`, `--out=${statement}`]);
-    // All members sign, since the committee may change before the statement is submitted.
-    await Promise.all(
-      mesh.validators.map(({ place }) =>
-        succeed(["validator", "approve", `--data=${place.folder}`, `--statement=${statement}`, "--yes"]),
-      ),
-    );
-    const submit = async (): Promise<string> => succeed(["mesh", "resize", operator, `--statement=${statement}`]);
-    await eventually("the swarm signs the resize", submit, 60);
-  }
-
-  async function untilSeats(seats: number): Promise<void> {
-    const { groupKeys } = mesh.ledger.contracts;
-    const hasThem = async (): Promise<true | undefined> =>
-      (await groupKeys.committee()).length === seats && !(await groupKeys.inProbation()) ? true : undefined;
-    await eventually(`a committee of ${seats} is in office, and has shown that it works`, hasThem, 240);
-  }
-
-  it("grows to seven seats and shrinks to four; if the new committee fails right after its activation, the previous one returns", async () => {
-    const { groupKeys } = mesh.ledger.contracts;
-    const key = await groupKeys.edKey();
-    const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
-    const { agent } = await openFrom(fleet, 0);
-    await agent.enrol({ attempts: 30 });
-    const operator = `--data=${join(mesh.folder, "operator")}`;
-    const tooMany = await command(["mesh", "resize", operator, "--seats=8"]).ended;
-    expect(tooMany.stderr).to.include("there are 7 candidates that can be drawn");
-    await resize(7);
-
-    let four = await groupKeys.committee();
-    const sevenInOffice = async (): Promise<true | undefined> => {
-      const committee = await groupKeys.committee();
-      if (committee.length === 4) four = committee;
-      return committee.length === 7 ? true : undefined;
-    };
-    await eventually("the seven take office", sevenInOffice, 180);
-    // More than f of the new members, and none of the previous four.
-    const fresh = mesh.validators.filter(({ place }) => !four.includes(place.account));
-    await Promise.all(fresh.map((validator) => validator.kill()));
-    const failed = await epoch();
-    await untilEpoch(failed + 1n);
-    expect(await groupKeys.committee()).to.deep.equal(four);
-    const reverted = await groupKeys.queryFilter(groupKeys.filters.OfficeReverted(failed));
-    expect(reverted).to.have.length(1);
-    // The shares of the killed validators are not available, and the four continue to sign.
-    await agent.renew({ attempts: 30 });
-    await Promise.all(fresh.map((validator) => validator.start()));
-
-    await untilSeats(7);
-    await agent.renew({ attempts: 30 });
-    await resize(4);
-    await untilSeats(4);
-    await agent.renew({ attempts: 30 });
-    await agent.close();
-    expect(await groupKeys.edKey()).to.equal(key);
-  });
-
-  it("a short soak: no valid request is lost while a member of each committee is killed at random, and the key stays", async () => {
-    const report = await soak(mesh, { epochs: 1, seed: Date.now() % 1_000_000, devices: 6 });
-    expect(report, JSON.stringify(report)).to.include({ lost: 0, publicKeyChanges: 0 });
-    expect(report.issued, JSON.stringify(report)).to.equal(report.asked);
   });
 });

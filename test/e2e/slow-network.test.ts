@@ -19,8 +19,7 @@ const FAULTY = VALIDATORS - QUORUM;
 const DEVICES = 5;
 /** In this order: this process with the ledger, the validators, the devices. */
 const HOSTS = 1 + VALIDATORS + 1;
-/** Phases are long so that no member misses one on a busy machine. They end early when all members have acted. */
-const TIMES = { phaseSeconds: 60, tickSeconds: 4, headSeconds: 12, headLifetimeSeconds: 60 };
+const TIMES = { tickSeconds: 4, headSeconds: 12, headLifetimeSeconds: 60 };
 const LINKS = { roundTripMilliseconds: 150, lossPercent: 2 };
 
 let network: SlowNetwork;

@@ -10,6 +10,7 @@ import type { Agent } from "../../src/device/agent.js";
 import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { AskingDevices, type Requests } from "./asking-devices.js";
 import { ISSUING_FAILPOINTS, ROTATION_FAILPOINTS } from "./crashes.js";
+import { rotateUntil } from "./epochs.js";
 import type { LocalMesh } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
@@ -36,6 +37,8 @@ export interface SoakOptions {
   /** Determines which validators are killed, and where. */
   readonly seed: number;
   readonly devices: number;
+  /** Whether epochs have to be ended (epochs.ts). */
+  readonly isOnDemand?: boolean;
 }
 
 export interface SoakReport extends Requests {
@@ -51,7 +54,7 @@ export interface SoakReport extends Requests {
 }
 
 /** Runs `epochs` rotations of a mesh whose committee has four seats. */
-export async function soak(mesh: LocalMesh, { epochs, seed, devices }: SoakOptions): Promise<SoakReport> {
+export async function soak(mesh: LocalMesh, { epochs, seed, devices, isOnDemand }: SoakOptions): Promise<SoakReport> {
   const choose = choices(seed);
   const { groupKeys } = mesh.ledger.contracts;
   const key = await groupKeys.edKey();
@@ -74,6 +77,7 @@ export async function soak(mesh: LocalMesh, { epochs, seed, devices }: SoakOptio
       const before = asking.asked;
       await rotateWithDeaths(mesh, epoch, choose, async () => {
         if (await isRefused(revoked)) rightlyRefused += 1;
+        if (isOnDemand) await rotateUntil(mesh, "a rotation has begun", () => hasEnded(mesh, epoch));
       });
       fewestAsked = Math.min(fewestAsked, asking.asked - before);
       if ((await groupKeys.edKey()) !== key) publicKeyChanges += 1;
@@ -117,6 +121,10 @@ async function rotateWithDeaths(
   const hasBegun = async (): Promise<true | undefined> => ((await groupKeys.epoch()) > epoch ? true : undefined);
   await eventually(`epoch ${epoch + 1n} began`, hasBegun, PATIENCE);
   await Promise.all([...killed].map(comeBack));
+}
+
+async function hasEnded({ ledger: { contracts } }: LocalMesh, epoch: bigint): Promise<boolean> {
+  return (await contracts.rotation.isFrozen()) || (await contracts.groupKeys.epoch()) > epoch;
 }
 
 /** Returns whether a revoked device is refused as revoked, and not by a timeout. */

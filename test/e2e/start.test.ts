@@ -9,6 +9,12 @@ import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js"
 import { command, processesOf } from "./processes.js";
 import { eventually } from "./waiting.js";
 
+/**
+ * A folder with the `output` of `npm start -- --once --persist --data FOLDER/mesh`, which ended with 0. `.ci/run` has
+ * such a run, and it counts as the first one here.
+ */
+const STARTED = process.env["SWARMKEEP_STARTED"];
+
 describe("swarmkeep start", function () {
   this.timeout(600_000);
   after(removeScratchFolders);
@@ -18,10 +24,13 @@ describe("swarmkeep start", function () {
   });
 
   it("--once completes the demonstration, exits with 0, and leaves no process; --persist continues the same mesh", async () => {
-    const folder = await scratchFolder();
+    const folder = join(STARTED ?? (await scratchFolder()), "mesh");
     const meshes: string[] = [];
     for (let i = 0; i < 2; i++) {
-      const { code, stdout, stderr } = await command(["start", "--once", "--persist", "--data", folder]).ended;
+      const { code, stdout, stderr } =
+        i === 0 && STARTED !== undefined
+          ? { code: 0, stdout: readFileSync(join(STARTED, "output"), "utf8"), stderr: "" }
+          : await command(["start", "--once", "--persist", "--data", folder]).ended;
       expect(code, `${stdout}\n${stderr}`).to.equal(0);
       expect(processesOf(folder)).to.deep.equal([]);
       meshes.push(readFileSync(join(folder, "operator", "mesh.json"), "utf8"));

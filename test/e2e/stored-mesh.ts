@@ -13,6 +13,7 @@ import { openMeshLedger } from "../../src/committee/client/ledger.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
+import { CHAIN } from "./harness.js";
 import { type Ended, command, daemon, forgetPid, succeed, watchPid } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -105,7 +106,7 @@ export class StoredMesh {
   /** Runs only the chain and the validators, until `stop`. */
   async run(): Promise<void> {
     this.#node = await startLocalNode({
-      kind: "anvil",
+      ...CHAIN,
       port: this.#ports.chainPort,
       stateFile: this.file("chain.json"),
     });

@@ -27,7 +27,7 @@ function linked(bytecode: string, references: LinkReferences, libraries: Readonl
 
 describe("verified sources", () => {
   it("the deployment's journal has the input for Blockscout, Etherscan and Sourcify, and matches the code on the chain", async () => {
-    const mesh = await sharedMesh();
+    const mesh = await sharedMesh("four");
     const provider = mesh.ledger.endpoint.provider as unknown as JsonRpcProvider;
     const journal = join(mesh.folder, "operator", "ignition", "deployments", `mesh-${mesh.mesh.chainId}`);
     const verified: string[] = [];
