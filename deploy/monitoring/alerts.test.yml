@@ -24,3 +24,35 @@ tests:
           - { labels: '{alertname="SwarmkeepClockSkew", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepErrors", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepOverloaded", instance="a"}', value: 1 }
+  - interval: 1m
+    input_series:
+      # Ends in 20 days.
+      - {
+          series: 'swarmkeep_root_deadline_timestamp_seconds{instance="a", subject="p256-issuer"}',
+          values: "1728000x60",
+        }
+      - { series: 'swarmkeep_root_warning_timestamp_seconds{instance="a", subject="p256-issuer"}', values: "0x60" }
+      # Ends in 2 days.
+      - { series: 'swarmkeep_root_deadline_timestamp_seconds{instance="a", subject="root-crl"}', values: "172800x60" }
+      - { series: 'swarmkeep_root_warning_timestamp_seconds{instance="a", subject="root-crl"}', values: "0x60" }
+      # Renewed, which one validator has missed.
+      - { series: 'swarmkeep_root_deadline_timestamp_seconds{instance="a", subject="p256-root-crl"}', values: "0x60" }
+      - { series: 'swarmkeep_root_warning_timestamp_seconds{instance="a", subject="p256-root-crl"}', values: "0x60" }
+      - {
+          series: 'swarmkeep_root_deadline_timestamp_seconds{instance="b", subject="p256-root-crl"}',
+          values: "9000000x60",
+        }
+      - {
+          series: 'swarmkeep_root_warning_timestamp_seconds{instance="b", subject="p256-root-crl"}',
+          values: "6000000x60",
+        }
+      - { series: 'swarmkeep_issuer_warnings_count{instance="a"}', values: "1x60" }
+      - { series: 'swarmkeep_issuer_warnings_count{instance="b"}', values: "0x60" }
+    promql_expr_test:
+      - expr: count by (alertname, subject, instance) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepRootSignatureDue", subject="p256-issuer"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepRootSignatureDue", subject="root-crl"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepRootSignatureEnding", subject="root-crl"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepIssuerKeyUnusable", instance="a"}', value: 1 }

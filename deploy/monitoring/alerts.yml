@@ -41,3 +41,28 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} refuses {{ $value }} requests a second because of its limits
           description: The label `limit` of swarmkeep_http_shed_total names the limit.
+      - alert: SwarmkeepRootSignatureDue
+        # A validator that lacks the newest document has earlier times. Add your label for the mesh to `by` if you have several.
+        expr: time() >= max by (subject) (swarmkeep_root_warning_timestamp_seconds)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The root CA has to renew {{ $labels.subject }}
+          description: "`swarmkeep mesh status` gives its end and the command."
+      - alert: SwarmkeepRootSignatureEnding
+        # A list of a few days is spared until its last third.
+        expr: >-
+          max by (subject) (swarmkeep_root_deadline_timestamp_seconds) - time() < 7 * 86400
+          and time() >= max by (subject) (swarmkeep_root_warning_timestamp_seconds)
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.subject }} ends within a week, or has ended"
+          description: TLS software then refuses the chain. `swarmkeep mesh status` gives the command.
+      - alert: SwarmkeepIssuerKeyUnusable
+        expr: swarmkeep_issuer_warnings_count > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Validator {{ $labels.instance }} has a problem with a key of the experimental P-256 issuer
+          description: After a failed handover no twins are signed, and their CRL expires. See `issuer.warnings` in /health.

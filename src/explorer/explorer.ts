@@ -11,6 +11,7 @@ import { AlertWatch } from "./alerts/watch.js";
 import { AttestationReader } from "./attestation-reader.js";
 import { Database } from "./database.js";
 import { Follower } from "./follower.js";
+import { IssuerReader } from "./issuer-reader.js";
 import type { Labels } from "./labels.js";
 import { Live } from "./live.js";
 import { RequestRecord } from "./requests/record.js";
@@ -59,6 +60,8 @@ const INDEX_FILE = "index.sqlite";
 const ALERTS_FILE = "alerts.json";
 const REQUESTS_FILE = "requests.sqlite";
 const DEFAULT_POLL = 1_000;
+/** Polls of the ledger between two of the validators' health. */
+const POLLS_PER_HEALTH = 10;
 
 export async function startExplorer(options: ExplorerOptions): Promise<RunningExplorer> {
   const { rpc, anchor, chainId, folder, firstBlock = 0, pollMs = DEFAULT_POLL, onStatus } = options;
@@ -81,6 +84,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     },
   });
   const { host = "127.0.0.1", port, now, labels = new Map() } = options;
+  const issuer = new IssuerReader(options.metrics ?? []);
   let requests: RequestRecord | undefined;
   try {
     requests = await requestsOf(options);
@@ -94,10 +98,11 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       files,
       endpoint,
       labels,
+      issuer,
       ...(requests === undefined ? {} : { requests }),
       ...(now === undefined ? {} : { now }),
     });
-    const watch = await watchOf(options, { url: server.url, database, follower, endpoint }).catch(
+    const watch = await watchOf(options, { url: server.url, database, follower, endpoint, issuer }).catch(
       async (error: unknown) => {
         // An open server would keep the process running, without an index.
         await server.close();
@@ -110,13 +115,20 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       isPresent: () => follower.mesh?.views.some(({ manifest }) => manifest.name === "attestation") === true,
       everyMs: pollMs,
     });
-    const ended = Promise.all([follower.run(), watch?.run(), requests?.run(), attestations.run()]);
+    const ended = Promise.all([
+      follower.run(),
+      watch?.run(),
+      requests?.run(),
+      attestations.run(),
+      issuer.run(POLLS_PER_HEALTH * pollMs),
+    ]);
     return {
       url: server.url,
       status: () => follower.status,
       async close() {
         watch?.close();
         attestations.close();
+        issuer.close();
         follower.close();
         endpoint.close();
         await server.close();
@@ -144,7 +156,7 @@ async function requestsOf(options: ExplorerOptions): Promise<RequestRecord | und
 /** Watches the mesh if there are rules of alerts. */
 async function watchOf(
   { alerts, anchor, folder, now = () => Date.now() / 1000, onProblem = () => undefined }: ExplorerOptions,
-  { url, ...parts }: { url: string; database: Database; follower: Follower; endpoint: Endpoint },
+  { url, ...parts }: { url: string; database: Database; follower: Follower; endpoint: Endpoint; issuer: IssuerReader },
 ): Promise<AlertWatch | undefined> {
   if (alerts === undefined) return undefined;
   const { follower } = parts;

@@ -38,6 +38,7 @@ export interface ExplorerServerOptions {
   readonly endpoint: ViewContext["endpoint"];
   readonly labels?: Labels;
   readonly requests?: ViewContext["requests"];
+  readonly issuer?: ViewContext["issuer"];
   readonly now?: () => number;
 }
 
@@ -166,7 +167,7 @@ function viewNames({ follower }: Pick<ExplorerServerOptions, "follower">): strin
 
 /** @throws HttpError `mesh-unknown` if the mesh has not been found yet */
 export function contextOf(
-  options: Pick<ExplorerServerOptions, "database" | "follower" | "endpoint" | "labels" | "requests" | "now">,
+  options: Pick<ExplorerServerOptions, "database" | "follower" | "endpoint" | "labels" | "requests" | "issuer" | "now">,
 ): ViewContext {
   const { database, follower, endpoint, requests, now = () => Date.now() / 1000 } = options;
   const { mesh } = follower;
@@ -190,6 +191,7 @@ export function contextOf(
     routes: routeGroups(mesh.views),
     status: () => follower.status,
     now,
+    issuer: options.issuer,
     ...(requests === undefined ? {} : { requests }),
   };
 }

@@ -5,6 +5,7 @@ import { meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { quorumOf } from "../../base/statements/quorum.js";
 import { type CommandContext, action, readInput } from "../../cli/shared/command.js";
 import { type TokenOptions, missing, tokenPlace, withTokenOptions } from "../../cli/shared/options.js";
 import { meshFileOf, text, withOperator } from "../../cli/shared/sessions.js";
@@ -13,6 +14,7 @@ import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../committee/client/mesh/operator-folder.js";
 import { linkRootToToken } from "../../committee/client/mesh/root-ca.js";
 import { type Published, documentHolders } from "../client/issuer/document-holders.js";
+import { handoverWarnings } from "../client/issuer/issuer-key.js";
 import { type ChainChange, IssuerOperator } from "../client/issuer/issuer-operator.js";
 import {
   describeIssuer,
@@ -24,6 +26,7 @@ import {
 import { type OperatedMesh, operatedMesh } from "../client/issuer/operated-mesh.js";
 import { ROOT_CRL_LIFETIMES, renewFirstRootCrl } from "../client/issuer/root-lists.js";
 import type { RootKeeper } from "../client/issuer/second-root.js";
+import { usableIssuers } from "../core/issuer/chain.js";
 import type { RootDocuments } from "../core/issuer/root-deadlines.js";
 
 const LIFETIME = "lifetime of the CRL, 1d to 365d (default: that of the last one, at first 365d)";
@@ -191,12 +194,18 @@ async function rootCrl(context: CommandContext, options: ListCommand): Promise<v
 
 /** Returns the documents of the committee in office, their report, and its lines. */
 export async function issuerStatus(ledger: MeshLedger) {
-  const [holders, generation] = await Promise.all([
+  const [holders, office] = await Promise.all([
     documentHolders(ledger, "committee"),
-    ledger.contracts.groupKeys.generation(),
+    ledger.contracts.groupKeys.office(),
   ]);
   const documents = await fetchRootDocuments(ledger.mesh, holders);
-  const report = issuerReport(documents, Number(generation), now());
+  const generation = Number(office.generation);
+  const report = issuerReport(documents, generation, now());
+  if (documents.chain !== undefined) {
+    const numbers = usableIssuers(documents.chain, generation, now()).map(({ number }) => number);
+    const term = { epoch: Number(office.epoch), needed: quorumOf(office.committee.length).t };
+    report.warnings.push(...(await handoverWarnings(holders, numbers, term)));
+  }
   return { documents, report, lines: describeIssuer(report, now()) };
 }
 

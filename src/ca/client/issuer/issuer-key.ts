@@ -1,4 +1,4 @@
-/** Obtains the public key that the committee has generated for an issuer number. */
+/** The committee's records of the issuer's keys, as an operator reads them. */
 import { p256 } from "@noble/curves/nist.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -6,7 +6,9 @@ import { blstBls } from "../../../base/runtime/blst.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import {
   RECORDS_PATH,
+  type IssuerRecord,
   type RecordTrust,
+  type SignedIssuerRecord,
   decodeIssuerRecords,
   publicKeyOfRecord,
   verifyIssuerRecord,
@@ -24,9 +26,7 @@ export async function generatedKey(
   trust: RecordTrust,
 ): Promise<Uint8Array> {
   const members = holders.filter(({ isInOffice }) => isInOffice);
-  const answers = await Promise.allSettled(
-    members.map(async (member) => decodeIssuerRecords(await member.request(`${RECORDS_PATH}/${number}`))[0]),
-  );
+  const answers = await Promise.allSettled(members.map(async (member) => (await recordsOf(member, number))[0]));
   const records = answers.flatMap((answer) => (answer.status === "fulfilled" && answer.value) || []);
   const named = records.map((record) => ({ record, key: bytesToHex(publicKeyOfRecord(record)) }));
   const votes = (key: string): number => named.filter((each) => each.key === key).length;
@@ -48,4 +48,28 @@ export async function generatedKey(
       "Check the validators' /health, and run this command again: it continues with this number, unless `swarmkeep mesh issuer revoke` gave that up.",
     details: { number },
   });
+}
+
+/**
+ * Returns a warning for each issuer of which fewer than t members have a record of the epoch in office. For information
+ * only: the records are not verified.
+ */
+export async function handoverWarnings(
+  members: readonly DocumentHolder[],
+  numbers: readonly number[],
+  { epoch, needed }: { readonly epoch: number; readonly needed: number },
+): Promise<string[]> {
+  const warningOf = async (number: number): Promise<string | []> => {
+    const answers = await Promise.allSettled(members.map((member) => recordsOf(member, number)));
+    const isReady = (records: readonly IssuerRecord[]): boolean => records.some((record) => record.epoch === epoch);
+    const ready = answers.filter((answer) => answer.status === "fulfilled" && isReady(answer.value)).length;
+    if (ready >= needed) return [];
+    const state = `only ${ready} members of epoch ${epoch} have the key of P-256 issuer ${number}, but ${needed} are needed`;
+    return `${state}: unless they have just taken office, its handover failed; see their /health`;
+  };
+  return (await Promise.all(numbers.map(warningOf))).flat();
+}
+
+async function recordsOf(member: DocumentHolder, number: number): Promise<SignedIssuerRecord[]> {
+  return decodeIssuerRecords(await member.request(`${RECORDS_PATH}/${number}`));
 }

@@ -15,7 +15,14 @@ export interface RootDocuments {
   readonly firstRootCrl: RootCrl | undefined;
 }
 
-export type DeadlineSubject = "p256-issuer" | "p256-root" | "p256-root-crl" | "root-crl";
+/** Everything that ends, and the command that renews it. */
+export const DEADLINE_NAMES = {
+  "p256-issuer": { name: "the P-256 issuer's certificate", command: "mesh issuer renew" },
+  "p256-root": { name: "the P-256 root", command: "mesh issuer add --replace-root" },
+  "p256-root-crl": { name: "the P-256 root's CRL", command: "mesh issuer crl" },
+  "root-crl": { name: "the root's CRL", command: "mesh root-crl" },
+} as const;
+export type DeadlineSubject = keyof typeof DEADLINE_NAMES;
 
 export interface RootDeadline {
   readonly subject: DeadlineSubject;
@@ -38,29 +45,24 @@ export function replacedFrom({ thisUpdate, nextUpdate }: RootCrl, seconds: numbe
 
 /** @param generation of the group keys in office @param now seconds since 1970 */
 export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation: number, now: number): RootDeadline[] {
-  const deadline = (
-    subject: DeadlineSubject,
-    name: string,
-    command: string,
-    ends: number,
-    warnsFrom = ends - WARNING_SECONDS,
-  ): RootDeadline => {
-    const state = `${name} ${now > ends ? "expired" : "expires"} at ${when(ends)}`;
+  const deadline = (subject: DeadlineSubject, ends: number, warnsFrom = ends - WARNING_SECONDS): RootDeadline => {
+    const { name, command } = DEADLINE_NAMES[subject];
+    const state =
+      ends === 0
+        ? `no P-256 issuer is certified for generation ${generation}`
+        : `${name} ${now > ends ? "expired" : "expires"} at ${when(ends)}`;
     const warning = now < warnsFrom ? undefined : `${state}: the operator has to run \`swarmkeep ${command}\``;
     return { subject, ends, warnsFrom, warning };
   };
-  const ofList = (subject: DeadlineSubject, name: string, command: string, list: RootCrl): RootDeadline =>
-    deadline(subject, name, command, list.nextUpdate, replacedFrom(list, WARNING_SECONDS));
-  const first = firstRootCrl === undefined ? [] : [ofList("root-crl", "the root's CRL", "mesh root-crl", firstRootCrl)];
+  const ofList = (subject: DeadlineSubject, list: RootCrl): RootDeadline =>
+    deadline(subject, list.nextUpdate, replacedFrom(list, WARNING_SECONDS));
+  const first = firstRootCrl === undefined ? [] : [ofList("root-crl", firstRootCrl)];
   if (chain === undefined) return first;
   const issuer = newestIssuer(chain, generation);
-  const none = `no P-256 issuer is certified for generation ${generation}: the operator has to run \`swarmkeep mesh issuer renew\``;
   return [
-    issuer === undefined
-      ? { subject: "p256-issuer", ends: 0, warnsFrom: 0, warning: none }
-      : deadline("p256-issuer", `P-256 issuer ${issuer.number}`, "mesh issuer renew", issuer.certificate.notAfter),
-    deadline("p256-root", "the P-256 root", "mesh issuer add --replace-root", chain.root.notAfter),
-    ofList("p256-root-crl", "the P-256 root's CRL", "mesh issuer crl", chain.rootCrl),
+    issuer === undefined ? deadline("p256-issuer", 0, 0) : deadline("p256-issuer", issuer.certificate.notAfter),
+    deadline("p256-root", chain.root.notAfter),
+    ofList("p256-root-crl", chain.rootCrl),
     ...first,
   ];
 }

@@ -1,4 +1,4 @@
-/** The issuer chain and the first root's CRL in a validator: routes, files for TLS software, warnings and metrics. */
+/** The issuer chain and the first root's CRL in a validator: routes, files for TLS software, and their ends. */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { pem } from "../../../base/encoding/pem.js";
@@ -24,19 +24,18 @@ export interface RootDocumentsPart {
   readonly routes: readonly Route[];
   /** For the plain port. */
   readonly files: readonly FileRoute[];
-  /** Starts the exchanges that are due, and sets the metrics. Returns immediately. */
+  /** Starts the exchanges that are due. Returns immediately. */
   onFinalised(): void;
-  /** Sentences for `/health`, each with its remedy. */
-  warnings(): string[];
+  deadlines(): RootDeadline[];
 }
 
 type Host = Pick<DaemonHost, "folder" | "mesh" | "projection" | "atEnd">;
-type Member = Pick<MemberHost, "account" | "channel" | "metrics" | "nowSeconds" | "signingStatus">;
+type Member = Pick<MemberHost, "account" | "channel" | "nowSeconds" | "signingStatus">;
 
 /** @throws SwarmkeepError `root-document-damaged` */
 export async function openRootDocuments(host: Host, member: Member): Promise<RootDocumentsPart> {
   const { folder, mesh, projection } = host;
-  const { account, channel, metrics, nowSeconds, signingStatus } = member;
+  const { account, channel, nowSeconds, signingStatus } = member;
   const open = <T extends Signed>(kind: DocumentKind<T>): Promise<RootDocument<T>> =>
     RootDocument.open(kind, folder.file(kind.file));
   const chain = await open(chainKind(mesh, nativeSignatures));
@@ -62,16 +61,6 @@ export async function openRootDocuments(host: Host, member: Member): Promise<Roo
     const documents = { chain: chain.current(), firstRootCrl: firstRootCrl.current() };
     return committee === undefined ? [] : rootDeadlines(documents, committee.generation, nowSeconds());
   }
-  const ends = metrics.gauge(
-    "swarmkeep_root_deadline_timestamp_seconds",
-    "End of the P-256 issuer's certificate, of its root, or of a root's CRL; 0 without a certified issuer",
-    ["subject"],
-  );
-  const warns = metrics.gauge(
-    "swarmkeep_root_warning_timestamp_seconds",
-    "Time from which the operator is warned of that end",
-    ["subject"],
-  );
 
   const files = fileRoutes(
     () => chain.expect(),
@@ -87,12 +76,8 @@ export async function openRootDocuments(host: Host, member: Member): Promise<Roo
         if (committee === undefined || document.current() === undefined) continue;
         void document.exchange(peersOf(committee), nowSeconds(), stop.signal);
       }
-      for (const { subject, ends: end, warnsFrom } of deadlines()) {
-        ends.set({ subject }, end);
-        warns.set({ subject }, warnsFrom);
-      }
     },
-    warnings: () => deadlines().flatMap(({ warning }) => warning ?? []),
+    deadlines,
   };
 }
 

@@ -2,6 +2,7 @@
 import { placeInTurn } from "../../../committee/core/turns.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
+import type { IssuerState } from "../../issuer-reader.js";
 import type { Labels } from "../../labels.js";
 import type { Seen } from "../../lines.js";
 import {
@@ -82,6 +83,8 @@ export interface Facts {
   readonly successor: string | undefined;
   /** Status of the fleets' shard maps; empty if there are none. */
   readonly shards: readonly Schedule[];
+  /** As the validators report it: the only fact that is not from the ledger. */
+  readonly issuer?: IssuerState | undefined;
 }
 
 /** Maximum count of eligible candidates: more than any committee has seats. */
@@ -122,6 +125,7 @@ export function factsOf(context: ViewContext): Facts {
     certifiedUntil: certification === undefined ? undefined : certificateEnd(argsOf(certification)),
     successor: successor === undefined ? undefined : textOf(successor.args, "anchor"),
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
+    issuer: context.issuer?.state(),
   };
 }
 

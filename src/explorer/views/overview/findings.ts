@@ -2,6 +2,7 @@
 import type { Schedule } from "../shards/view.js";
 import type { Facts } from "./facts.js";
 import { ceremonyFinding } from "./handover.js";
+import { issuerFindings } from "./issuer.js";
 import { awayFrom, checkValidators, mayFail, membersFinding, seatsOf, silentCandidatesFinding } from "./members.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
@@ -41,6 +42,7 @@ export function findingsOf(facts: Facts): Finding[] {
     silentCandidatesFinding(facts),
     keys(facts),
     list(facts),
+    ...issuerFindings(facts),
     candidates(facts),
     shards(facts),
     successor(facts),

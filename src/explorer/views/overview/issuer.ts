@@ -1,0 +1,50 @@
+/** Findings about the P-256 issuer and the roots' CRLs, by the validators' `/health`. */
+import { DEADLINE_NAMES, type RootDeadline } from "../../../ca/core/issuer/root-deadlines.js";
+import { capital, span } from "../../wording.js";
+import type { Facts } from "./facts.js";
+import type { Finding } from "./view.js";
+
+const ISSUER = "P-256 issuer";
+
+function deadlineFinding({ subject, ends, warnsFrom }: RootDeadline, now: number): Finding | undefined {
+  const { name, command } = DEADLINE_NAMES[subject];
+  const title = subject === "root-crl" ? "Root CRL" : ISSUER;
+  if (now < warnsFrom) return undefined;
+  const remedy = `Run \`swarmkeep ${command}\` with the root CA.`;
+  if (now <= ends) {
+    const problem = `${name} expires in ${span(ends - now)}`;
+    return { level: "warning", title, detail: `${capital(problem)}.`, brief: problem.replace(/^the /, ""), remedy };
+  }
+  const problem = ends === 0 ? "no P-256 issuer is certified" : `${name} expired ${span(now - ends)} ago`;
+  const refused = subject.endsWith("crl")
+    ? "software that checks whole chains refuses them"
+    : "there are no valid twins";
+  return {
+    level: "bad",
+    title,
+    detail: `${capital(problem)}: ${refused}.`,
+    brief: problem.replace(/^the /, ""),
+    remedy,
+  };
+}
+
+/** Returns at most one finding for each title, the worst. */
+export function issuerFindings({ issuer, now }: Facts): Finding[] {
+  if (issuer === undefined) return [];
+  const { deadlines, warnings } = issuer;
+  const late = deadlines.flatMap((deadline) => deadlineFinding(deadline, now) ?? []);
+  const detail = warnings.map((warning) => `${capital(warning)}.`).join(" ");
+  const good = deadlines.flatMap(({ subject, ends }): Finding | [] => {
+    const left = span(Math.max(0, ends - now));
+    if (subject === "root-crl") return { level: "good", title: "Root CRL", detail: `Valid for another ${left}.` };
+    if (subject !== "p256-issuer") return [];
+    return { level: "good", title: ISSUER, detail: `Experimental; certified for another ${left}.` };
+  });
+  const worstFirst: Finding[] = [
+    ...late.filter(({ level }) => level === "bad"),
+    ...(detail === "" ? [] : [{ level: "warning", title: ISSUER, detail, brief: "P-256 issuer" } as const]),
+    ...late,
+    ...good,
+  ];
+  return worstFirst.filter((finding) => finding === worstFirst.find(({ title }) => title === finding.title));
+}
