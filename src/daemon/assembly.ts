@@ -5,7 +5,7 @@ import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
 import type { MeshHistory } from "../base/ledger/mesh-history.js";
 import { MeshReader } from "../base/ledger/mesh-reader.js";
 import { addressKey } from "../base/net/addresses.js";
-import { MemberServers } from "../committee/client/member-servers.js";
+import { MemberServers } from "../ca/client/member-servers.js";
 import { expectToken } from "../base/net/server-errors.js";
 import type { ServerCredentials } from "../base/net/server.js";
 import { TokenBuckets } from "../base/net/token-buckets.js";
@@ -14,7 +14,7 @@ import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { openAnonymousCredentials, openAttestation } from "../attestation/node/index.js";
 import { formerKeys } from "../committee/node/office/generations.js";
 import { type CommitteeModule, openCommittee, openMeasuring } from "../committee/node/index.js";
-import { Inheritance } from "../committee/node/office/inheritance.js";
+import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
@@ -24,7 +24,7 @@ import { routesWithCaller, waysOf } from "../committee/node/network/caller.js";
 import { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { ValidatorSettings } from "./settings.js";
 import { openValidatorShards } from "../shards/node/index.js";
-import { type Stores, openStores } from "../committee/node/stores.js";
+import { type Stores, openStores } from "../ca/node/stores.js";
 
 /** Modules of the parts that use the committee and the CA, in their order. */
 const MODULES: readonly ((host: ValidatorHost, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [

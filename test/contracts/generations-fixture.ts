@@ -1,7 +1,7 @@
 /** Re-keys on the contracts, with both signatures that new keys require. */
 import { getBytes } from "ethers";
 
-import { successionDigest } from "../../src/ca/core/succession.js";
+import { successionDigest } from "../../src/committee/core/succession.js";
 import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory } from "../../typechain-types/index.js";
 import { present, type CeremonyMesh, type Derived, type Incumbents } from "./ceremony-fixture.js";

@@ -24,7 +24,7 @@ import { Refusal } from "../../src/base/encoding/refusal.js";
 import { verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
 import { REQUEST_KIND, decodeRequest } from "../../src/ca/core/request.js";
 import { nobleSignatures } from "../../src/base/encoding/signatures.js";
-import { successionDigest } from "../../src/ca/core/succession.js";
+import { successionDigest } from "../../src/committee/core/succession.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";

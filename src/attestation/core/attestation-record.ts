@@ -11,7 +11,7 @@ import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-k
 import { bytes, entry, map, oneOf, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
-import { keysOf } from "../../ca/core/succession.js";
+import { keysOf } from "../../committee/core/succession.js";
 
 /** Maximum length of a record in bytes. */
 export const MAXIMUM_RECORD_LENGTH = 600;

@@ -23,7 +23,7 @@ import {
   formerOf,
   readSuccession,
   successionRow,
-} from "./succession.js";
+} from "../../committee/core/succession.js";
 import { MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509.js";
 import {
   type MeshFacts,

@@ -16,7 +16,7 @@ import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-k
 import { bytes, entry, map, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
-import { type GenerationTrust, keysOf } from "./succession.js";
+import { type GenerationTrust, keysOf } from "../../committee/core/succession.js";
 import { when } from "../../base/statements/time.js";
 
 /** Maximum length of a certificate in bytes. */

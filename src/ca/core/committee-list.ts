@@ -13,7 +13,7 @@ import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/
 import { bytes, entry, list, map, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
-import { checkGeneration } from "./succession.js";
+import { checkGeneration } from "../../committee/core/succession.js";
 
 export interface CommitteeMember {
   /** 1 to n; also the Shamir index of its shares. */

@@ -15,7 +15,7 @@ import { type Reader, bytes, nullable, oneOf, tuple, uint } from "../../base/enc
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type GroupKeys, type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
 import { when } from "../../base/statements/time.js";
-import { type FormerKeys, isHandover } from "./succession.js";
+import { type FormerKeys, isHandover } from "../../committee/core/succession.js";
 
 /** Devices in a word of the list. */
 export const WORD_BITS = 256;

@@ -23,7 +23,7 @@ import {
 } from "./request.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
-import { keysOf } from "./succession.js";
+import { keysOf } from "../../committee/core/succession.js";
 
 /** Results of a successful check. */
 export interface CheckedRequest {

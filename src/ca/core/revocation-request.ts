@@ -18,7 +18,7 @@ import { type Reader, bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Enrolment, REQUEST_LIMITS, enrolmentValue, readEnrolment } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
-import { keysOf } from "./succession.js";
+import { keysOf } from "../../committee/core/succession.js";
 
 export interface DeviceRevocation {
   /** The device's index in the mesh. */

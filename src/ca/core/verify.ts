@@ -16,7 +16,7 @@ import type { HeadMemory } from "./head-memory.js";
 import { type Answer, checkAnswerSignature, decodeAnswer, decodePresentation } from "./presentation.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
-import { keysOf } from "./succession.js";
+import { keysOf } from "../../committee/core/succession.js";
 
 export interface VerificationRequest {
   /** A verified trust bundle (`verifyBundle`), or the same data from another source. */

@@ -25,8 +25,8 @@ import { type CalledRoute, expectValidator } from "../../committee/node/network/
 import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
 import { x509Routes } from "./revocation/x509-routes.js";
 import type { SigningStatus } from "../../committee/node/signing-status.js";
-import { HealthStatements, signedDigests } from "../../committee/node/signing/transparency.js";
-import type { Stores } from "../../committee/node/stores.js";
+import { HealthStatements, signedDigests } from "./issuing/transparency.js";
+import type { Stores } from "./stores.js";
 import { currentBundle } from "./issuing/bundle.js";
 import { issue } from "./issuing/issuing.js";
 

@@ -3,12 +3,12 @@ import { FROST_KIND } from "../../committee/core/member-messages.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { AcmeService } from "./acme/service.js";
 import type { AcmeSettings } from "./acme/settings.js";
-import type { Inheritance } from "../../committee/node/office/inheritance.js";
+import type { Inheritance } from "./issuing/inheritance.js";
 import type { InOfficeParts } from "../../committee/node/office/office.js";
 import { EstService } from "./est/service.js";
 import type { DaemonHost, DaemonModule, MemberHost } from "../../committee/node/module.js";
 import type { FrostTopics } from "../../committee/node/signing/frost-signing.js";
-import type { Stores } from "../../committee/node/stores.js";
+import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
 import { type MemberCertificates, memberTopic } from "./issuing/member-certificates.js";
 

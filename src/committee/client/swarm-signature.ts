@@ -12,7 +12,7 @@ import { CryptoError } from "../../base/crypto/errors.js";
 import { type SharedBlsKey, assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
 import { type Client, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
-import { MemberServers } from "./member-servers.js";
+import { MemberServers } from "../../ca/client/member-servers.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import type { PartialAnswer } from "../core/api.js";
 import { CA_PATH } from "../../ca/core/paths.js";

@@ -11,8 +11,8 @@ import type { InstanceLease } from "./signing/instance-lease.js";
 import { coSignStatement } from "./signing/proposals.js";
 import { voteRoutes } from "./signing/vote-routes.js";
 import type { Voting } from "./signing/voting.js";
-import { coSignCandidacy } from "./office/candidacy.js";
-import type { Inheritance } from "./office/inheritance.js";
+import { coSignCandidacy } from "../../ca/node/candidacy.js";
+import type { Inheritance } from "../../ca/node/issuing/inheritance.js";
 import type { InOfficeParts } from "./office/office.js";
 import type { RepairHelper } from "./office/repair-helper.js";
 

@@ -28,7 +28,7 @@ import type { Trust } from "../views/certificates/view.js";
 import { type Mesh, expectRoot, proofFor, tryRevocation } from "./judge-trust.js";
 import { type Facts, Trial } from "./trial.js";
 import type { Verdict } from "./verdict.js";
-import { checkGeneration } from "../../ca/core/succession.js";
+import { checkGeneration } from "../../committee/core/succession.js";
 
 export async function judgeX509(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Promise<Verdict> {
   const { extensions } = decodeX509Certificate(encoded, "certificate");

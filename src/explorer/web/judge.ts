@@ -38,7 +38,7 @@ import { CHECKS, type Mesh, expectRoot, memory, meshOf, proofFor, tryRevocation 
 import { judgeCrl, judgeX509 } from "./judge-x509.js";
 import { type Facts, Trial, capital, none } from "./trial.js";
 import type { Case, Verdict } from "./verdict.js";
-import { checkGeneration } from "../../ca/core/succession.js";
+import { checkGeneration } from "../../committee/core/succession.js";
 
 const CLASSES = ["sensor", "actuator", "gateway"];
 

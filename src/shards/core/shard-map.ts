@@ -13,7 +13,7 @@ import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/
 import { bytes, entry, expectAscending, list, map, oneOf, text, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
-import { keysOf } from "../../ca/core/succession.js";
+import { keysOf } from "../../committee/core/succession.js";
 
 /** A holder of shards. */
 export interface Holder {

@@ -14,7 +14,7 @@ import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "
 import { drlHeadToSign, verifyDrlHead } from "../../../src/ca/core/drl.js";
 import { HeadMemory } from "../../../src/ca/core/head-memory.js";
 import type { GroupKeys } from "../../../src/base/encoding/signatures.js";
-import { type Succession, successionDigest } from "../../../src/ca/core/succession.js";
+import { type Succession, successionDigest } from "../../../src/committee/core/succession.js";
 import { nobleBls } from "../../../src/base/crypto/bls.js";
 import { COSE_ALG, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import {

@@ -17,7 +17,7 @@ import { coseKey, readCoseKey } from "../../../base/encoding/cose-key.js";
 import { bytes, expectAscending, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../../base/encoding/signatures.js";
-import { keysOf } from "../../../ca/core/succession.js";
+import { keysOf } from "../../../committee/core/succession.js";
 
 export const MAXIMUM_MEASUREMENTS = 128;
 const LIMITS: CborLimits = { maximumLength: 32_768, maximumDepth: 4 };

@@ -11,7 +11,7 @@ import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../../ba
 import { bytes, tuple, uint } from "../../../base/encoding/reader.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../../base/encoding/signatures.js";
-import { keysOf } from "../../../ca/core/succession.js";
+import { keysOf } from "../../../committee/core/succession.js";
 
 export const MAXIMUM_PERIOD_LENGTH = 320;
 /** Length of periods that the contract accepts, in seconds. */

@@ -3,7 +3,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { type MeshTrust, decodeBundle } from "../../core/bundle.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
-import { isHandover, isSameKeys } from "../../core/succession.js";
+import { isHandover, isSameKeys } from "../../../committee/core/succession.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 
 /** Whether the trust has a later generation, or the same generation with a committee list of a later tick. */

@@ -7,14 +7,13 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } from "../../../base/net/client.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
-import { MemberServers } from "../../../committee/client/member-servers.js";
 import { type MeshTrust, verifyBundle } from "../../core/bundle.js";
 import type { CommitteeList, CommitteeMember } from "../../core/committee-list.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import type { CommitmentAnswer } from "../../../committee/core/api.js";
 import { CA_PATH } from "../../core/paths.js";
-import { type GatherOptions, GatherError, type Gathered, gather } from "../../../committee/core/gather.js";
+import { GatherError, type GatherOptions, type Gathered, gather } from "../../../committee/core/gather.js";
 import { preSharedKeyIdentity, validatorPreSharedKey } from "../../core/pre-shared-key.js";
 import { type Clock, seconds } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -27,6 +26,7 @@ import { MemberTimes } from "./member-times.js";
 import { type FetchLimits, type Nearby, orFromNearby } from "../../nearby/nearby.js";
 import { type DeviceStore, damagedFile } from "./store.js";
 import type { Transport } from "./transport.js";
+import { MemberServers } from "../member-servers.js";
 
 export interface MeshOptions {
   readonly store: DeviceStore;

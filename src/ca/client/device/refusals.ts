@@ -3,7 +3,7 @@
  * more than f of them is true; a statement by fewer may be false, and the request is repeated.
  */
 import { RemoteError } from "../../../base/net/error-body.js";
-import { NOT_CERTIFIED } from "../../../committee/client/member-servers.js";
+import { NOT_CERTIFIED } from "../member-servers.js";
 import type { GatherError } from "../../../committee/core/gather.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Quorum } from "../../../base/statements/quorum.js";

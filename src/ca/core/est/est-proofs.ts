@@ -10,7 +10,7 @@ import type { CertificateRequest } from "../x509/pkcs10.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { isSameKey } from "../../../base/encoding/same-key.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
-import { keysOf } from "../succession.js";
+import { keysOf } from "../../../committee/core/succession.js";
 import { checkSignedBySwarm } from "../x509/x509-authority.js";
 import { type DeviceCertificate, decodeDeviceCertificate } from "../x509/x509-leaf.js";
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";

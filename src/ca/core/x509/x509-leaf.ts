@@ -17,7 +17,7 @@ import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
-import { type GenerationTrust, keysOf } from "../succession.js";
+import { type GenerationTrust, keysOf } from "../../../committee/core/succession.js";
 import {
   type X509Certificate,
   decodeX509Certificate,

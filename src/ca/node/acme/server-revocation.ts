@@ -7,7 +7,7 @@ import { createPublicKey } from "node:crypto";
 import { checkValidity } from "../../core/certificate.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
-import { type GenerationTrust, keysOf } from "../../core/succession.js";
+import { type GenerationTrust, keysOf } from "../../../committee/core/succession.js";
 import { checkSignedBySwarm } from "../../core/x509/x509-authority.js";
 import { decodeServerCertificate } from "../../core/acme/server-certificate.js";
 import { decodeAcmeAccount } from "../../core/acme/acme.js";

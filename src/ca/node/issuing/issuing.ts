@@ -16,7 +16,7 @@ import { encodeIssueAnswer } from "../../core/messages.js";
 import { type IssuanceOrder, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
 import { type IssuanceLedger, type RegisteredDevice } from "../../core/issuance-rules.js";
 import { knownAuthority } from "./authority.js";
-import type { Inheritance } from "../../../committee/node/office/inheritance.js";
+import type { Inheritance } from "./inheritance.js";
 import { FORM, type IssuedBook } from "./issued-book.js";
 import type { MeshContext } from "../../../committee/node/mesh-context.js";
 import type { Signer } from "../../../committee/node/signing/signer.js";

@@ -9,7 +9,7 @@ import { p256 } from "@noble/curves/nist.js";
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
-import { type GenerationTrust, isReplaced } from "../../core/succession.js";
+import { type GenerationTrust, isReplaced } from "../../../committee/core/succession.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
 import {
   type MemberFields,
@@ -38,7 +38,7 @@ import {
   claimCertificate,
   signByCommittee,
 } from "../../../committee/node/signing/frost-signing.js";
-import type { Inheritance } from "../../../committee/node/office/inheritance.js";
+import type { Inheritance } from "./inheritance.js";
 import { type IssuedBook, MEMBER_SERIALS } from "./issued-book.js";
 import type { SigningStatus } from "../../../committee/node/signing-status.js";
 

@@ -31,7 +31,7 @@ import { COSE_ALG } from "../../../base/statements/cose.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import type { Committee } from "../../../committee/node/office/committee.js";
 import { type HeadStore, ListTree } from "./head-store.js";
-import { FrostObjects } from "../../../committee/node/signing/frost-objects.js";
+import { FrostObjects } from "./frost-objects.js";
 import type { MeshContext } from "../../../committee/node/mesh-context.js";
 import type { Peers } from "../../../committee/node/network/peers.js";
 import { RevocationFiles } from "./revocation-files.js";

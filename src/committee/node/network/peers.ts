@@ -7,7 +7,7 @@ import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { type Client, type ClientCredentials, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
-import type { MemberServers } from "../../client/member-servers.js";
+import type { MemberServers } from "../../../ca/client/member-servers.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 export interface Peers {

@@ -4,7 +4,6 @@
  * the committee, also when the previous one returns to office.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { successionDigest } from "../../../ca/core/succession.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { verificationRoot } from "../../../base/crypto/outcome.js";
@@ -35,6 +34,7 @@ import { ceremonyUnderWay, rotationPhase } from "./rotation.js";
 import { Signer } from "../signing/signer.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 import type { VoteRecord, Voting } from "../signing/voting.js";
+import { successionDigest } from "../../core/succession.js";
 
 /** Seconds between the turns of members for transactions that any of them may send. */
 export const TURN_SECONDS = 3;

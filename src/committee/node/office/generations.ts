@@ -3,10 +3,10 @@
  * valid.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { type FormerKeys, type Succession, isHandover } from "../../../ca/core/succession.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
+import { type FormerKeys, type Succession, isHandover } from "../../core/succession.js";
 
 /** Returns the successions, oldest first. */
 export function successionsOf({ successions }: Projection): Succession[] {

@@ -13,10 +13,10 @@ import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { type Committee, seatOf } from "./committee.js";
 import { countedPeers } from "../measuring/duties.js";
-import { Following } from "./follower.js";
+import { Following } from "../../../ca/node/revocation/follower.js";
 import type { FrostTopics } from "../signing/frost-signing.js";
 import { HeadMaker } from "../../../ca/node/revocation/heads.js";
-import type { Inheritance } from "./inheritance.js";
+import type { Inheritance } from "../../../ca/node/issuing/inheritance.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { InOfficeParts } from "./office.js";
 import { type MemberChannel, registeredPeers } from "../network/peers.js";
@@ -25,7 +25,7 @@ import type { RepairHelper } from "./repair-helper.js";
 import type { OwnRepair } from "./repair.js";
 import type { Signer } from "../signing/signer.js";
 import { type FinalisedBlock, type SigningStatus, notInOffice } from "../signing-status.js";
-import type { Stores } from "../stores.js";
+import type { Stores } from "../../../ca/node/stores.js";
 import { Voting } from "../signing/voting.js";
 
 export interface CommitteeTermOptions {

@@ -2,7 +2,7 @@ import { expect } from "chai";
 
 import { Patience } from "../../../../src/ca/client/device/patience.js";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
-import { NOT_CERTIFIED } from "../../../../src/committee/client/member-servers.js";
+import { NOT_CERTIFIED } from "../../../../src/ca/client/member-servers.js";
 import { GatherError } from "../../../../src/committee/core/gather.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 

@@ -35,7 +35,7 @@ import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { EstService } from "../../../../src/ca/node/est/service.js";
-import type { Inheritance } from "../../../../src/committee/node/office/inheritance.js";
+import type { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
 import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
 import { meshContext } from "../../../../src/committee/node/mesh-context.js";

@@ -10,7 +10,7 @@ import { hexlify } from "ethers";
 
 import { DerReader } from "../../../../src/base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
-import type { GenerationTrust } from "../../../../src/ca/core/succession.js";
+import type { GenerationTrust } from "../../../../src/committee/core/succession.js";
 import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
 import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";

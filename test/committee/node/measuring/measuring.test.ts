@@ -10,7 +10,7 @@ import { ZeroAddress, hexlify, zeroPadValue } from "ethers";
 import { INTERFACES } from "../../../../src/base/ledger/contracts.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import type { LedgerSource } from "../../../../src/base/ledger/source.js";
-import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { commitmentOf, decodeReport } from "../../../../src/committee/core/measurement-round.js";
 import { Participation } from "../../../../src/committee/core/participation.js";

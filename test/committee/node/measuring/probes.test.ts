@@ -6,7 +6,7 @@ import { Projection } from "../../../../src/base/ledger/projection.js";
 import { createClient } from "../../../../src/base/net/client.js";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
-import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { type RunningServer, startServer } from "../../../../src/base/net/server.js";
 import {
   type TlsIdentity,

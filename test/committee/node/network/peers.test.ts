@@ -9,7 +9,7 @@ import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
 import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
-import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { type Peers, registeredPeers } from "../../../../src/committee/node/network/peers.js";
 import { NOW, memberFields, meshId, seed, signX509, trust } from "../../../ca/core/fixtures.js";

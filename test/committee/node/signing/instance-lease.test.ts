@@ -7,7 +7,7 @@ import { getBytes, hexlify } from "ethers";
 
 import { Projection, type Office } from "../../../../src/base/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
-import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { type RunningServer, startServer } from "../../../../src/base/net/server.js";
 import {
   type TlsIdentity,

@@ -6,13 +6,13 @@ import type { Projection } from "../../base/ledger/projection.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { openJournal } from "../../base/runtime/journal.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
-import { IssuedBook } from "../../ca/node/issuing/issued-book.js";
-import { PskStore } from "../../ca/node/issuing/psk-store.js";
-import type { MeshContext } from "./mesh-context.js";
-import { HeadStore } from "../../ca/node/revocation/head-store.js";
-import { X509Files } from "../../ca/node/revocation/x509-files.js";
-import { LeaseBook } from "./signing/lease-book.js";
-import { VoteRecord } from "./signing/voting.js";
+import { IssuedBook } from "./issuing/issued-book.js";
+import { PskStore } from "./issuing/psk-store.js";
+import type { MeshContext } from "../../committee/node/mesh-context.js";
+import { HeadStore } from "./revocation/head-store.js";
+import { X509Files } from "./revocation/x509-files.js";
+import { LeaseBook } from "../../committee/node/signing/lease-book.js";
+import { VoteRecord } from "../../committee/node/signing/voting.js";
 
 export interface StoresOptions {
   readonly folder: DataFolder;

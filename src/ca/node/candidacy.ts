@@ -6,17 +6,17 @@
 import { getAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { verifyCandidacy } from "../../../ca/core/candidacy.js";
-import type { Projection } from "../../../base/ledger/projection.js";
-import type { PartialAnswer } from "../../core/api.js";
-import { deviceOfOperator, deviceOperator } from "../../../base/statements/device-operator.js";
-import { statementDigest } from "../../../base/statements/eip712.js";
-import { deviceRevoked, refused } from "../../../base/statements/errors.js";
-import { expectValidatorFleet } from "../../../attestation/ledger/attested-validators.js";
-import { formerKeys } from "./generations.js";
-import { type IssuingOptions, isRevoked } from "../../../ca/node/issuing/issuing.js";
-import { expectExpiry, expectSameChannel } from "../../../ca/node/revocation/revoking.js";
-import { notInOffice } from "../signing-status.js";
+import { verifyCandidacy } from "../core/candidacy.js";
+import type { Projection } from "../../base/ledger/projection.js";
+import type { PartialAnswer } from "../../committee/core/api.js";
+import { deviceOfOperator, deviceOperator } from "../../base/statements/device-operator.js";
+import { statementDigest } from "../../base/statements/eip712.js";
+import { deviceRevoked, refused } from "../../base/statements/errors.js";
+import { expectValidatorFleet } from "../../attestation/ledger/attested-validators.js";
+import { formerKeys } from "../../committee/node/office/generations.js";
+import { type IssuingOptions, isRevoked } from "./issuing/issuing.js";
+import { expectExpiry, expectSameChannel } from "./revocation/revoking.js";
+import { notInOffice } from "../../committee/node/signing-status.js";
 
 export type CandidacyOptions = Pick<IssuingOptions, "context" | "signingStatus" | "prover" | "checks" | "nowSeconds">;
 

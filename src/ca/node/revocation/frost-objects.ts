@@ -3,21 +3,26 @@
  * lists, and the mesh certificate if there is none yet. The member whose turn it is collects the signature and sends it
  * to the others; if it does not, the next one does.
  */
-import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../../ca/core/drl.js";
+import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { signedBySwarm } from "../../../ca/core/x509/x509-authority.js";
+import { signedBySwarm } from "../../core/x509/x509-authority.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { CA_PATH } from "../../../ca/core/paths.js";
-import { FROST_KIND, type FrostResult, encodeFrostResult } from "../../core/member-messages.js";
+import { CA_PATH } from "../../core/paths.js";
+import { FROST_KIND, type FrostResult, encodeFrostResult } from "../../../committee/core/member-messages.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { knownAuthority, neededAuthority } from "../../../ca/node/issuing/authority.js";
-import { type FrostSigning, type FrostTopics, signByCommittee, topicOf } from "./frost-signing.js";
-import type { HeadStore } from "../../../ca/node/revocation/head-store.js";
-import type { ListKind, RevocationFiles } from "../../../ca/node/revocation/revocation-files.js";
-import type { SigningStatus } from "../signing-status.js";
-import type { FileName, X509Files } from "../../../ca/node/revocation/x509-files.js";
+import { knownAuthority, neededAuthority } from "../issuing/authority.js";
+import {
+  type FrostSigning,
+  type FrostTopics,
+  signByCommittee,
+  topicOf,
+} from "../../../committee/node/signing/frost-signing.js";
+import type { HeadStore } from "./head-store.js";
+import type { ListKind, RevocationFiles } from "./revocation-files.js";
+import type { SigningStatus } from "../../../committee/node/signing-status.js";
+import type { FileName, X509Files } from "./x509-files.js";
 
 type ResultKind = FrostResult["kind"];
 

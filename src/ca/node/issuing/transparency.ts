@@ -11,7 +11,7 @@ import { bytesToSign, encodeSignedObject } from "../../../base/encoding/cose.js"
 import { merkleRoot } from "../../../base/crypto/merkle.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
-import type { IssuedBook } from "../../../ca/node/issuing/issued-book.js";
+import type { IssuedBook } from "./issued-book.js";
 
 const KIND = { typ: COSE_TYP.healthStatement, algorithm: COSE_ALG.es256 } as const;
 const EMPTY_ROOT = new Uint8Array(32);

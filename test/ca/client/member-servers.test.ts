@@ -8,20 +8,11 @@ import {
   deviceCertificateToSign,
   memberCertificateToSign,
 } from "../../../src/ca/core/x509/x509-leaf.js";
-import { MemberServers, type MemberServersOptions } from "../../../src/committee/client/member-servers.js";
+import { MemberServers, type MemberServersOptions } from "../../../src/ca/client/member-servers.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
-import {
-  NOW,
-  certificateFields,
-  memberFields,
-  meshId,
-  p256Holder,
-  seed,
-  signX509,
-  trust,
-} from "../../ca/core/fixtures.js";
+import { NOW, certificateFields, memberFields, meshId, p256Holder, seed, signX509, trust } from "../core/fixtures.js";
 
 const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
 const { account, expires } = memberFields();

@@ -7,7 +7,7 @@ import { hexlify } from "ethers";
 
 import type { Office, Projection } from "../../../../src/base/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
-import { MemberServers } from "../../../../src/committee/client/member-servers.js";
+import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import {
   type IssuedRecord,
@@ -20,13 +20,13 @@ import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
-import { Inheritance } from "../../../../src/committee/node/office/inheritance.js";
+import { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { closeAll, serve } from "../../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder, scratchJournal } from "../../../base/runtime/scratch.js";
-import { address } from "../addresses.js";
+import { address } from "../../../committee/node/addresses.js";
 
 const PERIOD = 3_600;
 const NOW = 1_900_000_000;

@@ -3,36 +3,27 @@
 import { expect } from "chai";
 import { hexlify } from "ethers";
 
-import { DerReader } from "../../../../src/base/encoding/der.js";
-import { readSubjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
-import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
-import { deviceCertificateToSign, memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
-import type { Peer } from "../../../../src/base/net/server.js";
-import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
-import { preSharedKeyIdentity } from "../../../../src/ca/core/pre-shared-key.js";
-import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import { DerReader } from "../../../src/base/encoding/der.js";
+import { readSubjectPublicKeyInfo } from "../../../src/base/encoding/public-key-info.js";
+import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
+import { deviceCertificateToSign, memberCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
+import { Projection } from "../../../src/base/ledger/projection.js";
+import type { Peer } from "../../../src/base/net/server.js";
+import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
+import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
+import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import {
   type Caller,
   callerOf,
   expectMember,
   expectValidator,
   validatorAt,
-} from "../../../../src/committee/node/network/caller.js";
-import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
-import {
-  NOW,
-  certificateFields,
-  memberFields,
-  meshId,
-  p256Holder,
-  seed,
-  signX509,
-  trust,
-} from "../../../ca/core/fixtures.js";
-import { context } from "../../../ca/node/est/est-world.js";
-import { codeOfCall } from "../../../errors.js";
-import { ledgerEvent } from "../../../base/ledger/support/events.js";
+} from "../../../src/committee/node/network/caller.js";
+import { SigningStatus } from "../../../src/committee/node/signing-status.js";
+import { NOW, certificateFields, memberFields, meshId, p256Holder, seed, signX509, trust } from "../core/fixtures.js";
+import { context } from "./est/est-world.js";
+import { codeOfCall } from "../../errors.js";
+import { ledgerEvent } from "../../base/ledger/support/events.js";
 
 const INDEX = 700;
 const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });

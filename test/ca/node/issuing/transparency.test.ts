@@ -3,7 +3,7 @@ import { expect } from "chai";
 
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import type { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
-import { HealthStatements } from "../../../../src/committee/node/signing/transparency.js";
+import { HealthStatements } from "../../../../src/ca/node/issuing/transparency.js";
 
 describe("health statements", () => {
   it("are hashed once in half a minute for each period, however often they are requested", async () => {

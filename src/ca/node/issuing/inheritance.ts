@@ -8,7 +8,7 @@ import { ZeroAddress } from "ethers";
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import type { Office } from "../../../base/ledger/projection.js";
-import { CA_PATH } from "../../../ca/core/paths.js";
+import { CA_PATH } from "../../core/paths.js";
 import {
   type SerialsReport,
   type IssuedRecord,
@@ -21,7 +21,7 @@ import {
   encodeSerialsRequest,
   inheritedSerials,
   isChainWhole,
-} from "../../../ca/core/issued-serials.js";
+} from "../../core/issued-serials.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -29,11 +29,11 @@ import type { Logger } from "../../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
-import { officeName, seatOf } from "./committee.js";
-import type { IssuedBook } from "../../../ca/node/issuing/issued-book.js";
-import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
-import { pollMembers } from "../network/polling.js";
-import type { SigningStatus } from "../signing-status.js";
+import { officeName, seatOf } from "../../../committee/node/office/committee.js";
+import type { IssuedBook } from "./issued-book.js";
+import { type MemberChannel, type Peers, registeredPeers } from "../../../committee/node/network/peers.js";
+import { pollMembers } from "../../../committee/node/network/polling.js";
+import type { SigningStatus } from "../../../committee/node/signing-status.js";
 
 /** Milliseconds that remaining members have to answer once n - f have. */
 const GRACE_MILLISECONDS = 4_000;

@@ -3,21 +3,21 @@
  * keys. Devices with an older list find the current committee through it, and it knows the current numbers when it is
  * drawn.
  */
-import { decodeBundle } from "../../../ca/core/bundle.js";
-import { decodeCommitteeList, verifyCommitteeList } from "../../../ca/core/committee-list.js";
-import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../../ca/core/drl.js";
+import { decodeBundle } from "../../core/bundle.js";
+import { decodeCommitteeList, verifyCommitteeList } from "../../core/committee-list.js";
+import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../core/drl.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
 import type { Projection } from "../../../base/ledger/projection.js";
-import { CA_PATH } from "../../../ca/core/paths.js";
+import { CA_PATH } from "../../core/paths.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { Committee } from "./committee.js";
-import type { HeadStore } from "../../../ca/node/revocation/head-store.js";
-import type { MeshContext } from "../mesh-context.js";
-import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
-import type { FinalisedBlock } from "../signing-status.js";
+import type { Committee } from "../../../committee/node/office/committee.js";
+import type { HeadStore } from "./head-store.js";
+import type { MeshContext } from "../../../committee/node/mesh-context.js";
+import { type MemberChannel, type Peers, registeredPeers } from "../../../committee/node/network/peers.js";
+import type { FinalisedBlock } from "../../../committee/node/signing-status.js";
 
 export interface FollowingOptions {
   readonly context: MeshContext;

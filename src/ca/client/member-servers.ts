@@ -7,9 +7,9 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import { isReplaced } from "../../ca/core/succession.js";
+import { isReplaced } from "../../committee/core/succession.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { type X509Trust, verifyMemberCertificate } from "../../ca/core/x509/x509-leaf.js";
+import { type X509Trust, verifyMemberCertificate } from "../core/x509/x509-leaf.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 
