@@ -13,21 +13,23 @@ import { seconds } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { openAnonymousCredentials, openAttestation } from "../attestation/node/index.js";
 import { formerKeys } from "../committee/node/office/generations.js";
-import { type CommitteeModule, openCommittee, openMeasuring } from "../committee/node/index.js";
+import { type CommitteeModule, type CommitteeParts, openCommittee, openMeasuring } from "../committee/node/index.js";
 import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
-import type { DaemonHost, DaemonModule, MemberHost, ValidatorHost, ValidatorModule } from "../committee/node/module.js";
-import { routesWithCaller, waysOf } from "../committee/node/network/caller.js";
+import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
+import { routesWithCaller } from "../ca/node/callers.js";
+import { waysOf } from "../committee/node/network/caller.js";
 import { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { ValidatorSettings } from "./settings.js";
 import { openValidatorShards } from "../shards/node/index.js";
 import { type Stores, openStores } from "../ca/node/stores.js";
+import type { IssuingHost } from "../ca/node/issuing/issuing.js";
 
 /** Modules of the parts that use the committee and the CA, in their order. */
-const MODULES: readonly ((host: ValidatorHost, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
+const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
   openAttestation,
   openAnonymousCredentials,
   openValidatorShards,
@@ -55,8 +57,8 @@ export interface AssemblyOptions extends Pick<MemberHost, "keys" | "signingStatu
   readonly signal: AbortSignal;
 }
 
-/** The committee and the CA, which every validator has, and which use each other. */
-interface Core extends MemberHost, Reached {
+/** The committee and the CA, which every validator has. */
+interface Core extends IssuingHost, Reached {
   readonly stores: Stores;
   readonly own: MemberCertificates;
   readonly reach: ReachWatch;
@@ -73,12 +75,15 @@ export interface Parts extends Core {
 export async function assemble(options: AssemblyOptions): Promise<Parts> {
   const { settings, keys } = options;
   const modules: ValidatorModule[] = [];
-  const isEligible = (account: string): boolean => modules.every((module) => module.isEligible?.(account) ?? true);
+  const others: CommitteeParts = {
+    hooks: () => modules.flatMap(({ termHooks }) => termHooks ?? []),
+    isEligible: (account) => modules.every((module) => module.isEligible?.(account) ?? true),
+  };
   let opened: Promise<Core> | undefined;
   const host: DaemonHost<Core> = {
     ...options.host,
     connect: (onWait = () => undefined) =>
-      (opened ??= options.reachLedger(onWait).then((reached) => openCore(host, reached, isEligible, options))),
+      (opened ??= options.reachLedger(onWait).then((reached) => openCore(host, reached, others, options))),
   };
   modules.push(await openCustody(host, { ...settings, region: settings.scope.slice(0, 32) }, keys.sealer));
   const core = await host.connect();
@@ -90,7 +95,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
 async function openCore(
   host: DaemonHost,
   reached: Reached,
-  isEligible: (account: string) => boolean,
+  others: CommitteeParts,
   { keys, settings, signingStatus, bls, metrics, onShown, signal }: AssemblyOptions,
 ): Promise<Core> {
   const { folder, identity, mesh, projection, clock, log, atEnd } = host;
@@ -136,13 +141,14 @@ async function openCore(
   const calls = metrics.counter("swarmkeep_calls_total", "Requests, by the caller's credentials", ["by"]);
   const reach = new ReachWatch({ projection, account, clock, log });
   const costly = new TokenBuckets(COSTLY);
-  const member: MemberHost = {
+  const member: IssuingHost = {
     ...reached,
     keys,
     account,
     signingStatus,
     channel,
     bls,
+    checks,
     metrics,
     calling,
     nowSeconds,
@@ -156,14 +162,7 @@ async function openCore(
       }),
   };
   const ca = await openCa(host, member, { stores, settings, own, inheritance, signal });
-  const postEvery = settings.postEvery ?? 1;
-  const committee = await openCommittee(host, member, {
-    stores,
-    inheritance,
-    topics: ca.topics,
-    isEligible,
-    postEvery,
-  });
-  const measuring = openMeasuring(host, member, { calls: committee.calls, isEligible });
+  const committee = await openCommittee(host, member, others);
+  const measuring = openMeasuring(host, member, { ...others, calls: committee.calls });
   return { ...reached, ...member, stores, own, reach, ca, committee, measuring };
 }

@@ -31,7 +31,7 @@ import { EntryWatch, ensureRegistered } from "../committee/node/office/membershi
 import { MoveWatch } from "../committee/node/office/move-watch.js";
 import { meshContext } from "../committee/node/mesh-context.js";
 import { announceValidator } from "./announcing.js";
-import { validatorAt } from "../committee/node/network/caller.js";
+import { validatorAt } from "../ca/node/callers.js";
 import { Listening } from "./listening.js";
 import type { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { HeadStore } from "../ca/node/revocation/head-store.js";

@@ -1,13 +1,14 @@
 /** Attestation in a validator: verdicts on evidence, and their log if the mesh has one. */
-import { TURN_SECONDS } from "../../committee/node/office/ceremony.js";
+import { TURN_SECONDS } from "../../committee/core/turns.js";
 import type { CommitteeTerm } from "../../committee/node/office/term.js";
 import { openCredentials } from "./anonymous/open-credentials.js";
-import type { DaemonModule, ValidatorHost, ValidatorModule } from "../../committee/node/module.js";
+import type { DaemonHost, DaemonModule, ValidatorModule } from "../../committee/node/module.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
+import type { IssuingHost } from "../../ca/node/issuing/issuing.js";
 
-export async function openAttestation(host: ValidatorHost): Promise<ValidatorModule> {
+export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<ValidatorModule> {
   const member = await host.connect();
   const { issuing, signingStatus, nowSeconds, term, withCaller } = member;
   const { projection, log } = host;
@@ -39,7 +40,7 @@ export async function openAttestation(host: ValidatorHost): Promise<ValidatorMod
   };
 }
 
-export async function openAnonymousCredentials(host: ValidatorHost): Promise<DaemonModule> {
+export async function openAnonymousCredentials(host: DaemonHost<IssuingHost>): Promise<DaemonModule> {
   const member = await host.connect();
   const { keeper, routes } = await openCredentials({
     ...host,

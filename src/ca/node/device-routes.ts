@@ -6,21 +6,13 @@ import { indexParameter } from "../../base/net/parameters.js";
 import type { Peer } from "../../base/net/server.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
-import {
-  type CommitmentAnswer,
-  PATH,
-  decodeFrostSignRequest,
-  encodePartialAnswer,
-  encodeShareAnswer,
-  encodeStatus,
-} from "../../committee/core/api.js";
+import { type CommitmentAnswer, PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { AcmeService } from "./acme/service.js";
 import { hostNameRoutes } from "./est/host-name-routes.js";
 import type { EstService } from "./est/service.js";
-import type { MemberHost } from "../../committee/node/module.js";
 import { type CalledRoute, expectValidator } from "../../committee/node/network/caller.js";
 import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
 import { x509Routes } from "./revocation/x509-routes.js";
@@ -28,7 +20,8 @@ import type { SigningStatus } from "../../committee/node/signing-status.js";
 import { HealthStatements, signedDigests } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
 import { currentBundle } from "./issuing/bundle.js";
-import { issue } from "./issuing/issuing.js";
+import { type IssuingHost, issue } from "./issuing/issuing.js";
+import { coSignCandidacy } from "./candidacy.js";
 
 export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "files" | "listPath"> {
   readonly revoking: RevokingOptions;
@@ -41,7 +34,7 @@ export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "file
 /** Limit in bytes of a list of revocations, pre-shared keys or codes. */
 const LIST_BODY_BYTES = 1 << 20;
 
-export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRouteOptions): CalledRoute[] {
+export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
   const { context, signingStatus, nowSeconds } = issuing;
   const { revoking, est, acme, psk, heads, files, listPath, identity, rootCertificate } = options;
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
@@ -107,15 +100,6 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
       handle: async ({ body, peer, query }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
         return { body: await issue(issuing, body, { binding: peer.channelBinding, device }, query.get(AHEAD)) };
-      },
-    },
-    {
-      method: "POST",
-      path: PATH.frostSign,
-      handle: ({ body }) => {
-        const { signer } = signingStatus.inOffice();
-        const { session, commitments } = decodeFrostSignRequest(body);
-        return { body: encodeShareAnswer(signer.share(session, commitments)) };
       },
     },
     {
@@ -191,6 +175,16 @@ export function deviceRoutes({ issuing, limited }: MemberHost, options: DeviceRo
         expectValidator(caller);
         await acme.proofs.prove(body);
         return { body: encodeCbor(null) };
+      },
+    },
+    {
+      method: "POST",
+      path: CA_PATH.candidacy,
+      handle: async (exchange) => {
+        limited(exchange);
+        return {
+          body: encodePartialAnswer(await coSignCandidacy(issuing, exchange.body, exchange.peer.channelBinding)),
+        };
       },
     },
     ...x509Routes(files),

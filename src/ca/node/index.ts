@@ -6,15 +6,16 @@ import type { AcmeSettings } from "./acme/settings.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import type { InOfficeParts } from "../../committee/node/office/office.js";
 import { EstService } from "./est/service.js";
-import type { DaemonHost, DaemonModule, MemberHost } from "../../committee/node/module.js";
-import type { FrostTopics } from "../../committee/node/signing/frost-signing.js";
+import type { DaemonHost, ValidatorModule } from "../../committee/node/module.js";
 import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
 import { type MemberCertificates, memberTopic } from "./issuing/member-certificates.js";
+import { caTerm } from "./term.js";
+import type { IssuingHost } from "./issuing/issuing.js";
 
 export interface CaParts {
   readonly stores: Stores;
-  readonly settings: AcmeSettings;
+  readonly settings: AcmeSettings & { readonly postEvery?: number };
   /** This validator's own certificate, which the module renews. */
   readonly own: MemberCertificates;
   readonly inheritance: Inheritance;
@@ -22,14 +23,12 @@ export interface CaParts {
   readonly signal: AbortSignal;
 }
 
-export interface CaModule extends DaemonModule {
+export interface CaModule extends ValidatorModule {
   readonly est: EstService;
   readonly acme: AcmeService;
-  /** Messages that the committee signs for it with the Ed25519 group key. */
-  readonly topics: FrostTopics;
 }
 
-export async function openCa(host: DaemonHost, member: MemberHost, parts: CaParts): Promise<CaModule> {
+export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaParts): Promise<CaModule> {
   const { folder, identity, projection, clock, atEnd } = host;
   const { meshId, rootCertificate } = host.mesh;
   const { context, signingStatus, issuing, sender, channel, bls, nowSeconds, term } = member;
@@ -45,20 +44,26 @@ export async function openCa(host: DaemonHost, member: MemberHost, parts: CaPart
     "swarmkeep_certificates_signed_count",
     "Certificates this validator helped to sign",
   );
+  const topics = {
+    [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
+    [FROST_KIND.est]: est.topic,
+    [FROST_KIND.acme]: acme.proofs.topic,
+  };
+  const inTerm = caTerm(host, member, { stores, inheritance, topics, postEvery: settings.postEvery ?? 1 });
   return {
     est,
     acme,
-    topics: {
-      [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
-      [FROST_KIND.est]: est.topic,
-      [FROST_KIND.acme]: acme.proofs.topic,
-    },
-    routes: member.withCaller(deviceRoutes(member, { ...stores, revoking, est, acme, identity, rootCertificate })),
-    async onFinalised({ timestamp }) {
+    termHooks: inTerm.hooks,
+    routes: member.withCaller([
+      ...deviceRoutes(member, { ...stores, revoking, est, acme, identity, rootCertificate }),
+      ...inTerm.routes,
+    ]),
+    async onFinalised(finalised) {
+      await inTerm.advance(finalised);
       own.advance(term().speaking?.signing, signal);
       // The oldest period that a request may still have (`judgeIssuance`), and one more.
       const periodSeconds = Number(projection.genesis?.parameters.certificatePeriodSeconds ?? Infinity);
-      await issued.forgetBefore(Math.floor((timestamp - CLOCK_SKEW_SECONDS) / periodSeconds) - 1);
+      await issued.forgetBefore(Math.floor((finalised.timestamp - CLOCK_SKEW_SECONDS) / periodSeconds) - 1);
       signed.set(issued.count);
     },
   };

@@ -1,7 +1,4 @@
-/**
- * Persistent state of a validator in addition to its keys: all records of its commitments, and copies of signed
- * objects.
- */
+/** Persistent state of the CA in a validator: the records of its certificates, and copies of signed objects. */
 import type { Projection } from "../../base/ledger/projection.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { openJournal } from "../../base/runtime/journal.js";
@@ -11,8 +8,6 @@ import { PskStore } from "./issuing/psk-store.js";
 import type { MeshContext } from "../../committee/node/mesh-context.js";
 import { HeadStore } from "./revocation/head-store.js";
 import { X509Files } from "./revocation/x509-files.js";
-import { LeaseBook } from "../../committee/node/signing/lease-book.js";
-import { VoteRecord } from "../../committee/node/signing/voting.js";
 
 export interface StoresOptions {
   readonly folder: DataFolder;
@@ -26,14 +21,10 @@ export interface StoresOptions {
 export interface Stores {
   /** Certificates that it helped to issue. */
   readonly issued: IssuedBook;
-  /** Its votes. */
-  readonly record: VoteRecord;
   /** Pre-shared keys of devices. */
   readonly psk: PskStore;
   /** The newest head of the revocation list. */
   readonly heads: HeadStore;
-  /** Numbers of its own instance lease, and the newest ones of others. */
-  readonly lease: LeaseBook;
   /** Files for TLS software: authorities and revocation lists. */
   readonly files: X509Files;
   /** File of the signed committee list. */
@@ -45,16 +36,12 @@ export async function openStores(options: StoresOptions): Promise<Stores> {
   const { folder, sealer, context, projection, atEnd } = options;
   const issuedJournal = await openJournal(await folder.folder("issued"));
   atEnd(() => issuedJournal.close());
-  const votesJournal = await openJournal(await folder.folder("votes"));
-  atEnd(() => votesJournal.close());
   const psk = await PskStore.open(await folder.folder("psk"), sealer, context);
   atEnd(() => psk.wipe());
   return {
     issued: await IssuedBook.open(issuedJournal),
-    record: await VoteRecord.open(votesJournal),
     psk,
     heads: await HeadStore.open(folder.file("head.cbor"), projection),
-    lease: await LeaseBook.open(folder.file("presence.cbor")),
     files: await X509Files.open(folder),
     listPath: folder.file("committee-list.cbor"),
   };

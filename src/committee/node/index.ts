@@ -4,26 +4,24 @@ import { MeasuringRunner } from "./measuring/measuring.js";
 import { Probed } from "./measuring/probe-answers.js";
 import { probeMetrics } from "./measuring/probing.js";
 import type { DaemonHost, DaemonModule, MemberHost } from "./module.js";
-import type { FrostTopics } from "./signing/frost-signing.js";
 import { InstanceLease } from "./signing/instance-lease.js";
-import type { Voting } from "./signing/voting.js";
-import type { Stores } from "../../ca/node/stores.js";
-import { CeremonyRunner, TURN_SECONDS } from "./office/ceremony.js";
-import type { Inheritance } from "../../ca/node/issuing/inheritance.js";
+import { VoteRecord, type Voting } from "./signing/voting.js";
+import { CeremonyRunner } from "./office/ceremony.js";
+import { TURN_SECONDS } from "../core/turns.js";
 import { memberRoutes } from "./member-routes.js";
 import { RepairHelper } from "./office/repair-helper.js";
 import { OwnRepair } from "./office/repair.js";
 import { RotationRunner } from "./office/rotation.js";
 import { CommitteeTerm } from "./office/term.js";
+import type { TermHooks } from "./office/office.js";
+import { LeaseBook } from "./signing/lease-book.js";
+import { openJournal } from "../../base/runtime/journal.js";
 
+/** The other modules of the daemon, which may be opened later. */
 export interface CommitteeParts {
-  readonly stores: Stores;
-  readonly inheritance: Inheritance;
-  /** Messages that other parts have signed with the Ed25519 group key. */
-  readonly topics: FrostTopics;
+  readonly hooks: () => readonly TermHooks[];
   /** Returns whether all parts let a candidate take a seat. */
   readonly isEligible: (account: string) => boolean;
-  readonly postEvery: number;
 }
 
 export interface CommitteeModule extends DaemonModule {
@@ -35,15 +33,17 @@ export interface CommitteeModule extends DaemonModule {
 export async function openCommittee(
   { folder, identity, projection, clock, log, atEnd }: DaemonHost,
   member: MemberHost,
-  { stores, inheritance, topics, isEligible, postEvery }: CommitteeParts,
+  { hooks, isEligible }: CommitteeParts,
 ): Promise<CommitteeModule> {
-  const { context, signingStatus, source, sender, account, channel, bls } = member;
-  const { checks } = member.issuing;
+  const { context, signingStatus, source, sender, account, channel, bls, checks } = member;
   const common = { context, signingStatus, source, sender, account, identity, channel, bls, clock, log };
   const [ceremonies, approvals] = [await folder.folder("ceremonies"), await folder.folder("approvals")];
+  const votes = await openJournal(await folder.folder("votes"));
+  atEnd(() => votes.close());
+  const record = await VoteRecord.open(votes);
   const instanceLease = new InstanceLease({
     ...common,
-    book: stores.lease,
+    book: await LeaseBook.open(folder.file("presence.cbor")),
     separator: context.separators.anchor,
     signatures: checks.device,
   });
@@ -53,23 +53,13 @@ export async function openCommittee(
     projection,
     onRepaired: (office, shares) => ceremony.adopt(office.ceremony, shares),
   });
-  const term = new CommitteeTerm({
-    ...common,
-    stores,
-    inheritance,
-    instanceLease,
-    repairs,
-    ownRepair,
-    topics,
-    checks,
-    postEvery,
-  });
+  const term = new CommitteeTerm({ ...common, record, hooks, instanceLease, repairs, ownRepair });
   const voting = (): Voting | undefined => term.speaking?.voting;
   const ceremony: CeremonyRunner = new CeremonyRunner({
     ...common,
     sealer: member.keys.sealer,
     folder: ceremonies,
-    record: stores.record,
+    record,
     officeVoting: voting,
     isAttested: isEligible,
     onOffice: (committee, signer, office) => term.change(committee, signer, office),
@@ -91,11 +81,10 @@ export async function openCommittee(
     term,
     instanceLease,
     calls,
-    routes: member.withCaller(memberRoutes(member, { inheritance, instanceLease, repairs, approvals, activating })),
+    routes: member.withCaller(memberRoutes(member, { instanceLease, repairs, approvals, activating })),
     async onFinalised(finalised) {
       await ceremony.advance(finalised);
       await rotation.advance(finalised);
-      await term.advance(finalised);
     },
   };
 }

@@ -1,23 +1,24 @@
-/** Routes of a validator for the other members, for operators and for candidates (docs/protocol.md, section 9). */
-import { encodeCbor } from "../../base/encoding/cbor.js";
-import { PATH, encodeCommitmentAnswer, encodePartialAnswer } from "../core/api.js";
-import { CA_PATH } from "../../ca/core/paths.js";
-import { decodeFrostCommitRequest, decodeFrostResult } from "../core/member-messages.js";
+/** Routes of a validator for the other members and for operators (docs/protocol.md, section 9). */
+import {
+  PATH,
+  decodeFrostSignRequest,
+  encodeCommitmentAnswer,
+  encodePartialAnswer,
+  encodeShareAnswer,
+} from "../core/api.js";
+import { decodeFrostCommitRequest } from "../core/member-messages.js";
 import { MAXIMUM_REPAIR_BYTES } from "../core/repair.js";
 import type { MemberHost } from "./module.js";
-import { type CalledRoute, expectMember, expectValidator } from "./network/caller.js";
+import { type CalledRoute, expectMember } from "./network/caller.js";
 import { type FrostTopics, topicOf } from "./signing/frost-signing.js";
 import type { InstanceLease } from "./signing/instance-lease.js";
 import { coSignStatement } from "./signing/proposals.js";
 import { voteRoutes } from "./signing/vote-routes.js";
 import type { Voting } from "./signing/voting.js";
-import { coSignCandidacy } from "../../ca/node/candidacy.js";
-import type { Inheritance } from "../../ca/node/issuing/inheritance.js";
 import type { InOfficeParts } from "./office/office.js";
 import type { RepairHelper } from "./office/repair-helper.js";
 
 export interface MemberRouteOptions {
-  readonly inheritance: Inheritance;
   readonly instanceLease: InstanceLease;
   readonly repairs: RepairHelper;
   /** Folder with the approvals of this validator's operator. */
@@ -27,8 +28,8 @@ export interface MemberRouteOptions {
 }
 
 export function memberRoutes(member: MemberHost, options: MemberRouteOptions): CalledRoute[] {
-  const { context, signingStatus, issuing, limited, term } = member;
-  const { inheritance, instanceLease, repairs, approvals, activating } = options;
+  const { context, signingStatus, limited, term } = member;
+  const { instanceLease, repairs, approvals, activating } = options;
   const office = (): InOfficeParts => term().expectOffice();
   const topics = (): FrostTopics => term().office?.signing.topics ?? {};
   return [
@@ -39,16 +40,6 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
         limited(exchange);
         return {
           body: encodePartialAnswer(await coSignStatement(context, signingStatus, approvals, exchange.body)),
-        };
-      },
-    },
-    {
-      method: "POST",
-      path: CA_PATH.candidacy,
-      handle: async (exchange) => {
-        limited(exchange);
-        return {
-          body: encodePartialAnswer(await coSignCandidacy(issuing, exchange.body, exchange.peer.channelBinding)),
         };
       },
     },
@@ -68,19 +59,11 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     },
     {
       method: "POST",
-      path: CA_PATH.frostResult,
-      handle: async ({ body }, caller) => {
-        expectValidator(caller);
-        await office().maker.frost.take(decodeFrostResult(body));
-        return { body: encodeCbor(null) };
-      },
-    },
-    {
-      method: "POST",
-      path: CA_PATH.counters,
-      handle: ({ body }, caller) => {
-        const { account } = expectValidator(caller);
-        return { body: inheritance.answer(body, account) };
+      path: PATH.frostSign,
+      handle: ({ body }) => {
+        const { signer } = signingStatus.inOffice();
+        const { session, commitments } = decodeFrostSignRequest(body);
+        return { body: encodeShareAnswer(signer.share(session, commitments)) };
       },
     },
     {

@@ -14,12 +14,13 @@ import type { Logger } from "../../base/runtime/log.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import type { Metrics } from "../../base/runtime/metrics.js";
 import type { CommitteeTerm } from "./office/term.js";
-import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
 import type { MeshContext } from "./mesh-context.js";
 import type { CalledRoute, CallerOptions } from "./network/caller.js";
 import type { MemberChannel } from "./network/peers.js";
 import type { ValidatorKeys } from "./validator-keys.js";
 import type { FinalisedBlock, SigningStatus } from "./signing-status.js";
+import type { TermHooks } from "./office/office.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
 
 export interface DaemonModule {
   /** Routes on the daemon's port for members, devices and clients. */
@@ -31,6 +32,7 @@ export interface DaemonModule {
 }
 
 export interface ValidatorModule extends DaemonModule {
+  readonly termHooks?: TermHooks;
   /** Returns whether this part lets a candidate take a seat. */
   isEligible?(account: string): boolean;
   /** Returns the records of a batch of the attestation log, for the port of health and metrics. */
@@ -74,8 +76,7 @@ export interface MemberHost extends LedgerHost {
   readonly signingStatus: SigningStatus;
   readonly channel: MemberChannel;
   readonly term: () => CommitteeTerm;
-  /** Judges a device and its requests. */
-  readonly issuing: IssuingOptions;
+  readonly checks: SignatureChecks;
   readonly bls: Bls;
   readonly metrics: Metrics;
   /** Limits requests that cost a transaction or a manual signature. @throws SwarmkeepError `too-many-requests` */

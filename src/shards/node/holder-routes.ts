@@ -9,9 +9,9 @@ import {
   type CalledRoute,
   type Caller,
   type CallerOptions,
-  callerOf,
   expectCertifiedDevice,
 } from "../../committee/node/network/caller.js";
+import { callerOf } from "../../ca/node/callers.js";
 import type { Holding } from "./holding.js";
 
 /** Limit of a delivery in bytes. */

@@ -20,7 +20,8 @@ export async function openValidatorShards(
   host: ValidatorHost,
   settings: { readonly shardQuotaBytes?: number; readonly ipfs?: IpfsSettings },
 ): Promise<DaemonModule> {
-  const { context, source, keys, issuing, withCaller } = await host.connect();
+  const member = await host.connect();
+  const { context, source, keys, withCaller } = member;
   const { shardQuotaBytes: quota = VALIDATOR_QUOTA_BYTES } = settings;
   const ipfs = settings.ipfs && { settings: settings.ipfs, keys: await openIpfsKeys(host.folder, keys.sealer) };
   const holding = await openHolding(host, { quota, ipfs }, { quota });
@@ -30,7 +31,7 @@ export async function openValidatorShards(
       method: "GET",
       path: `${SHARD_PATH.map}/:fleet/:subject`,
       handle: ({ parameters: { fleet, subject } }) => ({
-        body: mapForSubject(issuing, indexParameter(fleet), indexParameter(subject)),
+        body: mapForSubject(member, indexParameter(fleet), indexParameter(subject)),
         maximumAge: 1,
       }),
     },
@@ -38,7 +39,7 @@ export async function openValidatorShards(
       method: "POST",
       path: SHARD_PATH.mapSign,
       handle: async ({ body, query }) => ({
-        body: encodePartialAnswer(await signMap({ ...issuing, maps }, body, askingDevice(query))),
+        body: encodePartialAnswer(await signMap({ ...member, maps }, body, askingDevice(query))),
       }),
     },
   ]);

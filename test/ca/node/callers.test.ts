@@ -12,13 +12,8 @@ import type { Peer } from "../../../src/base/net/server.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
-import {
-  type Caller,
-  callerOf,
-  expectMember,
-  expectValidator,
-  validatorAt,
-} from "../../../src/committee/node/network/caller.js";
+import { type Caller, expectMember, expectValidator } from "../../../src/committee/node/network/caller.js";
+import { callerOf, validatorAt } from "../../../src/ca/node/callers.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { NOW, certificateFields, memberFields, meshId, p256Holder, seed, signX509, trust } from "../core/fixtures.js";
 import { context } from "./est/est-world.js";

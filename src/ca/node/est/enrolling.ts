@@ -14,11 +14,8 @@ import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../../core/est/est-request.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { neededAuthority } from "../issuing/authority.js";
-import {
-  type FrostTopic,
-  type FrostTopicAnswer,
-  claimCertificate,
-} from "../../../committee/node/signing/frost-signing.js";
+import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/signing/frost-signing.js";
+import { claimCertificate } from "../issuing/issued-book.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import type { InOfficeParts } from "../../../committee/node/office/office.js";

@@ -226,3 +226,8 @@ function serialTaken({ index, period, k }: DeviceSerial, next: number): Swarmkee
     },
   );
 }
+
+/** Claims the serial of an X.509 certificate, permanently. */
+export function claimCertificate(issued: IssuedBook, serial: DeviceSerial, tbs: Uint8Array): () => Promise<void> {
+  return () => issued.claim(serial, tbs, FORM.x509);
+}

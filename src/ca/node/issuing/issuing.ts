@@ -26,6 +26,7 @@ import { COSE_ALG } from "../../../base/statements/cose.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { PooledSignatures } from "../../../base/runtime/pooled-signatures.js";
 import { formerKeys } from "../../../committee/node/office/generations.js";
+import type { MemberHost } from "../../../committee/node/module.js";
 
 /** Returns the state of the projection at its last block, as input for the issuance rules. */
 export function issuanceLedger(projection: Projection, block: { number: number; timestamp: number }): IssuanceLedger {
@@ -88,8 +89,14 @@ export interface IssuingOptions {
   readonly nowSeconds: () => number;
 }
 
+/** A validator as the CA and the parts that build on it find it. */
+export interface IssuingHost extends MemberHost {
+  /** Judges a device and its requests. */
+  readonly issuing: IssuingOptions;
+}
+
 /**
- * Answers a request of `PATH.issue`: a partial signature for BLS, nonce commitments for Ed25519, and further
+ * Answers a request of `CA_PATH.issue`: a partial signature for BLS, nonce commitments for Ed25519, and further
  * commitments for the X.509 form if it is requested. Both forms have their serials on disk before either response is
  * sent.
  * @param ahead the parameter of this name in the request's query (`src/ca/core/ahead.ts`), if present; empty from a

@@ -1,13 +1,12 @@
 /**
  * Connections to the other members of a committee, at their endpoint in the registry, verified by their registered TLS
- * key and the swarm's certificate for it (`MemberServers`). This validator presents its own credentials, by which they
+ * key and the swarm's certificate for it. This validator presents its own credentials, by which they
  * identify it (`caller.ts`).
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { type Client, type ClientCredentials, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
-import type { MemberServers } from "../../../ca/client/member-servers.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 export interface Peers {
@@ -34,7 +33,10 @@ export interface Peers {
 export interface MemberChannel {
   /** Credentials that this validator presents. */
   readonly credentials: () => ClientCredentials;
-  readonly servers: MemberServers;
+  readonly servers: {
+    /** Returns the check of the certificate (DER) that the server of `account` shows, which throws to refuse it. */
+    judgeOf(account: Uint8Array): (certificate: Uint8Array) => void;
+  };
 }
 
 const TIMEOUT_MILLISECONDS = 5_000;

@@ -35,9 +35,7 @@ import { Signer } from "../signing/signer.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 import type { VoteRecord, Voting } from "../signing/voting.js";
 import { successionDigest } from "../../core/succession.js";
-
-/** Seconds between the turns of members for transactions that any of them may send. */
-export const TURN_SECONDS = 3;
+import { TURN_SECONDS } from "../../core/turns.js";
 
 export interface CeremonyOptions {
   readonly context: MeshContext;

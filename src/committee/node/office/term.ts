@@ -1,63 +1,46 @@
 /**
  * Starts the parts of this process for a committee that takes office, and stops them when the next one does. A member
- * with its share makes heads and votes; one without repairs it with the others; validators out of office follow the
- * committee.
+ * with its share votes and signs; one without repairs it with the others. Other parts join through `TermHooks`.
  */
-import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import type { Office } from "../../../base/ledger/projection.js";
-import type { TransactionSender } from "../../../base/ledger/sender.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { Participation } from "../../core/participation.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { type Committee, seatOf } from "./committee.js";
 import { countedPeers } from "../measuring/duties.js";
-import { Following } from "../../../ca/node/revocation/follower.js";
 import type { FrostTopics } from "../signing/frost-signing.js";
-import { HeadMaker } from "../../../ca/node/revocation/heads.js";
-import type { Inheritance } from "../../../ca/node/issuing/inheritance.js";
-import type { MeshContext } from "../mesh-context.js";
-import type { InOfficeParts } from "./office.js";
+import type { InOfficeParts, TermHooks } from "./office.js";
 import { type MemberChannel, registeredPeers } from "../network/peers.js";
 import type { InstanceLease } from "../signing/instance-lease.js";
 import type { RepairHelper } from "./repair-helper.js";
 import type { OwnRepair } from "./repair.js";
 import type { Signer } from "../signing/signer.js";
-import { type FinalisedBlock, type SigningStatus, notInOffice } from "../signing-status.js";
-import type { Stores } from "../../../ca/node/stores.js";
-import { Voting } from "../signing/voting.js";
+import { type SigningStatus, notInOffice } from "../signing-status.js";
+import { type VoteRecord, Voting } from "../signing/voting.js";
 
 export interface CommitteeTermOptions {
-  readonly context: MeshContext;
   readonly signingStatus: SigningStatus;
   readonly source: LedgerSource;
-  readonly sender: TransactionSender;
-  readonly stores: Pick<Stores, "heads" | "files" | "listPath" | "record">;
+  readonly record: VoteRecord;
   /** Account of this validator. */
   readonly account: string;
   readonly channel: MemberChannel;
-  readonly inheritance: Inheritance;
+  readonly hooks: () => readonly TermHooks[];
   readonly instanceLease: InstanceLease;
   /** Repairs of other members' shares. */
   readonly repairs: RepairHelper;
   /** Repair of this member's own share. */
   readonly ownRepair: OwnRepair;
-  /** Messages that it signs with the Ed25519 group key on others' request, in addition to objects due at ticks. */
-  readonly topics: FrostTopics;
-  readonly checks: SignatureChecks;
   readonly bls: Bls;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
-  readonly postEvery: number;
 }
 
 export class CommitteeTerm {
   readonly #options: CommitteeTermOptions;
   #office: InOfficeParts | undefined;
-  /** Runs while others are in office. */
-  #following: Following | undefined;
 
   constructor(options: CommitteeTermOptions) {
     this.#options = options;
@@ -89,7 +72,7 @@ export class CommitteeTerm {
    * signer with this member's share, if it is in the committee and has its share
    */
   async change(committee: Committee, signer: Signer | undefined, office: Office): Promise<void> {
-    const { signingStatus, source, account, inheritance, instanceLease, ownRepair } = this.#options;
+    const { signingStatus, source, account, hooks, instanceLease, ownRepair } = this.#options;
     const { projection } = signingStatus;
     const takeover = projection.takeoverOf(office);
     const { timestamp } = await source.block(takeover?.blockNumber ?? 0);
@@ -97,7 +80,8 @@ export class CommitteeTerm {
     const { timestamp: start } = await source.block(projection.genesis?.blockNumber ?? 0);
     const earlier = takeover?.before;
     const before = earlier && { office: earlier, isDisputed: instanceLease.wasDisputed(earlier) };
-    await inheritance.begin(office, before, timestamp, signer !== undefined);
+    for (const part of hooks())
+      await part.prepare?.({ office, before, time: timestamp, holdsSeat: signer !== undefined });
     signingStatus.signer?.wipe();
     signingStatus.committee = committee;
     signingStatus.office = office;
@@ -108,31 +92,21 @@ export class CommitteeTerm {
     // A member without its share cannot sign until the share is repaired.
     if (signer === undefined && seat !== undefined) ownRepair.begin(office, committee, seat);
     if (signer !== undefined) this.#takeOffice(committee, signer, start);
-    else this.#followOthers(committee);
-  }
-
-  /** Executes the steps of a block. */
-  async advance(finalised: FinalisedBlock): Promise<void> {
-    await this.speaking?.maker.advance(finalised);
-    this.#following?.advance(finalised);
+    else for (const part of hooks()) part.follow?.(committee);
   }
 
   /** Stops the running parts, and erases parts of repairs under this committee's share. */
   leave(): void {
-    const { ownRepair, repairs } = this.#options;
+    const { ownRepair, repairs, hooks } = this.#options;
     ownRepair.close();
     repairs.forget(true);
-    this.#office?.maker.close();
+    for (const part of hooks()) part.leave?.();
     this.#office?.peers.close();
     this.#office = undefined;
-    this.#following?.close();
-    this.#following = undefined;
   }
 
   #takeOffice(committee: Committee, signer: Signer, start: number): void {
-    const { context, signingStatus, source, sender, stores, channel, topics } = this.#options;
-    const { checks, bls, clock, log, postEvery } = this.#options;
-    const { record, heads, files, listPath } = stores;
+    const { signingStatus, record, channel, hooks, bls, clock, log } = this.#options;
     const { projection } = signingStatus;
     const others = [...committee.accounts.keys()].filter((seat) => seat !== signer.seat);
     const participation = new Participation(others);
@@ -140,33 +114,9 @@ export class CommitteeTerm {
     const peers = countedPeers(registered, participation);
     const members = { committee, signer, peers, participation };
     const voting = new Voting({ ...members, record, bls, clock, log });
-    const maker = new HeadMaker({
-      context,
-      projection,
-      signingStatus,
-      source,
-      sender,
-      committee,
-      signer,
-      voting,
-      peers,
-      heads,
-      files,
-      listPath,
-      checks,
-      clock,
-      log,
-      postEvery,
-      start,
-    });
-    const signing = { committee, signer, peers, topics: { ...maker.frost.topics, ...topics }, clock, log };
-    this.#office = { peers, voting, maker, participation, signing };
-  }
-
-  #followOthers(committee: Committee): void {
-    const { context, signingStatus, stores, checks, channel, log } = this.#options;
-    const { heads, listPath } = stores;
-    const { projection } = signingStatus;
-    this.#following = new Following({ context, projection, committee, heads, listPath, checks, channel, log });
+    const topics: FrostTopics = {};
+    for (const part of hooks()) Object.assign(topics, part.serve?.({ committee, signer, peers, voting, start }));
+    const signing = { committee, signer, peers, topics, clock, log };
+    this.#office = { peers, voting, participation, signing };
   }
 }

@@ -5,17 +5,12 @@
  * A **topic** is one kind of message: from the fields of a request it builds the bytes to sign with the ledger's state,
  * or refuses, and returns the record that has to be on disk before this member signs. The requesting member uses its
  * own topic as well, so that a signature requires t members that have each built and checked the message.
- *
- * An X.509 certificate is `signedBySwarm(message, signature)` of src/ca/core/x509/x509-authority.ts; `claimCertificate`
- * creates the record that must be on disk before any part of the signature is sent.
  */
 import { type CommitmentAnswer, PATH } from "../../core/api.js";
 import { type FrostCommitRequest, type FrostKind, encodeFrostCommitRequest } from "../../core/member-messages.js";
-import type { DeviceSerial } from "../../../ca/core/issuance-rules.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Combining, combineShares, postForCommitment } from "./frost-session.js";
-import { FORM, type IssuedBook } from "../../../ca/node/issuing/issued-book.js";
 
 /** A request for a topic, with its sender. */
 export interface FrostOrder extends FrostCommitRequest {
@@ -51,11 +46,6 @@ export function topicOf(topics: FrostTopics, kind: FrostKind): FrostTopic {
     code: "statement-unknown",
     advice: "Use a member with the same version of the program.",
   });
-}
-
-/** Claims the serial of an X.509 certificate, permanently. */
-export function claimCertificate(issued: IssuedBook, serial: DeviceSerial, tbs: Uint8Array): () => Promise<void> {
-  return () => issued.claim(serial, tbs, FORM.x509);
 }
 
 export interface FrostSigning extends Combining {

@@ -25,7 +25,8 @@ import {
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
-import { type Caller, routesWithCaller } from "../../../../src/committee/node/network/caller.js";
+import type { Caller } from "../../../../src/committee/node/network/caller.js";
+import { routesWithCaller } from "../../../../src/ca/node/callers.js";
 import type { Committee } from "../../../../src/committee/node/office/committee.js";
 import { LeaseBook } from "../../../../src/committee/node/signing/lease-book.js";
 import { InstanceLease } from "../../../../src/committee/node/signing/instance-lease.js";

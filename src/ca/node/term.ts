@@ -1,0 +1,83 @@
+/**
+ * The CA in a term of office. A member takes over the records of the previous committee and makes the heads of the
+ * revocation list; other validators fetch them.
+ */
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import { decodeFrostResult } from "../../committee/core/member-messages.js";
+import type { DaemonHost, MemberHost } from "../../committee/node/module.js";
+import { type CalledRoute, expectValidator } from "../../committee/node/network/caller.js";
+import type { TermHooks } from "../../committee/node/office/office.js";
+import type { FrostTopics } from "../../committee/node/signing/frost-signing.js";
+import type { FinalisedBlock } from "../../committee/node/signing-status.js";
+import { CA_PATH } from "../core/paths.js";
+import type { Inheritance } from "./issuing/inheritance.js";
+import { Following } from "./revocation/follower.js";
+import { HeadMaker } from "./revocation/heads.js";
+import type { Stores } from "./stores.js";
+
+export interface CaTermOptions {
+  readonly stores: Pick<Stores, "heads" | "files" | "listPath">;
+  readonly inheritance: Inheritance;
+  /** Messages that a member signs on others' request, in addition to the objects that are due at ticks. */
+  readonly topics: FrostTopics;
+  /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
+  readonly postEvery: number;
+}
+
+export interface CaTerm {
+  readonly hooks: TermHooks;
+  /** Routes for the other members. */
+  readonly routes: readonly CalledRoute[];
+  /** Executes the steps of a block. */
+  advance(finalised: FinalisedBlock): Promise<void>;
+}
+
+export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHost, options: CaTermOptions): CaTerm {
+  const { context, signingStatus, source, sender, channel, checks, term } = member;
+  const { stores, inheritance, topics, postEvery } = options;
+  const { heads, files, listPath } = stores;
+  const common = { context, projection, heads, listPath, checks, log };
+  let maker: HeadMaker | undefined;
+  let following: Following | undefined;
+  return {
+    hooks: {
+      prepare: ({ office, before, time, holdsSeat }) => inheritance.begin(office, before, time, holdsSeat),
+      serve(seat) {
+        maker = new HeadMaker({ ...common, ...seat, signingStatus, source, sender, files, clock, postEvery });
+        return { ...maker.frost.topics, ...topics };
+      },
+      follow(committee) {
+        following = new Following({ ...common, committee, channel });
+      },
+      leave() {
+        maker?.close();
+        following?.close();
+        [maker, following] = [undefined, undefined];
+      },
+    },
+    routes: [
+      {
+        method: "POST",
+        path: CA_PATH.frostResult,
+        handle: async ({ body }, caller) => {
+          expectValidator(caller);
+          term().expectOffice();
+          await maker?.frost.take(decodeFrostResult(body));
+          return { body: encodeCbor(null) };
+        },
+      },
+      {
+        method: "POST",
+        path: CA_PATH.counters,
+        handle: ({ body }, caller) => {
+          const { account } = expectValidator(caller);
+          return { body: inheritance.answer(body, account) };
+        },
+      },
+    ],
+    async advance(finalised) {
+      if (term().speaking !== undefined) await maker?.advance(finalised);
+      following?.advance(finalised);
+    },
+  };
+}
