@@ -21,7 +21,7 @@ const USE_OPTIONAL_PARTS = [
   "ca/core/issuance.ts",
   "ca/core/request.ts",
   "committee/node/measuring/measuring.ts",
-  "committee/node/office/candidacy.ts",
+  "ca/node/candidacy.ts",
   "committee/node/office/ceremony.ts",
 ];
 
@@ -96,13 +96,21 @@ describe("architecture", () => {
     expect(violations((from, to) => isPure(from) && !isPure(to))).to.deep.equal([]);
   });
 
-  it("keeps the daemon side of a part from clients, and that of an optional part from all other parts", () => {
+  it("keeps the daemon side of a part from clients, and from other parts except for its published file", () => {
     const mayUse = (from: Source, to: Source): boolean => {
       if (!isPart(from)) return ["daemon", "cli", "local", "demo"].includes(from.top);
       if (from.top === to.top) return from.side === "node" || from.side === "cli";
-      return from.side === "node" && REQUIRED_PARTS.includes(to.top);
+      return from.side === "node" && to.path === `${to.top}/node/published.ts` && REQUIRED_PARTS.includes(to.top);
     };
     expect(violations((from, to) => isSide(to, "node") && !mayUse(from, to))).to.deep.equal([]);
+  });
+
+  it("has a committee that needs the CA only in its operators' tools", () => {
+    const isTool = ({ side }: Source): boolean => side === "client" || side === "cli";
+    const inDaemon = [...sources.values()].filter((source) => source.top === "committee" && !isTool(source));
+    const used = new Set(inDaemon.flatMap(({ path }) => [...loadedWith(path)]));
+    expect([...used].filter((path) => path.startsWith("ca/"))).to.deep.equal([]);
+    expect(violations((from, to) => inDaemon.includes(from) && to.top === "ca")).to.deep.equal([]);
   });
 
   it("has no daemon side that uses the client of another optional part", () => {

@@ -13,7 +13,7 @@ import {
 } from "../evidence/tpm/activation.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { refused } from "../../base/statements/errors.js";
-import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
+import type { IssuingOptions } from "../../ca/node/published.js";
 
 /** Requests from one address: two for each TPM. */
 export const ACTIVATION_QUOTA = { perSecond: 2, burst: 64 } as const;

@@ -16,10 +16,8 @@ import type { PartialAnswer } from "../../committee/core/api.js";
 import { expectDevice, expectRegistered } from "../../ca/core/issuance-rules.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
-import { formerKeys } from "../../committee/node/office/generations.js";
-import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
-import { expectSameChannel } from "../../ca/node/revocation/revoking.js";
-import { notInOffice } from "../../committee/node/signing-status.js";
+import { formerKeys, notInOffice } from "../../committee/node/published.js";
+import { type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
 import type { PendingRecords } from "./pending-records.js";
 import type { VerdictChecks } from "./verdict-checks.js";
 

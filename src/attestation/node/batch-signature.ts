@@ -15,10 +15,7 @@ import {
 } from "../core/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../core/attestation-chain.js";
 import type { Clock } from "../../base/runtime/clock.js";
-import type { Committee } from "../../committee/node/office/committee.js";
-import type { Peers } from "../../committee/node/network/peers.js";
-import { pollMembers } from "../../committee/node/network/polling.js";
-import type { Signer } from "../../committee/node/signing/signer.js";
+import { type Committee, type Peers, type Signer, pollMembers } from "../../committee/node/published.js";
 import { leafOf } from "./record-summary.js";
 
 /** Milliseconds that remaining members have to answer once enough have, for each page of records, and until fewer are enough. */

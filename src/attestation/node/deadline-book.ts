@@ -18,7 +18,7 @@ import {
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { refused } from "../../base/statements/errors.js";
-import type { Peers } from "../../committee/node/network/peers.js";
+import type { Peers } from "../../committee/node/published.js";
 
 /** Pages in the file: 67 million devices. */
 const MAXIMUM_PAGES = 8_192;

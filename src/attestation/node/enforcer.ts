@@ -8,8 +8,7 @@ import type { TransactionSender } from "../../base/ledger/sender.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { placeInTurn } from "../../committee/core/turns.js";
 import type { Logger } from "../../base/runtime/log.js";
-import { Turns } from "../../committee/node/chain/turns.js";
-import type { FinalisedBlock, SigningStatus } from "../../committee/node/signing-status.js";
+import { type FinalisedBlock, type SigningStatus, Turns } from "../../committee/node/published.js";
 import { dueConfirmation } from "./confirmations.js";
 import { inFairOrder } from "./fair-order.js";
 

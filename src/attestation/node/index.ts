@@ -1,12 +1,11 @@
 /** Attestation in a validator: verdicts on evidence, and their log if the mesh has one. */
 import { TURN_SECONDS } from "../../committee/core/turns.js";
-import type { CommitteeTerm } from "../../committee/node/office/term.js";
+import type { CommitteeTerm, DaemonHost, DaemonModule, ValidatorModule } from "../../committee/node/published.js";
 import { openCredentials } from "./anonymous/open-credentials.js";
-import type { DaemonHost, DaemonModule, ValidatorModule } from "../../committee/node/module.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
-import type { IssuingHost } from "../../ca/node/issuing/issuing.js";
+import type { IssuingHost } from "../../ca/node/published.js";
 
 export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<ValidatorModule> {
   const member = await host.connect();

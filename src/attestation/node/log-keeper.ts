@@ -36,10 +36,14 @@ import type { Logger } from "../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { Turns } from "../../committee/node/chain/turns.js";
-import type { InOfficeParts } from "../../committee/node/office/office.js";
-import type { MeshContext } from "../../committee/node/mesh-context.js";
-import { type FinalisedBlock, type SigningStatus, notInOffice } from "../../committee/node/signing-status.js";
+import {
+  type FinalisedBlock,
+  type InOfficeParts,
+  type MeshContext,
+  type SigningStatus,
+  Turns,
+  notInOffice,
+} from "../../committee/node/published.js";
 import type { BatchFiles } from "./batch-files.js";
 import { signBatch } from "./batch-signature.js";
 import type { DeadlineBook } from "./deadline-book.js";

@@ -4,10 +4,15 @@ import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import { BATCH_BYTES, PENDING_PAGE_BYTES } from "../core/attestation-batches.js";
-import { seatOf } from "../../committee/node/office/committee.js";
-import { type CalledRoute, type Caller, expectMember, expectValidator } from "../../committee/node/network/caller.js";
+import {
+  type CalledRoute,
+  type Caller,
+  type SigningStatus,
+  expectMember,
+  expectValidator,
+  seatOf,
+} from "../../committee/node/published.js";
 import { indexParameter } from "../../base/net/parameters.js";
-import type { SigningStatus } from "../../committee/node/signing-status.js";
 import type { DeadlineBook } from "./deadline-book.js";
 import type { LogKeeper } from "./log-keeper.js";
 

@@ -5,7 +5,7 @@ import { openJournal } from "../../base/runtime/journal.js";
 import { BatchFiles } from "./batch-files.js";
 import { DeadlineBook } from "./deadline-book.js";
 import { LogKeeper, type LogKeeperOptions } from "./log-keeper.js";
-import type { MemberChannel } from "../../committee/node/network/peers.js";
+import type { MemberChannel } from "../../committee/node/published.js";
 import { PendingRecords } from "./pending-records.js";
 import { type Witnesses, witnessesOf } from "./witnesses.js";
 

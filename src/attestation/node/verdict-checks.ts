@@ -15,10 +15,14 @@ import { ATTESTATION_PATH } from "../core/paths.js";
 import { type VerdictCheck, decodeVerdictCheck, encodeVerdictCheck } from "../core/verdict-check.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { seatOf } from "../../committee/node/office/committee.js";
-import type { InOfficeParts } from "../../committee/node/office/office.js";
-import type { IssuingOptions } from "../../ca/node/issuing/issuing.js";
-import { type CalledRoute, expectMember, expectValidator } from "../../committee/node/network/caller.js";
+import {
+  type CalledRoute,
+  type InOfficeParts,
+  expectMember,
+  expectValidator,
+  seatOf,
+} from "../../committee/node/published.js";
+import type { IssuingOptions } from "../../ca/node/published.js";
 
 /** Requests of each member: two for each check. */
 const CHECKS = { perSecond: 2, burst: 8 } as const;

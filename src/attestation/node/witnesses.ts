@@ -9,9 +9,13 @@ import { ATTESTATION_PATH } from "../core/paths.js";
 import { PENDING_PAGE_BYTES, decodePendingPage } from "../core/attestation-batches.js";
 import type { Clock } from "../../base/runtime/clock.js";
 import { quorumOf } from "../../base/statements/quorum.js";
-import { seatOf } from "../../committee/node/office/committee.js";
-import { type MemberChannel, type Peers, registeredPeers } from "../../committee/node/network/peers.js";
-import { pollMembers } from "../../committee/node/network/polling.js";
+import {
+  type MemberChannel,
+  type Peers,
+  pollMembers,
+  registeredPeers,
+  seatOf,
+} from "../../committee/node/published.js";
 import { leafOf } from "./record-summary.js";
 
 /** Milliseconds that remaining members have to answer once n - f have, and until fewer are enough. */

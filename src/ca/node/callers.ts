@@ -25,9 +25,8 @@ import { deviceOnHold } from "../core/issuance-rules.js";
 import { indexOfIdentity } from "../core/pre-shared-key.js";
 import { SwarmkeepError, deviceRevoked } from "../../base/statements/errors.js";
 import { isRevoked, isUnattested, registeredDevice } from "./issuing/issuing.js";
-import { formerKeys } from "../../committee/node/office/generations.js";
-import type { CalledRoute, Caller, CallerOptions } from "../../committee/node/network/caller.js";
 import { toHex0x } from "../../base/encoding/hex.js";
+import { type CalledRoute, type Caller, type CallerOptions, formerKeys } from "../../committee/node/published.js";
 
 /**
  * Adds the caller to routes. An invalid certificate is refused on every path, including those open to anyone. @param

@@ -13,10 +13,9 @@ import { deviceOfOperator, deviceOperator } from "../../base/statements/device-o
 import { statementDigest } from "../../base/statements/eip712.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
 import { expectValidatorFleet } from "../../attestation/ledger/attested-validators.js";
-import { formerKeys } from "../../committee/node/office/generations.js";
+import { formerKeys, notInOffice } from "../../committee/node/published.js";
 import { type IssuingOptions, isRevoked } from "./issuing/issuing.js";
 import { expectExpiry, expectSameChannel } from "./revocation/revoking.js";
-import { notInOffice } from "../../committee/node/signing-status.js";
 
 export type CandidacyOptions = Pick<IssuingOptions, "context" | "signingStatus" | "prover" | "checks" | "nowSeconds">;
 

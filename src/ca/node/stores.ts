@@ -5,7 +5,7 @@ import { openJournal } from "../../base/runtime/journal.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { IssuedBook } from "./issuing/issued-book.js";
 import { PskStore } from "./issuing/psk-store.js";
-import type { MeshContext } from "../../committee/node/mesh-context.js";
+import type { MeshContext } from "../../committee/node/published.js";
 import { HeadStore } from "./revocation/head-store.js";
 import { X509Files } from "./revocation/x509-files.js";
 

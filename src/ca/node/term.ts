@@ -4,11 +4,15 @@
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { decodeFrostResult } from "../../committee/core/member-messages.js";
-import type { DaemonHost, MemberHost } from "../../committee/node/module.js";
-import { type CalledRoute, expectValidator } from "../../committee/node/network/caller.js";
-import type { TermHooks } from "../../committee/node/office/office.js";
-import type { FrostTopics } from "../../committee/node/signing/frost-signing.js";
-import type { FinalisedBlock } from "../../committee/node/signing-status.js";
+import {
+  type CalledRoute,
+  type DaemonHost,
+  type FinalisedBlock,
+  type FrostTopics,
+  type MemberHost,
+  type TermHooks,
+  expectValidator,
+} from "../../committee/node/published.js";
 import { CA_PATH } from "../core/paths.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import { Following } from "./revocation/follower.js";

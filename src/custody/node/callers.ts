@@ -11,8 +11,8 @@ import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { CallerOptions } from "../../committee/node/network/caller.js";
-import { callerOf } from "../../ca/node/callers.js";
+import type { CallerOptions } from "../../committee/node/published.js";
+import { callerOf } from "../../ca/node/published.js";
 
 /** The owner of a certificate. The caller has to check that the client has its key. */
 export type Identify = (certificate: Uint8Array | undefined) => Uint8Array;

@@ -1,6 +1,6 @@
 /** The custodian as a module of a daemon. Only processes that are custodians load this file. */
 import type { Sealer } from "../../base/runtime/sealed-file.js";
-import type { DaemonHost, DaemonModule } from "../../committee/node/module.js";
+import type { DaemonHost, DaemonModule } from "../../committee/node/published.js";
 import { custodyRoutes } from "./custody-routes.js";
 import { openCustodian } from "./open-custodian.js";
 import type { CustodySettings } from "./settings.js";

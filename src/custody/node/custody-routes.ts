@@ -10,7 +10,7 @@ import { REPORT_BYTES } from "../core/signed-part.js";
 import { encodeSubkeys } from "../core/subkeys.js";
 import type { Route } from "../../base/net/server.js";
 import { CUSTODY_PATH } from "../core/paths.js";
-import type { CallerOptions } from "../../committee/node/network/caller.js";
+import type { CallerOptions } from "../../committee/node/published.js";
 import { type Identify, grantingAccount, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";

@@ -5,8 +5,7 @@ import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
-import type { MeshContext } from "../../committee/node/mesh-context.js";
-import type { SigningStatus } from "../../committee/node/signing-status.js";
+import type { MeshContext, SigningStatus } from "../../committee/node/published.js";
 
 /**
  * Returns this member's part of the signature. The request names the address of the directory, which is not checked: the

@@ -3,8 +3,7 @@ import { DIRECTORY_BODY_BYTES } from "../core/directory.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
-import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/module.js";
-import type { CalledRoute } from "../../committee/node/network/caller.js";
+import type { CalledRoute, DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
 import { coSignDirectory, ofAnchors, ofRecords } from "./directory-signing.js";
 import { type CustodySettings, isCustodian } from "./settings.js";
 

@@ -10,8 +10,8 @@ import {
   type Caller,
   type CallerOptions,
   expectCertifiedDevice,
-} from "../../committee/node/network/caller.js";
-import { callerOf } from "../../ca/node/callers.js";
+} from "../../committee/node/published.js";
+import { callerOf } from "../../ca/node/published.js";
 import type { Holding } from "./holding.js";
 
 /** Limit of a delivery in bytes. */

@@ -22,9 +22,12 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopesOverlap } from "../../base/statements/scope.js";
 import { when } from "../../base/statements/time.js";
 import type { ShardStore } from "../store/shard-store.js";
-import type { CertifiedDevice, ObservedLedger } from "../../committee/node/network/caller.js";
-import type { MeshContext } from "../../committee/node/mesh-context.js";
-import { expectOfRegistrar } from "../../committee/node/network/registrar-message.js";
+import {
+  type CertifiedDevice,
+  type MeshContext,
+  type ObservedLedger,
+  expectOfRegistrar,
+} from "../../committee/node/published.js";
 
 export interface HoldingOptions {
   readonly context: MeshContext;

@@ -5,7 +5,7 @@ import { indexParameter } from "../../base/net/parameters.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { SHARD_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/module.js";
+import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
 import { holderRoutes } from "./holder-routes.js";
 import { Holding, type HoldingOptions } from "./holding.js";
 import { MapProver } from "./map-prover.js";

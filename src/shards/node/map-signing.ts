@@ -18,8 +18,7 @@ import { excluded } from "../core/exclusion.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopesOverlap } from "../../base/statements/scope.js";
 import type { MapProver } from "./map-prover.js";
-import type { MeshContext } from "../../committee/node/mesh-context.js";
-import type { SigningStatus } from "../../committee/node/signing-status.js";
+import type { MeshContext, SigningStatus } from "../../committee/node/published.js";
 
 export interface MapSigningOptions {
   readonly context: MeshContext;

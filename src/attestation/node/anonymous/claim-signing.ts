@@ -13,7 +13,7 @@ import { encodePartialAnswer } from "../../../committee/core/api.js";
 import { ATTESTATION_PATH } from "../../core/paths.js";
 import { decodeClaimRequest, openingsOf } from "../../core/anonymous/claim-request.js";
 import { refused } from "../../../base/statements/errors.js";
-import type { CalledRoute } from "../../../committee/node/network/caller.js";
+import type { CalledRoute } from "../../../committee/node/published.js";
 import { type RecordOptions, positiveRecord } from "./positive-record.js";
 
 const QUOTA = { perSecond: 2, burst: 64 } as const;

@@ -19,8 +19,7 @@ import {
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { deviceRevoked, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type IssuingOptions, isRevoked } from "../../../ca/node/issuing/issuing.js";
-import { expectSameChannel } from "../../../ca/node/revocation/revoking.js";
+import { type IssuingOptions, expectSameChannel, isRevoked } from "../../../ca/node/published.js";
 import { type KeyKeeper, keyPending } from "./key-keeper.js";
 import { positiveRecord } from "./positive-record.js";
 

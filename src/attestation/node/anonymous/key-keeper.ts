@@ -32,10 +32,14 @@ import { gather } from "../../../committee/core/gather.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { Turns } from "../../../committee/node/chain/turns.js";
-import type { Committee } from "../../../committee/node/office/committee.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
-import { type FinalisedBlock, type SigningStatus, notInOffice } from "../../../committee/node/signing-status.js";
+import {
+  type Committee,
+  type FinalisedBlock,
+  type Peers,
+  type SigningStatus,
+  Turns,
+  notInOffice,
+} from "../../../committee/node/published.js";
 import type { DealingFiles } from "./dealing-files.js";
 import { type OpenedKey, openKey } from "./opening.js";
 import { proposeKey } from "./proposing.js";

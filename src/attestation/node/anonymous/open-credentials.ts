@@ -9,9 +9,12 @@ import type { LedgerSource } from "../../../base/ledger/source.js";
 import type { KeyRound } from "../../core/anonymous/key-dealing.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { domainSeparator } from "../../../base/statements/eip712.js";
-import type { Committee } from "../../../committee/node/office/committee.js";
-import type { CalledRoute } from "../../../committee/node/network/caller.js";
-import { type SigningStatus, notInOffice } from "../../../committee/node/signing-status.js";
+import {
+  type CalledRoute,
+  type Committee,
+  type SigningStatus,
+  notInOffice,
+} from "../../../committee/node/published.js";
 import { claimRoute } from "./claim-signing.js";
 import { DealingFiles } from "./dealing-files.js";
 import { CredentialIssuer, type CredentialIssuerOptions } from "./issuing.js";

@@ -1,8 +1,8 @@
 /** Verifies an attestation record that a machine shows to this member. */
 import { ATTESTATION_REASON, type AttestationRecord, verifyAttestationRecord } from "../../core/attestation-record.js";
 import { refused } from "../../../base/statements/errors.js";
-import { formerKeys } from "../../../committee/node/office/generations.js";
-import type { IssuingOptions } from "../../../ca/node/issuing/issuing.js";
+import { formerKeys } from "../../../committee/node/published.js";
+import type { IssuingOptions } from "../../../ca/node/published.js";
 
 export type RecordOptions = Pick<IssuingOptions, "context" | "signingStatus" | "checks" | "nowSeconds">;
 

@@ -31,7 +31,7 @@ import {
 } from "../../core/anonymous/messages.js";
 import { gather } from "../../../committee/core/gather.js";
 import type { Logger } from "../../../base/runtime/log.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
+import type { Peers } from "../../../committee/node/published.js";
 
 export interface Proposing {
   readonly round: KeyRound;

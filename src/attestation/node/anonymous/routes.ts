@@ -7,15 +7,15 @@ import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { ATTESTATION_PATH } from "../../core/paths.js";
 import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
 import { refused } from "../../../base/statements/errors.js";
-import { seatOf } from "../../../committee/node/office/committee.js";
 import {
   type CalledRoute,
   type Caller,
+  type SigningStatus,
   expectMember,
   expectValidator,
-} from "../../../committee/node/network/caller.js";
+  seatOf,
+} from "../../../committee/node/published.js";
 import { indexParameter } from "../../../base/net/parameters.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
 import type { CredentialIssuer } from "./issuing.js";
 import type { KeyKeeper } from "./key-keeper.js";
 

@@ -19,7 +19,7 @@ import { decodePartialAnswer } from "../../../committee/core/api.js";
 import { CA_PATH } from "../../core/paths.js";
 import { gather } from "../../../committee/core/gather.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
-import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import type { InOfficeParts } from "../../../committee/node/published.js";
 import { canonicalKey, isSignedWith, parseJson, parseJws } from "./jws.js";
 import { tooFew } from "./problems.js";
 import { type SubscriberChecks, expectCredential } from "./subscriber.js";

@@ -9,7 +9,7 @@ import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import type { InOfficeParts } from "../../../committee/node/published.js";
 import { collectCertificate, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";

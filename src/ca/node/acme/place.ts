@@ -6,7 +6,7 @@ import { decodeCbor } from "../../../base/encoding/cbor.js";
 import { text } from "../../../base/encoding/reader.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { CA_PATH } from "../../core/paths.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
+import type { Peers } from "../../../committee/node/published.js";
 
 /** Time for which an answer is reused, so that not every client causes requests to members. */
 const KEPT_SECONDS = 10;

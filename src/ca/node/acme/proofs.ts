@@ -16,7 +16,7 @@ import { checkPolicy, expectDevice, issuanceContext } from "../../core/issuance-
 import { refused } from "../../../base/statements/errors.js";
 import { neededAuthority } from "../issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
-import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/signing/frost-signing.js";
+import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
 import { claimCertificate } from "../issuing/issued-book.js";
 import type { ChallengeVerifier } from "./challenges.js";
 import { accountIn, badRequest, isSignedBy, parseJson, parseJws } from "./jws.js";

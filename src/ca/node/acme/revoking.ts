@@ -5,7 +5,7 @@ import { CA_PATH } from "../../core/paths.js";
 import { revocationDigest, revocationEntries } from "../../core/revocation.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { assembleSignature } from "../../../base/crypto/threshold-bls.js";
-import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import type { InOfficeParts } from "../../../committee/node/published.js";
 import { type RevokingOptions, coSignRevocation, submitRevocation, trustOf } from "../revocation/revoking.js";
 import { expectServerRevocation } from "./server-revocation.js";
 

@@ -10,11 +10,15 @@ import type { PartialAnswer } from "../../../committee/core/api.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import type { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import {
+  type Caller,
+  type InOfficeParts,
+  type MemberChannel,
+  expectMember,
+  registeredPeers,
+} from "../../../committee/node/published.js";
 import { neededAuthority } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
-import { type Caller, expectMember } from "../../../committee/node/network/caller.js";
-import { type MemberChannel, registeredPeers } from "../../../committee/node/network/peers.js";
 import type { RevokingOptions } from "../revocation/revoking.js";
 import { Bindings } from "./bindings.js";
 import { OrderingPlace } from "./place.js";

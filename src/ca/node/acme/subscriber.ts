@@ -12,8 +12,7 @@ import { decodeEnrolmentCodes, encodeCodeList } from "../../core/est/enrolment-c
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import { expectOfRegistrar } from "../../../committee/node/network/registrar-message.js";
+import { type MeshContext, expectOfRegistrar } from "../../../committee/node/published.js";
 import { canonicalKey, parseJson, thumbprintOf, unknownAccount } from "./jws.js";
 
 /** A verified account, and what it may do. */

@@ -24,9 +24,7 @@ import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { FileUses } from "../issuing/file-uses.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import { expectOfRegistrar } from "../../../committee/node/network/registrar-message.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
+import { type MeshContext, type SigningStatus, expectOfRegistrar } from "../../../committee/node/published.js";
 
 /** Maximum number of valid codes for one device; the oldest is dropped first. */
 const CODES_PER_DEVICE = 4;

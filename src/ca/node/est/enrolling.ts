@@ -14,16 +14,19 @@ import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../../core/est/est-request.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { neededAuthority } from "../issuing/authority.js";
-import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/signing/frost-signing.js";
+import {
+  type FrostTopic,
+  type FrostTopicAnswer,
+  type InOfficeParts,
+  formerKeys,
+} from "../../../committee/node/published.js";
 import { claimCertificate } from "../issuing/issued-book.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
-import type { InOfficeParts } from "../../../committee/node/office/office.js";
 import type { CodeBook, OpenCode } from "./code-book.js";
 import type { HostNameBook } from "./host-name-book.js";
 import type { RecentTerms } from "./recent-terms.js";
 import { RETRY_SECONDS, type UseBook } from "./use-book.js";
-import { formerKeys } from "../../../committee/node/office/generations.js";
 
 export interface EnrollingOptions extends IssuingOptions {
   readonly codes: CodeBook;

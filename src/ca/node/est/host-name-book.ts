@@ -20,9 +20,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
-import { expectOfRegistrar } from "../../../committee/node/network/registrar-message.js";
+import { type MeshContext, type Peers, expectOfRegistrar } from "../../../committee/node/published.js";
 
 const SUFFIX = ".host-names.cbor";
 /** Seconds until members are asked again about a fleet without a rule. */

@@ -6,7 +6,7 @@ import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Exchange } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
-import type { CalledRoute } from "../../../committee/node/network/caller.js";
+import type { CalledRoute } from "../../../committee/node/published.js";
 import type { HostNameBook, RuleChecks } from "./host-name-book.js";
 
 export interface HostNameRouteOptions {

@@ -17,8 +17,7 @@ import {
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { OPEN_TLS_PROFILE } from "../../../base/net/tls-profile.js";
 import { neededAuthority } from "../issuing/authority.js";
-import type { FrostTopic } from "../../../committee/node/signing/frost-signing.js";
-import type { InOfficeParts } from "../../../committee/node/office/office.js";
+import type { FrostTopic, InOfficeParts } from "../../../committee/node/published.js";
 import { parseListen } from "../../../base/net/endpoint.js";
 import type { X509Files } from "../revocation/x509-files.js";
 import { CodeBook } from "./code-book.js";

@@ -12,8 +12,7 @@ import { overloaded } from "../../../base/net/server-errors.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
-import { expectOfRegistrar } from "../../../committee/node/network/registrar-message.js";
+import { type Peers, expectOfRegistrar } from "../../../committee/node/published.js";
 import {
   FLEET_ISSUER_PATH,
   type FleetIssuer,

@@ -8,8 +8,8 @@ import type { Route } from "../../../base/net/server.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
 import type { DocumentKind, Signed } from "../../core/issuer/document-kinds.js";
+import type { Peers } from "../../../committee/node/published.js";
 
 /** Seconds between exchanges with a member: after one that succeeded, and the least and most after failures. */
 const PAUSE = { settled: 3_600, shortest: 2, longest: 300 } as const;

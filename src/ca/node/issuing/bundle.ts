@@ -5,7 +5,7 @@ import { decodeCommitteeList } from "../../core/committee-list.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { successionsOf } from "../../../committee/node/office/generations.js";
+import { successionsOf } from "../../../committee/node/published.js";
 
 /** @throws SwarmkeepError `no-bundle` before the root has certified the group keys */
 export async function currentBundle(

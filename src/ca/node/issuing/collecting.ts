@@ -4,7 +4,7 @@ import { HttpError } from "../../../base/net/error-body.js";
 import { GatherError } from "../../../committee/core/gather.js";
 import type { FrostKind } from "../../../committee/core/member-messages.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { type FrostSigning, signByCommittee } from "../../../committee/node/signing/frost-signing.js";
+import { type FrostSigning, signByCommittee } from "../../../committee/node/published.js";
 
 /** Attempts with serials that other members report as free. */
 const MAXIMUM_TRIES = 8;

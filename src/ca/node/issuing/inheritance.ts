@@ -29,11 +29,16 @@ import type { Logger } from "../../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
-import { officeName, seatOf } from "../../../committee/node/office/committee.js";
+import {
+  type MemberChannel,
+  type Peers,
+  type SigningStatus,
+  officeName,
+  pollMembers,
+  registeredPeers,
+  seatOf,
+} from "../../../committee/node/published.js";
 import type { IssuedBook } from "./issued-book.js";
-import { type MemberChannel, type Peers, registeredPeers } from "../../../committee/node/network/peers.js";
-import { pollMembers } from "../../../committee/node/network/polling.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
 
 /** Milliseconds that remaining members have to answer once n - f have. */
 const GRACE_MILLISECONDS = 4_000;

@@ -18,15 +18,18 @@ import { type IssuanceLedger, type RegisteredDevice } from "../../core/issuance-
 import { knownAuthority } from "./authority.js";
 import type { Inheritance } from "./inheritance.js";
 import { FORM, type IssuedBook } from "./issued-book.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import type { Signer } from "../../../committee/node/signing/signer.js";
-import { type SigningStatus, notInOffice } from "../../../committee/node/signing-status.js";
+import {
+  type MemberHost,
+  type MeshContext,
+  type Signer,
+  type SigningStatus,
+  formerKeys,
+  notInOffice,
+} from "../../../committee/node/published.js";
 import type { WordProver } from "./word-prover.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { PooledSignatures } from "../../../base/runtime/pooled-signatures.js";
-import { formerKeys } from "../../../committee/node/office/generations.js";
-import type { MemberHost } from "../../../committee/node/module.js";
 
 /** Returns the state of the projection at its last block, as input for the issuance rules. */
 export function issuanceLedger(projection: Projection, block: { number: number; timestamp: number }): IssuanceLedger {

@@ -35,11 +35,11 @@ import {
   type FrostOrder,
   type FrostSigning,
   type FrostTopic,
+  type SigningStatus,
   signByCommittee,
-} from "../../../committee/node/signing/frost-signing.js";
+} from "../../../committee/node/published.js";
 import { type IssuedBook, MEMBER_SERIALS, claimCertificate } from "./issued-book.js";
 import type { Inheritance } from "./inheritance.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
 
 /** Returns the P-256 key in a SubjectPublicKeyInfo. @throws SwarmkeepError `not-a-member` */
 function keyOf(spki: Uint8Array): DeviceKey {

@@ -7,7 +7,7 @@ import { isPassing } from "../../../base/ledger/errors.js";
 import type { MeshReader } from "../../../base/ledger/mesh-reader.js";
 import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
 import { deviceRevoked } from "../../../base/statements/errors.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
+import type { SigningStatus } from "../../../committee/node/published.js";
 
 /** Blocks for which a proven word is reused: many devices share a few words. */
 const FRESH_BLOCKS = 4;

@@ -13,11 +13,15 @@ import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-fil
 import type { Logger } from "../../../base/runtime/log.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { Committee } from "../../../committee/node/office/committee.js";
+import {
+  type Committee,
+  type FinalisedBlock,
+  type MemberChannel,
+  type MeshContext,
+  type Peers,
+  registeredPeers,
+} from "../../../committee/node/published.js";
 import type { HeadStore } from "./head-store.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import { type MemberChannel, type Peers, registeredPeers } from "../../../committee/node/network/peers.js";
-import type { FinalisedBlock } from "../../../committee/node/signing-status.js";
 
 export interface FollowingOptions {
   readonly context: MeshContext;

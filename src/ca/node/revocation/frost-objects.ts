@@ -16,12 +16,12 @@ import { knownAuthority, neededAuthority } from "../issuing/authority.js";
 import {
   type FrostSigning,
   type FrostTopics,
+  type SigningStatus,
   signByCommittee,
   topicOf,
-} from "../../../committee/node/signing/frost-signing.js";
+} from "../../../committee/node/published.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
 import type { FileName, X509Files } from "./x509-files.js";
 
 type ResultKind = FrostResult["kind"];

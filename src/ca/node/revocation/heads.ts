@@ -29,16 +29,19 @@ import { writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
-import type { Committee } from "../../../committee/node/office/committee.js";
+import {
+  type Committee,
+  type FinalisedBlock,
+  type MeshContext,
+  type Peers,
+  type Signer,
+  type SigningStatus,
+  type Voting,
+  rotationPhase,
+} from "../../../committee/node/published.js";
 import { type HeadStore, ListTree } from "./head-store.js";
 import { FrostObjects } from "./frost-objects.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import type { Peers } from "../../../committee/node/network/peers.js";
 import { RevocationFiles } from "./revocation-files.js";
-import { rotationPhase } from "../../../committee/node/office/rotation.js";
-import type { Signer } from "../../../committee/node/signing/signer.js";
-import type { FinalisedBlock, SigningStatus } from "../../../committee/node/signing-status.js";
-import type { Voting } from "../../../committee/node/signing/voting.js";
 import type { X509Files } from "./x509-files.js";
 
 /** Minimum milliseconds between the turns of two members. */

@@ -12,7 +12,7 @@ import { type CrlTimes, type ListedDevice, crlEntries, isOnList, isX509Offered, 
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
 import { registeredDevice } from "../issuing/issuing.js";
-import type { FinalisedBlock } from "../../../committee/node/signing-status.js";
+import type { FinalisedBlock } from "../../../committee/node/published.js";
 
 export type ListKind = typeof FROST_KIND.crl | typeof FROST_KIND.deltaCrl;
 

@@ -22,10 +22,7 @@ import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { type ServerTrust, expectServerRevocation } from "../acme/server-revocation.js";
 import { registeredDevice } from "../issuing/issuing.js";
-import type { MeshContext } from "../../../committee/node/mesh-context.js";
-import { recover } from "../../../committee/node/network/registrar-message.js";
-import type { SigningStatus } from "../../../committee/node/signing-status.js";
-import { formerKeys } from "../../../committee/node/office/generations.js";
+import { type MeshContext, type SigningStatus, formerKeys, recover } from "../../../committee/node/published.js";
 
 /**
  * Minimum seconds for which a transaction counts as pending; at least a phase of the mesh, which is longer than the

@@ -1,0 +1,37 @@
+/**
+ * The committee's daemon side as other parts may use it. They import no other file of this folder
+ * (test/architecture.test.ts), so that all names that are missing here can change without them.
+ */
+export { Turns } from "./chain/turns.js";
+export type { MeshContext } from "./mesh-context.js";
+export type { DaemonHost, DaemonModule, MemberHost, ValidatorHost, ValidatorModule } from "./module.js";
+export {
+  type CalledRoute,
+  type Caller,
+  type CallerOptions,
+  type CertifiedDevice,
+  type ObservedLedger,
+  expectCertifiedDevice,
+  expectMember,
+  expectValidator,
+} from "./network/caller.js";
+export { type MemberChannel, type Peers, registeredPeers } from "./network/peers.js";
+export { pollMembers } from "./network/polling.js";
+export { expectOfRegistrar, recover } from "./network/registrar-message.js";
+export { type Committee, officeName, seatOf } from "./office/committee.js";
+export { formerKeys, successionsOf } from "./office/generations.js";
+export type { InOfficeParts, TermHooks } from "./office/office.js";
+export { rotationPhase } from "./office/rotation.js";
+export type { CommitteeTerm } from "./office/term.js";
+export { type FinalisedBlock, type SigningStatus, notInOffice } from "./signing-status.js";
+export {
+  type FrostOrder,
+  type FrostSigning,
+  type FrostTopic,
+  type FrostTopicAnswer,
+  type FrostTopics,
+  signByCommittee,
+  topicOf,
+} from "./signing/frost-signing.js";
+export type { Signer } from "./signing/signer.js";
+export type { Voting } from "./signing/voting.js";
