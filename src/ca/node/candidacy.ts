@@ -5,7 +5,7 @@
  */
 import { getAddress } from "ethers";
 
-import { toHex0x } from "../../../base/encoding/hex.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { verifyCandidacy } from "../core/candidacy.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import type { PartialAnswer } from "../../committee/core/api.js";

@@ -11,7 +11,7 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../../base/encoding/signatures.js";
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { MAXIMUM_COMMITTEE, quorumOf } from "../../../base/statements/quorum.js";
-import { type GenerationTrust, checkGeneration } from "../succession.js";
+import { type GenerationTrust, checkGeneration } from "../../../committee/core/succession.js";
 
 /** GET, with `/<issuer number>`: the signed records that a validator has, the one to certify first. Open to anyone. */
 export const RECORDS_PATH = "/v1/issuer/records";

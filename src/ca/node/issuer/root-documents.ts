@@ -6,9 +6,14 @@ import type { X509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
-import { type Committee, seatOf } from "../../../committee/node/office/committee.js";
-import type { DaemonHost, MemberHost } from "../../../committee/node/module.js";
-import { type Peers, registeredPeers } from "../../../committee/node/network/peers.js";
+import {
+  type Committee,
+  type DaemonHost,
+  type MemberHost,
+  type Peers,
+  registeredPeers,
+  seatOf,
+} from "../../../committee/node/published.js";
 import { CHAIN_FILE_PATH, type IssuerChain } from "../../core/issuer/chain.js";
 import { type DocumentKind, type Signed, chainKind, firstRootCrlKind } from "../../core/issuer/document-kinds.js";
 import type { RootCrl } from "../../core/issuer/root-crl.js";
