@@ -11,6 +11,7 @@ import { credentialTargets } from "./attestation/anonymous/fuzz-targets.js";
 import { custodyTargets } from "./custody/core/fuzz-targets.js";
 import { ecdsaTargets } from "./base/crypto/ecdsa/fuzz-targets.js";
 import { fleetIssuerTargets } from "./ca/core/issuer/fleet-issuer-targets.js";
+import { issuerKeyTargets } from "./ca/core/issuer/key-fuzz-targets.js";
 import { mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
 import { protocolTargets } from "./committee/core/fuzz-targets.js";
@@ -75,6 +76,7 @@ describe("decoders with hostile inputs", () => {
       ...(await certificateTargets()),
       ...protocolTargets,
       ...fleetIssuerTargets,
+      ...issuerKeyTargets,
       ...custodyTargets,
       ...ecdsaTargets(),
       ...shardTargets,

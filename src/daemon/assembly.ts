@@ -17,6 +17,7 @@ import { type CommitteeModule, type CommitteeParts, openCommittee, openMeasuring
 import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
+import { openIssuer } from "../ca/node/issuer/index.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
@@ -34,6 +35,7 @@ const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSett
   openAnonymousCredentials,
   openValidatorShards,
   openDirectorySigning,
+  openIssuer,
 ];
 
 /** Rate limit of certificate requests for one device. */

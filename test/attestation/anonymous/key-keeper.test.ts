@@ -26,7 +26,8 @@ import {
   encodeProposalAnswer,
 } from "../../../src/attestation/core/anonymous/messages.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
-import { DealingFiles, MAXIMUM_PROPOSALS } from "../../../src/attestation/node/anonymous/dealing-files.js";
+import { MAXIMUM_PROPOSALS } from "../../../src/committee/core/proposal-limit.js";
+import { DealingFiles } from "../../../src/attestation/node/anonymous/dealing-files.js";
 import { TestMesh } from "../../device/mesh-fixture.js";
 import { codeOf } from "../../errors.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";

@@ -12,13 +12,8 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { KeyRound } from "../../core/anonymous/key-dealing.js";
 import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
-import { refused } from "../../../base/statements/errors.js";
+import { expectRoomForProposal } from "../../../committee/core/proposal-limit.js";
 
-/**
- * Proposals of one seat for one key. A correct member needs one more than there are dishonest dealers, and others after
- * restarts. None is deleted to make room: its proposer could still send it to the ledger.
- */
-export const MAXIMUM_PROPOSALS = 32;
 /** Epoch, number of the key, proposer, hash. */
 const NAME = /^(\d+)-(\d+)-\d+-([0-9a-f]{64})\.cbor$/;
 
@@ -36,14 +31,7 @@ export class DealingFiles {
     const prefix = `${epoch}-${number}-${proposer}-`;
     const name = `${prefix}${bytesToHex(sha256(dealings))}.cbor`;
     const others = (await readdir(this.#folder)).filter((one) => one.startsWith(prefix) && one !== name);
-    if (others.length >= MAXIMUM_PROPOSALS) {
-      throw refused(
-        "too-many-proposals",
-        `seat ${proposer} has already made ${MAXIMUM_PROPOSALS} proposals for key ${number} for credentials`,
-        "Wait for the proposal of another member.",
-        { proposer, number },
-      );
-    }
+    expectRoomForProposal(others.length, proposer, number, "for credentials");
     await writeAtomically(join(this.#folder, name), dealings);
   }
 

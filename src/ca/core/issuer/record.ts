@@ -18,10 +18,11 @@ export const RECORDS_PATH = "/v1/issuer/records";
 export const MAXIMUM_RECORD_LENGTH = 1_024;
 /** Records in one answer. */
 export const MAXIMUM_RECORDS = 16;
+export const MAXIMUM_RECORDS_LENGTH = MAXIMUM_RECORDS * (MAXIMUM_RECORD_LENGTH + 3) + 1;
 
 const KIND = { typ: COSE_TYP.issuerRecord, algorithm: COSE_ALG.bls } as const;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_RECORD_LENGTH, maximumDepth: 3 };
-const LIST_LIMITS: CborLimits = { maximumLength: MAXIMUM_RECORDS * (MAXIMUM_RECORD_LENGTH + 3) + 1, maximumDepth: 2 };
+const LIST_LIMITS: CborLimits = { maximumLength: MAXIMUM_RECORDS_LENGTH, maximumDepth: 2 };
 
 /** The mesh is named by the external data of the signature. */
 export interface IssuerRecord {

@@ -10,9 +10,6 @@ import type { CertifiedIssuer } from "../../core/issuer/chain.js";
 export const ISSUER_KIND = { leaf: 1, crl: 2 } as const;
 export type IssuerKind = (typeof ISSUER_KIND)[keyof typeof ISSUER_KIND];
 
-/** Limit of a request. A topic for larger messages names them, and each signer reads its own copy. */
-export const MAXIMUM_ISSUER_REQUEST = 8_192;
-
 /**
  * Returns the bytes to sign with ECDSA and SHA-256. All members have to return the same ones.
  * @param owner the seat that collects the signature; its own topic runs first
@@ -69,8 +66,9 @@ export interface IssuerSigning {
   usable(): readonly CertifiedIssuer[];
   /**
    * Collects a signature, with this member as its owner.
+   * @param request of at most `MAXIMUM_ISSUER_REQUEST` bytes
    * @param number of the issuer; by default that of `leafIssuer`
-   * @throws SwarmkeepError `issuer-key-pending`, `issuer-uncertified`, `issuer-signing-failed`, `overloaded`, those of
+   * @throws SwarmkeepError `issuer-key-pending`, `issuer-uncertified`, `issuer-signing-failed`, `too-many-requests`, those of
    * `SigningStatus.inOffice` and of this member's topic; the signal's reason
    */
   sign(kind: IssuerKind, request: Uint8Array, signal: AbortSignal, number?: number): Promise<IssuerSignature>;

@@ -1,4 +1,5 @@
 /** Decoders of the messages about the P-256 issuer's key, for test/fuzz.test.ts. */
+import * as messages from "../../../../src/ca/core/issuer/key-messages.js";
 import * as records from "../../../../src/ca/core/issuer/record.js";
 import { type FuzzTarget, fuzzTarget } from "../../../fuzz-target.js";
 
@@ -18,4 +19,11 @@ export const issuerKeyTargets: readonly FuzzTarget[] = [
   target(records.decodeRecordPayload, records.recordPayload, record),
   target(records.decodeIssuerRecord, records.encodeIssuerRecord, signed),
   target(records.decodeIssuerRecords, records.encodeIssuerRecords, [signed], []),
+  target(
+    messages.decodeSharingSubject,
+    messages.encodeSharingSubject,
+    { number: 1, epoch: 4, previous: signed },
+    { number: 1, epoch: 4, previous: null },
+  ),
+  target(messages.decodeSigningSubject, messages.encodeSigningSubject, { kind: 1, request: filled(9), record: signed }),
 ];

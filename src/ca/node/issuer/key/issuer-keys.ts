@@ -1,0 +1,105 @@
+/** Connects the parts that keep and use the P-256 issuer's keys. A validator loads this file only once it has an issuer chain. */
+import { type Step, decodeEcdsaRequest } from "../../../../base/crypto/ecdsa/messages.js";
+import { loadEcdsaEngine } from "../../../../base/runtime/ecdsa-engine.js";
+import type { Metrics } from "../../../../base/runtime/metrics.js";
+import { seconds } from "../../../../base/runtime/clock.js";
+import { expectToken } from "../../../../base/net/server-errors.js";
+import { TokenBuckets } from "../../../../base/net/token-buckets.js";
+import { MAXIMUM_RECORDS, decodeIssuerRecord, encodeIssuerRecords } from "../../../core/issuer/record.js";
+import type { IssuerSigning } from "../signing.js";
+import { openAdmission } from "./errors.js";
+import { KeyBook, type KeyBookOptions } from "./key-book.js";
+import { KeyFiles, type KeyFilesOptions } from "./key-files.js";
+import { KeyKeeper } from "./key-keeper.js";
+import { keyMetrics } from "./metrics.js";
+import { KeyPolicy, type PolicyOptions, SIGNING_QUOTA } from "./policy.js";
+import { Seats, type SeatsOptions } from "./seats.js";
+import { Signatures } from "./signatures.js";
+import { Terms, type TermsOptions } from "./terms.js";
+
+export interface IssuerKeysOptions
+  extends
+    KeyFilesOptions,
+    TermsOptions,
+    Pick<KeyBookOptions, "chain" | "bls">,
+    Pick<PolicyOptions, "topics" | "clock" | "onBehind">,
+    Pick<SeatsOptions, "identity" | "connect" | "monotonic"> {
+  readonly metrics: Metrics;
+}
+
+export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
+  /** Starts the work that is due, and resolves when it has ended. Never rejects. To be called every second. */
+  advance(): Promise<void>;
+  /** Checks a validator's request before its body is read. @throws SwarmkeepError `not-a-member`, `too-many-requests` */
+  admit(caller: string): void;
+  /** Answers `ISSUER_KEY_PATH.step`. */
+  step(epoch: number, caller: string, body: Uint8Array): Promise<Uint8Array>;
+  /** Takes a record that a member passes on. */
+  takeRecord(caller: string, body: Uint8Array): Promise<void>;
+  /** Answers `RECORDS_PATH`. */
+  records(number: number): Uint8Array;
+  /** Epochs for which this process has term keys. */
+  termKeys(): readonly number[];
+  close(): Promise<void>;
+}
+
+/** Requests of each member: a signature takes two, and five with blame. */
+const REQUEST_QUOTA = { perSecond: 3 * SIGNING_QUOTA.perSecond, burst: 4 * SIGNING_QUOTA.burst } as const;
+/** Steps of blame for each owner. They cost many signatures' time, and a correct owner needs them only until it knows the cheaters. */
+const BLAME_QUOTA = { perSecond: 1, burst: 128 } as const;
+const BLAME_STEPS: ReadonlySet<Step> = new Set(["testify", "account", "dispute"]);
+/** Records that each member passes on: one for each of its proposals. */
+const RECORD_QUOTA = { perSecond: 1, burst: 32 } as const;
+
+/** @throws errors of files */
+export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKeys> {
+  const { clock } = given;
+  const [engine, files] = [await loadEcdsaEngine(), await KeyFiles.open(given)];
+  const terms = new Terms(given);
+  const base = { ...given, engine, files, terms, metrics: keyMetrics(given.metrics), nowSeconds: () => seconds(clock) };
+  const book = new KeyBook(base);
+  const policy = new KeyPolicy({ ...base, book });
+  const seats = new Seats({ ...base, policy });
+  const keeper = new KeyKeeper({ ...base, book, seats });
+  const signatures = new Signatures({ ...base, book, policy, seats });
+  const now = (): number => clock.now();
+  const requests = new TokenBuckets({ ...REQUEST_QUOTA, now });
+  const blames = new TokenBuckets({ ...BLAME_QUOTA, now });
+  const passed = new TokenBuckets({ ...RECORD_QUOTA, now });
+  const expectAdmission = (): void => {
+    if (terms.isOpenAdmission) throw openAdmission();
+  };
+  return {
+    advance: () => keeper.advance(),
+    status: () => keeper.status(),
+    usable: () => (terms.isOpenAdmission ? [] : signatures.usable()),
+    async sign(...order) {
+      expectAdmission();
+      return signatures.sign(...order);
+    },
+    admit(caller) {
+      expectAdmission();
+      policy.expectMember(caller);
+      expectToken(requests.take(caller), "about the P-256 issuer's key from this member");
+    },
+    async step(epoch, caller, body) {
+      if (BLAME_STEPS.has(decodeEcdsaRequest(body).kind))
+        expectToken(blames.take(caller), "for blame from this member");
+      return seats.answer(epoch, caller, body);
+    },
+    async takeRecord(caller, body) {
+      expectToken(passed.take(caller), "with records of the P-256 issuer from this member");
+      await book.take(decodeIssuerRecord(body));
+    },
+    records(number) {
+      expectAdmission();
+      return encodeIssuerRecords(book.sources(number).slice(0, MAXIMUM_RECORDS));
+    },
+    termKeys: () => seats.epochs,
+    async close() {
+      seats.close();
+      await keeper.idle();
+      await files.close();
+    },
+  };
+}

@@ -1,0 +1,156 @@
+/** Decides from the ledger and the issuer chain which records count, and which shares are erased (docs/protocol.md, section 27.3). */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import type { Bls } from "../../../../base/crypto/bls.js";
+import { equalBytes } from "../../../../base/crypto/bytes.js";
+import type { Logger } from "../../../../base/runtime/log.js";
+import type { SigningStatus } from "../../../../committee/node/published.js";
+import type { CertifiedIssuer, IssuerChain } from "../../../core/issuer/chain.js";
+import {
+  type IssuerRecord,
+  type SignedIssuerRecord,
+  publicKeyOfRecord,
+  verifyIssuerRecord,
+} from "../../../core/issuer/record.js";
+import { keyPending, wrongOrder } from "./errors.js";
+import type { KeyFiles } from "./key-files.js";
+import type { Terms } from "./terms.js";
+
+export interface KeyBookOptions {
+  readonly files: KeyFiles;
+  readonly terms: Terms;
+  readonly chain: () => Pick<IssuerChain, "lastNumber" | "wanted" | "issuers">;
+  readonly signingStatus: SigningStatus;
+  readonly externalAad: Uint8Array;
+  readonly nowSeconds: () => number;
+  readonly bls: Bls;
+  readonly log: Logger;
+}
+
+/** Any signed record has f + 1 honest holders, but not all of them may be online. */
+const RECORDS_OF_EPOCH = 3;
+
+/** Whether a certificate is for the key of a record. */
+export function certifies({ number, generation, certificate }: CertifiedIssuer, record: IssuerRecord): boolean {
+  const point = publicKeyOfRecord(record);
+  const compressed = Uint8Array.of(2 + ((point[64] as number) & 1), ...point.subarray(1, 33));
+  return number === record.number && generation === record.generation && equalBytes(certificate.key.bytes, compressed);
+}
+
+export class KeyBook {
+  readonly #options: KeyBookOptions;
+
+  constructor(options: KeyBookOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the certificates that have not expired. The ledger's time counts, so that a wrong clock erases no key. */
+  certified(): CertifiedIssuer[] {
+    const time = this.#options.signingStatus.finalised?.timestamp ?? 0;
+    return this.#options.chain().issuers.filter(({ certificate }) => time <= certificate.notAfter);
+  }
+
+  /** Returns the issuer numbers whose key the committee in office has to hold, ascending. */
+  numbers(): number[] {
+    const { terms, chain } = this.#options;
+    if (terms.isOpenAdmission) return [];
+    const { wanted } = chain();
+    const certified = this.certified().filter(({ generation }) => generation === terms.current?.generation);
+    return [
+      ...certified.map(({ number }) => number),
+      ...(wanted !== undefined && this.isWanted(wanted) ? [wanted] : []),
+    ];
+  }
+
+  /** Whether the chain asks for a key with this number, and has certified none. */
+  isWanted(number: number): boolean {
+    const { wanted, issuers } = this.#options.chain();
+    return wanted === number && !issuers.some((issuer) => issuer.number === number);
+  }
+
+  /** Whether a record is of a certified key, or of one that may still be certified. */
+  isAlive(record: IssuerRecord): boolean {
+    const { terms } = this.#options;
+    if (terms.isOpenAdmission || record.generation !== terms.current?.generation) return false;
+    return this.isWanted(record.number) || this.certified().some((issuer) => certifies(issuer, record));
+  }
+
+  /** Returns the signed records of a number that are alive, the newest first. */
+  records(number: number): SignedIssuerRecord[] {
+    return this.#options.files.records().filter((record) => record.number === number && this.isAlive(record));
+  }
+
+  /** Like `records`, with a few of each epoch, so that a member with many proposals cannot displace those of earlier epochs. */
+  sources(number: number): SignedIssuerRecord[] {
+    return this.records(number).filter(({ epoch }, index, all) => all[index - RECORDS_OF_EPOCH]?.epoch !== epoch);
+  }
+
+  /** Returns those records of the committee in office of which this member has a share. */
+  held(number: number): SignedIssuerRecord[] {
+    const { files, terms } = this.#options;
+    return this.records(number).filter(
+      (record) => record.epoch === terms.current?.epoch && files.shareOf(record) !== undefined,
+    );
+  }
+
+  /** Whether a signed record of the number is known whose holders may still have their shares. @throws LedgerError */
+  async hasKey(number: number): Promise<boolean> {
+    const [newest] = this.records(number);
+    return newest !== undefined && !(await this.isOverdue(newest));
+  }
+
+  /** Whether seven days have passed since the record's term ended, by the clock or by the ledger. @throws LedgerError */
+  async isOverdue({ epoch }: IssuerRecord): Promise<boolean> {
+    const { terms, signingStatus, nowSeconds } = this.#options;
+    const deadline = await terms.deadlineOf(epoch);
+    return Math.max(nowSeconds(), signingStatus.finalised?.timestamp ?? 0) >= deadline;
+  }
+
+  /**
+   * Verifies a record from any source, and stores it.
+   * @throws SwarmkeepError `issuer-order` unless it is alive, `issuer-key-pending`; those of `verifyIssuerRecord`
+   */
+  async take(record: SignedIssuerRecord): Promise<void> {
+    const { files, terms, signingStatus, externalAad, bls } = this.#options;
+    const { committee } = signingStatus;
+    if (!this.isAlive(record)) throw wrongOrder(`the record is not of a current key of issuer ${record.number}`);
+    if (files.isSigned(record)) return;
+    if (committee === undefined || terms.of(record.epoch) === undefined)
+      throw keyPending(`committee of epoch ${record.epoch} yet`);
+    verifyIssuerRecord(record, { ...committee, externalAad }, bls);
+    if (!this.#isOver(record, this.#settledEpochs())) await files.storeRecord(record);
+  }
+
+  /** Erases the shares that no committee needs any more, and then their records. @throws LedgerError, and errors of files */
+  async erase(): Promise<void> {
+    const { files, log } = this.#options;
+    const settled = this.#settledEpochs();
+    for (const share of files.shares()) {
+      const { record } = share;
+      if (!this.#isOver(record, settled) && !(await this.isOverdue(record))) continue;
+      await files.eraseShare(share);
+      log.info({ number: record.number, epoch: record.epoch }, "share of the P-256 issuer's key erased");
+    }
+    for (const record of files.records()) if (this.#isOver(record, settled)) await files.forgetRecord(record);
+  }
+
+  /** Needs evidence: a validator whose ledger or chain is behind its files erases nothing. */
+  #isOver(record: IssuerRecord, settled: ReadonlyMap<string, number>): boolean {
+    const { terms, chain } = this.#options;
+    const generation = terms.current?.generation ?? 0;
+    if (record.generation !== generation) return record.generation < generation;
+    if (record.number > chain().lastNumber) return false;
+    return !this.isAlive(record) || record.epoch < (settled.get(keyName(record)) ?? 0);
+  }
+
+  /** Returns for each key the latest epoch with a signed record whose committee is past its probation. */
+  #settledEpochs(): Map<string, number> {
+    const { files, terms } = this.#options;
+    const settled = files.records().filter((record) => this.isAlive(record) && terms.isSettled(record.epoch));
+    return new Map(settled.toReversed().map((record) => [keyName(record), record.epoch]));
+  }
+}
+
+function keyName(record: IssuerRecord): string {
+  return `${record.number} ${bytesToHex(publicKeyOfRecord(record))}`;
+}

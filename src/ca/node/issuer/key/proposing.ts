@@ -1,0 +1,146 @@
+/** One member's attempt to give the committee in office a key: it finds the records, and leads a handover or a key generation. */
+import type { Bls } from "../../../../base/crypto/bls.js";
+import { shareKey } from "../../../../base/crypto/ecdsa/proposer.js";
+import type { SharedKey } from "../../../../base/crypto/ecdsa/types.js";
+import { combinePartials, verifyPartial } from "../../../../base/crypto/threshold-bls.js";
+import type { Clock } from "../../../../base/runtime/clock.js";
+import type { Logger } from "../../../../base/runtime/log.js";
+import type { SigningStatus } from "../../../../committee/node/published.js";
+import { ISSUER_KEY_PATH, encodeSharingSubject } from "../../../core/issuer/key-messages.js";
+import {
+  MAXIMUM_RECORDS_LENGTH,
+  type SignedIssuerRecord,
+  decodeIssuerRecords,
+  encodeIssuerRecord,
+  recordToSign,
+} from "../../../core/issuer/record.js";
+import type { KeyBook } from "./key-book.js";
+import { idOf } from "./key-files.js";
+import type { KeyMetrics } from "./metrics.js";
+import { recordOf, sharedKeyOf } from "./policy.js";
+import type { Seats } from "./seats.js";
+import type { IssuerTerm, Terms } from "./terms.js";
+
+export interface ProposingOptions {
+  readonly book: KeyBook;
+  readonly terms: Terms;
+  readonly seats: Seats;
+  readonly signingStatus: SigningStatus;
+  readonly externalAad: Uint8Array;
+  readonly nowSeconds: () => number;
+  readonly bls: Bls;
+  readonly clock: Clock;
+  readonly metrics: KeyMetrics;
+  readonly log: Logger;
+}
+
+/** Time for which silent members delay a search for records. Later answers still count. */
+const PATIENCE_MILLISECONDS = 1_000;
+
+/**
+ * Asks the members of a term for their records. Never rejects.
+ * @param asked accounts that were asked before, to which these are added
+ */
+export async function fetchRecords(
+  { book, seats, clock }: Pick<ProposingOptions, "book" | "seats" | "clock">,
+  term: IssuerTerm,
+  number: number,
+  asked = new Set<string>(),
+): Promise<void> {
+  const { signal } = seats;
+  const answers = [...term.accounts].map(async ([seat, account]) => {
+    if (seat === term.seat || asked.has(account)) return;
+    asked.add(account);
+    const path = `${ISSUER_KEY_PATH.records}/${number}`;
+    const body = await seats.reach(term).peers.get(seat, path, { signal, maximumAnswerBytes: MAXIMUM_RECORDS_LENGTH });
+    // The first forged record ends an answer, which so costs one failed verification.
+    for (const record of decodeIssuerRecords(body).toReversed()) if (book.isAlive(record)) await book.take(record);
+  });
+  const patience = new AbortController();
+  await Promise.race([
+    Promise.allSettled(answers),
+    clock.sleep(PATIENCE_MILLISECONDS, patience.signal).catch(() => undefined),
+  ]);
+  patience.abort();
+}
+
+/**
+ * Returns once this member has a share and its signed record. It starts from the newest record and goes back, since a committee
+ * that failed its probation may have taken the newest one with it.
+ * @throws the error of the last proposal; SwarmkeepError `issuer-key-pending` if the committee changes
+ */
+export async function obtainKey(options: ProposingOptions, office: IssuerTerm, number: number): Promise<void> {
+  const { book, terms, seats, nowSeconds } = options;
+  const { signal } = seats;
+  const [asked, tried] = [new Set<string>(), new Set<string>()];
+  let failure: unknown;
+  for await (const term of terms.recent(nowSeconds())) {
+    signal.throwIfAborted();
+    await fetchRecords(options, term, number, asked);
+    if (book.held(number).length > 0) return;
+    // A former member may be the only one with the record of a later committee.
+    for (const previous of book.sources(number)) {
+      if (previous.epoch < term.epoch || tried.has(idOf(previous))) continue;
+      tried.add(idOf(previous));
+      try {
+        return await propose(options, office, number, previous, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        failure = error;
+      }
+    }
+    // An uncertified key that two committees do not know is not worth a search. The root can still certify it.
+    if (term !== office && book.isWanted(number) && !(await book.hasKey(number))) break;
+  }
+  if (book.isWanted(number) && !(await book.hasKey(number))) return propose(options, office, number, null, signal);
+  throw failure ?? new Error(`no member of the last seven days has a record of P-256 issuer ${number}`);
+}
+
+async function propose(
+  options: ProposingOptions,
+  office: IssuerTerm,
+  number: number,
+  previous: SignedIssuerRecord | null,
+  signal: AbortSignal,
+): Promise<void> {
+  const { book, terms, seats, signingStatus, externalAad, bls, metrics, log } = options;
+  const { blsKey } = signingStatus.inOffice().committee;
+  const dealers = previous === null ? undefined : terms.of(previous.epoch);
+  const from = previous && dealers && { dealers: seats.reach(dealers).sharing, key: sharedKeyOf(dealers, previous) };
+  const isVote = (seat: number, key: SharedKey, signature: Uint8Array): boolean =>
+    verifyPartial(bls, blsKey, recordToSign(externalAad, recordOf(office, number, key)), { seat, signature });
+  const subject = encodeSharingSubject({ number, epoch: office.epoch, previous });
+  const { key, votes } = await shareKey(
+    { receivers: seats.reach(office).sharing, ...(from && { from }), subject, isVote },
+    signal,
+  ).catch((error: unknown) => {
+    metrics.proposals.inc({ result: "failed" });
+    throw error;
+  });
+  const partials = [...votes].slice(0, blsKey.t).map(([seat, signature]) => ({ seat, signature }));
+  const record = { ...recordOf(office, number, key), signature: combinePartials(partials, bls) };
+  await book.take(record);
+  metrics.proposals.inc({ result: "signed" });
+  const facts = { number, epoch: office.epoch, from: previous?.epoch, holders: votes.size };
+  log.info(facts, previous === null ? "key of the P-256 issuer generated" : "key of the P-256 issuer handed over");
+  await announce(seats, record, dealers === undefined ? [office] : [office, dealers], signal);
+}
+
+/** Sends a record to each member of these terms once. Those that miss it ask for it. */
+async function announce(
+  seats: Seats,
+  record: SignedIssuerRecord,
+  terms: readonly IssuerTerm[],
+  signal: AbortSignal,
+): Promise<void> {
+  const body = encodeIssuerRecord(record);
+  const told = new Set<string>();
+  const posts = terms.flatMap((term) =>
+    [...term.accounts].map(async ([seat, account]) => {
+      if (seat === term.seat || told.has(account)) return;
+      told.add(account);
+      await seats.reach(term).peers.post(seat, ISSUER_KEY_PATH.records, body, signal);
+    }),
+  );
+  await Promise.allSettled(posts);
+}

@@ -1,0 +1,167 @@
+/** This validator's part in threshold ECDSA for each term: its term keys, which stay in memory, and its connections. */
+import { randomBytes } from "node:crypto";
+
+import type { Engine } from "../../../../base/crypto/ecdsa/engine.js";
+import { Member } from "../../../../base/crypto/ecdsa/member.js";
+import { Peers as SharingPeers } from "../../../../base/crypto/ecdsa/peers.js";
+import { ANSWER_TIMEOUT_MS, type Fault, MAXIMUM_MESSAGE, type Transport } from "../../../../base/crypto/ecdsa/types.js";
+import type { TlsIdentity } from "../../../../base/net/tls-identity.js";
+import type { Logger } from "../../../../base/runtime/log.js";
+import type { Peers, SigningStatus } from "../../../../committee/node/published.js";
+import { ISSUER_KEY_PATH } from "../../../core/issuer/key-messages.js";
+import { keyPending } from "./errors.js";
+import type { KeyFiles } from "./key-files.js";
+import type { KeyMetrics } from "./metrics.js";
+import type { KeyPolicy } from "./policy.js";
+import { type IssuerTerm, type Terms, signAsSeat } from "./terms.js";
+
+export interface SeatsOptions {
+  readonly engine: Engine;
+  readonly terms: Terms;
+  readonly files: KeyFiles;
+  readonly policy: KeyPolicy;
+  readonly signingStatus: SigningStatus;
+  readonly account: string;
+  readonly identity: TlsIdentity;
+  /** Opens connections to the other members of a term. */
+  readonly connect: (term: IssuerTerm) => Peers;
+  /** Milliseconds, from a clock that is never set. */
+  readonly monotonic: () => number;
+  readonly metrics: KeyMetrics;
+  readonly log: Logger;
+}
+
+/** The members of a term as this validator reaches them. */
+export interface Reach {
+  readonly peers: Peers;
+  /** Has the term keys of the others, and their exclusions. */
+  readonly sharing: SharingPeers;
+}
+
+const LIMITS = { maximumAnswerBytes: MAXIMUM_MESSAGE, timeoutMilliseconds: ANSWER_TIMEOUT_MS } as const;
+
+export class Seats {
+  readonly #options: SeatsOptions;
+  readonly #members = new Map<IssuerTerm, Member>();
+  readonly #reaches = new Map<IssuerTerm, Reach>();
+  #office: IssuerTerm | undefined;
+  #stop = new AbortController();
+
+  constructor(options: SeatsOptions) {
+    this.#options = options;
+  }
+
+  /** Aborted when another committee takes office, or the validator stops. */
+  get signal(): AbortSignal {
+    this.#follow();
+    return this.#stop.signal;
+  }
+
+  /** Epochs for which this process has term keys. */
+  get epochs(): number[] {
+    return [...this.#members.keys()].map(({ epoch }) => epoch);
+  }
+
+  /**
+   * Answers a member in office for this validator's seat in an epoch.
+   * @throws SwarmkeepError `issuer-key-pending`, `place-in-doubt`, those of `KeyPolicy` and of threshold ECDSA
+   */
+  async answer(epoch: number, caller: string, request: Uint8Array): Promise<Uint8Array> {
+    const { terms, policy, signingStatus } = this.#options;
+    const { office } = policy.expectMember(caller);
+    const term = terms.of(epoch);
+    if (term?.seat === undefined || !this.#isNeeded(term)) throw keyPending(`seat or share in epoch ${epoch}`);
+    // Also for the second round, which asks no policy. A former member has no lease, and its dealings are fresh each time.
+    if (term === office) signingStatus.inOffice();
+    return this.#memberOf(term, term.seat).answer(caller.toLowerCase(), request);
+  }
+
+  reach(term: IssuerTerm): Reach {
+    this.#follow();
+    const known = this.#reaches.get(term);
+    if (known !== undefined) return known;
+    const { engine, connect, account, monotonic, metrics, log } = this.#options;
+    const { epoch, seat: own } = term;
+    const peers = connect(term);
+    const ask: Transport = (seat, request, signal) =>
+      seat === own
+        ? this.answer(epoch, account, request)
+        : peers.post(seat, `${ISSUER_KEY_PATH.step}/${epoch}`, request, signal, LIMITS);
+    const onFault = ({ seat, isProven, reason, cause }: Fault): void => {
+      metrics.faults.inc({ kind: isProven ? "proven" : "silent" });
+      if (isProven)
+        log.warn(
+          { seat, epoch, reason },
+          "a member cheated with the P-256 issuer's key, and is excluded for this term",
+        );
+      else log.debug({ seat, epoch, reason, error: cause }, "a member took no part in work of the P-256 issuer");
+    };
+    const sharing = new SharingPeers({
+      engine,
+      term: term.sharing,
+      ask,
+      now: monotonic,
+      onFault,
+      ...(own && { first: own }),
+    });
+    const reach = { peers, sharing };
+    this.#reaches.set(term, reach);
+    return reach;
+  }
+
+  /** Drops old nonces, and erases the term keys of each past term of which no share is left. */
+  sweep(): void {
+    this.#follow();
+    for (const [term, member] of this.#members) {
+      if (this.#isNeeded(term)) member.sweep();
+      else this.#erase(term);
+    }
+  }
+
+  close(): void {
+    this.#disconnect("key while it stops");
+    for (const term of this.#members.keys()) this.#erase(term);
+  }
+
+  #isNeeded(term: IssuerTerm): boolean {
+    const { terms, files } = this.#options;
+    if (term === terms.current) return true;
+    return files.shares().some(({ record }) => record.generation === term.generation && record.epoch === term.epoch);
+  }
+
+  #memberOf(term: IssuerTerm, seat: number): Member {
+    const { engine, identity, policy, monotonic } = this.#options;
+    const member =
+      this.#members.get(term) ??
+      new Member({
+        engine,
+        random: (length) => randomBytes(length),
+        now: monotonic,
+        term: term.sharing,
+        seat,
+        signAsSeat: (message) => signAsSeat(identity, message),
+        host: policy.hostOf(term),
+      });
+    this.#members.set(term, member);
+    return member;
+  }
+
+  #erase(term: IssuerTerm): void {
+    this.#members.get(term)?.erase();
+    this.#members.delete(term);
+  }
+
+  #follow(): void {
+    const { current } = this.#options.terms;
+    if (current === this.#office) return;
+    this.#office = current;
+    this.#disconnect("key of the next committee yet");
+    this.#stop = new AbortController();
+  }
+
+  #disconnect(lacking: string): void {
+    this.#stop.abort(keyPending(lacking));
+    for (const { peers } of this.#reaches.values()) peers.close();
+    this.#reaches.clear();
+  }
+}
