@@ -3,7 +3,6 @@
  * needs no account, no gas and no ledger; it finds validators in the committee list of its trust bundle.
  */
 import { type Certificate, checkValidity, decodeCertificate, verifyCertificate } from "../ca/core/certificate.js";
-import type { MeshTrust } from "../ca/core/bundle.js";
 import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../ca/core/drl.js";
 import { verifyCertificateRequest } from "../ca/core/x509/pkcs10.js";
 import { makePresentation } from "../ca/core/presentation.js";
@@ -12,162 +11,28 @@ import { isSameKey } from "../base/encoding/same-key.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
-import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
+import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { COSE_ALG, type GroupAlgorithm, type KeyType, type RevocationReason } from "../base/statements/cose.js";
+import { COSE_ALG, type KeyType } from "../base/statements/cose.js";
 import type { AnonymousCredentials } from "../attestation/client/anonymous/anonymous.js";
-import type { EvidenceSource, ObtainedRecord } from "../attestation/client/attestation.js";
-import type { Activate, MachineEvidence } from "../attestation/client/collectors/settings.js";
 import { renewalTime } from "../ca/client/device/backoff.js";
-import { type SignedAdmission, obtainAdmission } from "../ca/client/device/candidacy.js";
+import { obtainAdmission } from "../ca/client/device/candidacy.js";
 import { openHeadMemory } from "../ca/client/device/head-file.js";
 import { type IssuanceOptions, obtainCertificate } from "../ca/client/device/issuance.js";
 import type { DeviceKeystore } from "../ca/client/device/keystore.js";
 import { Mesh } from "../ca/client/device/mesh.js";
-import type { Nearby, NeighbourOptions } from "../ca/nearby/nearby.js";
-import { type Transport } from "../ca/client/device/transport.js";
 import { finalEnrolment } from "../ca/client/device/early-delivery.js";
-import type { Provisioning } from "../ca/client/device/provisioning.js";
 import { tooFewAnswers } from "../ca/client/device/refusals.js";
 import { CRL_LIMITS, proofPath, revocationReaders } from "../ca/client/device/revocation-data.js";
 import { revokeSelf } from "../ca/client/device/revocation.js";
 import type { DeviceShards } from "../shards/client/device/shards.js";
-import { type DeviceStore, type PemFile, damagedFile } from "../ca/client/device/store.js";
-import type { SigningChecks } from "../ca/client/device/swarm-signing.js";
+import { type PemFile, damagedFile } from "../ca/client/device/store.js";
 import { deviceCredentials, keepAuthority, namesIn, storedNames } from "../ca/client/device/x509-files.js";
+import { DefaultIssuer } from "../ca/client/issuer/default-issuer.js";
+import type { DeviceTwins } from "../ca/client/issuer/device-twins.js";
+import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.js";
 
-export interface AgentOptions {
-  readonly store: DeviceStore;
-  readonly keystore: DeviceKeystore;
-  readonly transport: Transport;
-  /** Local networks to ask (`openNearby`); give its transport as well, to use relays. Closed with the agent. */
-  readonly nearby?: Nearby | undefined;
-  readonly checks: SigningChecks;
-  readonly clock?: Clock;
-  readonly random?: () => number;
-  /** How this machine shows what it runs, for fleets that require it for each certificate. */
-  readonly evidence?: (activate: Activate) => Promise<MachineEvidence>;
-}
-
-export interface AskOptions {
-  /** Number of rounds with too few valid answers before it gives up; 5 if not given. */
-  readonly attempts?: number;
-  readonly signal?: AbortSignal;
-}
-
-export interface CertificateOptions extends AskOptions {
-  /** BLS (`COSE_ALG.bls`) if not given; `COSE_ALG.eddsa` for verifiers without pairings. */
-  readonly algorithm?: GroupAlgorithm;
-  /** Seconds; default: the provisioning file's value. */
-  readonly lifetimeSeconds?: number;
-  /** Default: the provisioning file's scope. */
-  readonly scope?: string;
-  /**
-   * Whether to request an X.509 certificate with the same fields, for TLS: `false` for none; `true` fails if the fleet
-   * is not eligible; by default it is requested if possible.
-   */
-  readonly x509?: boolean;
-  /** Additional DNS names of the X.509 certificate; default: those of the current one. */
-  readonly names?: readonly string[];
-}
-
-export interface EnrolOptions extends CertificateOptions {
-  /** PKCS#10, DER. Its key is certified, and must be in the keystore. */
-  readonly csr?: Uint8Array;
-  /** Type of a new key to generate and certify instead of the manifest key. */
-  readonly newKey?: KeyType;
-  /** Validators to ask for a bundle, if there is none. */
-  readonly validators?: readonly string[];
-}
-
-export interface RenewOptions extends CertificateOptions {
-  readonly newKey?: KeyType;
-}
-
-export interface ProveOptions {
-  /** The verifier for which the answer is intended. */
-  readonly audience?: string;
-  /** `false` uses the stored revocation proof while its head is valid, without a connection. */
-  readonly fresh?: boolean;
-  readonly signal?: AbortSignal;
-}
-
-export interface Agent {
-  readonly provisioning: Provisioning;
-  /** Undefined before the first bundle. */
-  readonly trust: MeshTrust | undefined;
-  certificate(): Promise<Certificate | undefined>;
-  /**
-   * Stores a trust bundle from any source. Returns true if it was newer.
-   * @param recovered SHA-256 of the root CA's certificate for recovered keys, confirmed by the owner, since the old
-   * keys did not sign them
-   * @throws Refusal
-   */
-  adoptBundle(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean>;
-  /** Asks validators for a newer bundle, and returns whether there was one. @param recovered see `adoptBundle` */
-  refreshBundle(validators?: readonly string[], signal?: AbortSignal, recovered?: Uint8Array): Promise<boolean>;
-  /** Requests a certificate with the manifest key, and stores it. */
-  enrol(options?: EnrolOptions): Promise<Certificate>;
-  /** Requests the next certificate with the current one's key, also within the fleet's grace after its expiry. */
-  renew(options?: RenewOptions): Promise<Certificate>;
-  /** When to renew the current certificate, seconds since 1970; the current time if there is none. */
-  renewalTime(): Promise<number>;
-  /** Renews on schedule, and enrols again if a renewal is refused, until `signal` is aborted. */
-  keepCertified(signal: AbortSignal, onEvent?: (event: AgentEvent) => void): Promise<void>;
-  /**
-   * Requests admission of `account` as this gateway's candidate for the committee; the account submits the result to
-   * the ledger.
-   * @param account ledger account, 20 bytes
-   */
-  stand(account: Uint8Array, options?: AskOptions): Promise<SignedAdmission>;
-  /** Revokes this device permanently: the swarm signs the revocation, and validators submit it to the ledger. Erases its shards. */
-  revoke(reason: RevocationReason, options?: AskOptions): Promise<void>;
-  /** Returns the newest head of the revocation list, verified. */
-  head(signal?: AbortSignal): Promise<SignedDrlHead>;
-  /** Returns the newest certificate revocation list for TLS software, verified, DER. */
-  crl(signal?: AbortSignal): Promise<Uint8Array>;
-  /** Returns the stored files for TLS software, in PEM; undefined if the device has no X.509 certificate. */
-  tlsFiles(): Promise<TlsFiles | undefined>;
-  /** Returns an encoded and verified revocation proof for an index, by default this device's. */
-  drlProof(options?: { index?: number; algorithm?: GroupAlgorithm; signal?: AbortSignal }): Promise<Uint8Array>;
-  /** Answers a verifier's challenge (16 to 64 bytes) with an encoded presentation. */
-  prove(challenge: Uint8Array, options?: ProveOptions): Promise<Uint8Array>;
-  /** How this machine shows what it runs. @throws SwarmkeepError `no-evidence` */
-  evidence(): Promise<MachineEvidence>;
-  /**
-   * Has the committee judge what this machine runs, and stores the record, also if its verdict is negative.
-   * @param policy content of the appraisal policy's file; by default that of the last call, or else the fleet's
-   */
-  attest(source: EvidenceSource, options?: AskOptions & { readonly policy?: Uint8Array }): Promise<ObtainedRecord>;
-  /** Returns the proof of some measurements of the stored record, for `verifyClaimDisclosure`; the others stay hidden. */
-  disclose(names: readonly string[], options?: AskOptions): Promise<Uint8Array>;
-  /** Proves anonymously that this machine satisfies its appraisal policy (experimental); the code is loaded on first use. */
-  anonymous(): Promise<AnonymousCredentials>;
-  /** Provides the device's key from its shards; the code is loaded on first use. */
-  shards(): Promise<DeviceShards>;
-  /**
-   * Answers devices on local networks while this one has a valid certificate, until `signal` is aborted: hands over its
-   * bundle and data about revocations, and relays connections to the committee.
-   */
-  serveNeighbours(options: NeighbourOptions, signal: AbortSignal): Promise<void>;
-  /** Closes connections and the store, and erases keys. */
-  close(): Promise<void>;
-}
-
-/** Certificates for TLS, in PEM. */
-export interface TlsFiles {
-  /** The device's own certificate. */
-  readonly certificate: string;
-  /** The device's certificate and the root's certificate for the group keys. */
-  readonly chain: string;
-  /** The mesh's own certificate, as a trust anchor. */
-  readonly ca: string;
-}
-
-/** Events of a long-running agent. */
-export type AgentEvent =
-  | { readonly event: "certified"; readonly certificate: Certificate }
-  | { readonly event: "failed"; readonly error: unknown; readonly nextTry: number };
+export type * from "./agent-interface.js";
 
 const DEFAULT_ATTEMPTS = 5;
 /** Refusals after which the machine has itself judged by the policy of its fleet. */
@@ -195,7 +60,19 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const { provisioning } = store;
   const { preSharedKey } = keystore;
   const credentials = deviceCredentials(store, keystore, clock);
-  const mesh = await Mesh.open({ store, preSharedKey, credentials, transport, nearby, checks, clock, random });
+  const defaultIssuer = new DefaultIssuer(store.folder.file("default-issuer.txt"));
+  const onAnswer = defaultIssuer.hear.bind(defaultIssuer);
+  const mesh = await Mesh.open({
+    store,
+    preSharedKey,
+    credentials,
+    transport,
+    nearby,
+    checks,
+    clock,
+    random,
+    onAnswer,
+  });
   const memory = await openHeadMemory(store.headPath);
   const jitter = random();
   const newestCrl = await store.newestCrl();
@@ -260,11 +137,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {
     const issued = decodeCertificate(await obtain(terms));
     await keystore.keepOnly([issued.key]);
+    await defaultIssuer.settle(mesh.quorum.f);
     if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, signal);
     return issued;
   };
 
   let shards: DeviceShards | undefined;
+  let twins: DeviceTwins | undefined;
   let anonymous: AnonymousCredentials | undefined;
   const agent: Agent = {
     provisioning,
@@ -368,6 +247,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const files = [await read("certificate"), await read("chain"), await read("ca")];
       const [own, chain, ca] = files;
       return own === undefined || chain === undefined || ca === undefined ? undefined : { certificate: own, chain, ca };
+    },
+
+    defaultIssuer: () => defaultIssuer.name(),
+
+    async twins() {
+      const { DeviceTwins } = await import("../ca/client/issuer/device-twins.js");
+      return (twins ??= new DeviceTwins(context));
     },
 
     async drlProof({ index = provisioning.index, algorithm = COSE_ALG.bls, signal } = {}) {

@@ -5,10 +5,16 @@
  * ```
  * tls.key      private key of the certificate, PKCS#8 PEM, readable by the owner only
  * tls.crt      the device's certificate with its chain
- * ca.crt       the mesh's own certificate, as a trust anchor
- * crl.pem      the newest revocation list
+ * ca.crt       trust anchors: the mesh's own certificate; with p256 its issuers and their root
+ * crl.pem      the newest revocation list; with p256 that of each issuer, and the root's
+ * root.pem     with p256: the root alone
+ * tls.pem      on request: tls.crt and tls.key in one file
+ * tls.p12      on request: PKCS#12 (tls-pkcs12.ts)
  * ```
  */
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { renameSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
 import {
@@ -17,30 +23,54 @@ import {
   PUBLIC_FOLDER,
   makeFolder,
   readIfPresent,
+  syncFolder,
   writeAtomically,
 } from "../base/runtime/atomic-file.js";
 import { type Clock, systemClock } from "../base/runtime/clock.js";
-import { SwarmkeepError } from "../base/runtime/errors.js";
+import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
 import type { Agent } from "./agent.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
 import { failureOf, runShell } from "../ca/client/device/programs.js";
-import { tlsMaterial } from "./tls.js";
+import {
+  type IssuerOptions,
+  type TlsMaterial,
+  chosenIssuer,
+  completeTlsMaterial,
+  partialTlsMaterial,
+} from "./tls-material.js";
 
-/** Modes of the files, in the order of writing: a new key before its certificate. */
 const MODES = {
   "tls.key": PRIVATE_FILE,
   "ca.crt": PUBLIC_FILE,
   "tls.crt": PUBLIC_FILE,
   "crl.pem": PUBLIC_FILE,
+  "root.pem": PUBLIC_FILE,
+  "tls.pem": PRIVATE_FILE,
+  "tls.p12": PRIVATE_FILE,
 } as const;
 export type TlsFileName = keyof typeof MODES;
 
 const HOOK_MILLISECONDS = 60_000;
+const MAXIMUM_FILE_LENGTH = 1 << 27;
 
-export interface TlsFolderOptions {
+/** A further file with the key and its certificate. */
+export interface TlsForm {
+  readonly name: "tls.pem" | "tls.p12";
+  /** @param known the file's present content, which stays if it is returned */
+  content(material: TlsMaterial, known: Uint8Array | undefined): Promise<Uint8Array>;
+}
+
+/** `tls.pem`: the chain and the key, as HAProxy reads them. */
+export const COMBINED_PEM: TlsForm = {
+  name: "tls.pem",
+  content: async (material) => Buffer.from(material.chain + keyPem(material)),
+};
+
+export interface TlsFolderOptions extends IssuerOptions {
   readonly agent: Agent;
   readonly keystore: Pick<SealedKeystore, "privateKey">;
   readonly folder: string;
+  readonly forms?: readonly TlsForm[];
   /** Shell command; SWARMKEEP_FOLDER has the folder, and SWARMKEEP_CHANGED the names of new files, if any. */
   readonly hook?: string | undefined;
   /** Seconds between checks for a newer revocation list; the certificate has its own schedule. */
@@ -62,31 +92,74 @@ export type TlsFolderEvent =
  * ```
  */
 export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSignal): Promise<TlsFileName[]> {
-  const { agent, keystore, folder } = options;
-  const { key, chain, ca, crl } = await tlsMaterial(agent, keystore, signal);
-  const contents: Readonly<Record<TlsFileName, string>> = {
-    "tls.key": key.export({ format: "pem", type: "pkcs8" }) as string,
-    "ca.crt": ca,
-    "tls.crt": chain,
-    "crl.pem": crl,
-  };
+  const { folder, forms = [] } = options;
+  const partial = await partialTlsMaterial(options, signal);
+  const material = completeTlsMaterial(
+    partial,
+    partial.key === undefined ? await storedPair(folder, partial.chain) : undefined,
+  );
+  const { chain, ca, crl, root } = material;
+  const texts = { "tls.key": keyPem(material), "ca.crt": ca, "tls.crt": chain, "crl.pem": crl, "root.pem": root };
   await makeFolder(folder, PUBLIC_FOLDER);
-  const changed: TlsFileName[] = [];
-  for (const [name, mode] of Object.entries(MODES) as [TlsFileName, number][]) {
-    const path = join(folder, name);
-    const known = await readIfPresent(path, 1 << 27);
-    if (known !== undefined && Buffer.from(known).toString("utf8") === contents[name]) continue;
-    // Replaces a link: the service that reads the folder could otherwise have root write elsewhere.
-    await writeAtomically(path, contents[name], mode);
-    changed.push(name);
+  const changes = new Map<TlsFileName, Uint8Array>();
+  const wanted: Wanted[] = [
+    ...(Object.entries(texts) as [TlsFileName, string | undefined][]).flatMap(([name, text]) =>
+      text === undefined ? [] : [{ name, content: async () => Buffer.from(text) }],
+    ),
+    ...forms,
+  ];
+  for (const file of wanted) {
+    const known = await readIfPresent(join(folder, file.name), MAXIMUM_FILE_LENGTH);
+    const content = await file.content(material, known);
+    if (known === undefined || Buffer.compare(known, content) !== 0) changes.set(file.name, content);
   }
-  return changed;
+  await replaceFiles(folder, changes);
+  return [...changes.keys()];
+}
+
+type Wanted = Pick<TlsForm, "content"> & { readonly name: TlsFileName };
+
+function keyPem({ key }: Pick<TlsMaterial, "key">): string {
+  return key.export({ format: "pem", type: "pkcs8" }) as string;
+}
+
+/** Returns the key in the folder with `chain`, if they match. */
+async function storedPair(folder: string, chain: string): Promise<Pick<TlsMaterial, "key" | "chain"> | undefined> {
+  const stored = await readIfPresent(join(folder, "tls.key"));
+  try {
+    const key = createPrivateKey(Buffer.from(stored ?? []));
+    return new X509Certificate(chain).checkPrivateKey(key) ? { key, chain } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Has all files on disk before it replaces the first, so that a full disk leaves no key with another key's certificate.
+ * Links are replaced: the service that reads the folder could otherwise have root write elsewhere.
+ */
+async function replaceFiles(folder: string, changes: ReadonlyMap<TlsFileName, Uint8Array>): Promise<void> {
+  if (changes.size === 0) return;
+  const staged = (name: TlsFileName): string => join(folder, `.${name}.next`);
+  let path = folder;
+  try {
+    for (const [name, content] of changes) await writeAtomically(staged(name), content, MODES[name]);
+    for (const name of changes.keys()) {
+      path = join(folder, name);
+      // Synchronous, so that neither a signal nor other work comes between two files.
+      renameSync(staged(name), path);
+    }
+    await syncFolder(folder);
+  } catch (error) {
+    await Promise.allSettled([...changes.keys()].map((name) => rm(staged(name), { force: true })));
+    throw error instanceof SwarmkeepError ? error : fileError(path, error);
+  }
 }
 
 /**
  * Keeps the folder up to date until `signal` is aborted. The hook runs after each change, and once at the start, since
  * an earlier process may have been killed between a change and its hook. A failed hook is reported and repeated with
- * every check until it succeeds.
+ * every check until it succeeds. The issuer stays the one of the start, since peers have to change at the same time.
  * @example
  * ```ts
  * const stop = new AbortController();
@@ -99,11 +172,12 @@ export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSi
 export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSignal): Promise<void> {
   const { hook, folder, intervalSeconds, clock = systemClock, random = Math.random } = options;
   const { onEvent = () => undefined } = options;
+  const settled = { ...options, issuer: await chosenIssuer(options) };
   let isTold = false;
   const untold = new Set<TlsFileName>();
   while (!signal.aborted) {
     try {
-      const files = await writeTlsFolder(options, signal);
+      const files = await writeTlsFolder(settled, signal);
       if (files.length > 0) onEvent({ event: "written", files });
       for (const name of files) untold.add(name);
       if (hook !== undefined && (!isTold || untold.size > 0)) {

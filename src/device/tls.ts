@@ -3,7 +3,7 @@
  * when either changes. Open connections stay, unless their peer is revoked. Peers are other devices of the mesh, or any
  * software with certificates of the mesh.
  */
-import { type KeyObject, constants } from "node:crypto";
+import { constants } from "node:crypto";
 import {
   type ConnectionOptions,
   type SecureContext,
@@ -30,21 +30,22 @@ import { scopeContains } from "../base/statements/scope.js";
 import type { Agent } from "./agent.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
 import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
-import { derOfPem } from "../ca/client/device/x509-files.js";
+import {
+  type IssuerOptions,
+  type TlsMaterial,
+  chosenIssuer,
+  completeTlsMaterial,
+  partialTlsMaterial,
+} from "./tls-material.js";
+import { judgedCertificate } from "../ca/core/issuer/twin.js";
 
-export type { DeviceTlsEvent, PeerLapse };
-
-/** Certificates, key and revocation list for any TLS software, in PEM. */
-export interface TlsMaterial {
-  readonly key: KeyObject;
-  readonly chain: string;
-  readonly ca: string;
-  readonly crl: string;
-}
+export type { IssuerName } from "../ca/core/issuer/issuer-name.js";
+export type { DeviceTlsEvent, IssuerOptions, PeerLapse, TlsMaterial };
 
 /**
  * Returns the device's certificate and key, and the newest revocation list.
- * @throws SwarmkeepError `no-x509`, and those of `Agent.crl`
+ * @throws SwarmkeepError `no-x509`, `issuer-unknown`, and those of `Agent.crl`; with `p256` also `no-p256-issuer`,
+ * `no-twin` and `no-crl-twin`
  * @example
  * ```ts
  * const { chain } = await tlsMaterial(agent, keystore);
@@ -55,30 +56,21 @@ export async function tlsMaterial(
   agent: Agent,
   keystore: Pick<SealedKeystore, "privateKey">,
   signal?: AbortSignal,
+  options: IssuerOptions = {},
 ): Promise<TlsMaterial> {
-  const files = await agent.tlsFiles();
-  const certificate = files && derOfPem(Buffer.from(files.chain));
-  if (files === undefined || certificate === undefined) {
-    throw new SwarmkeepError("this device has no X.509 certificate, or not yet the mesh's own certificate", {
-      kind: "usage",
-      code: "no-x509",
-      advice:
-        "Enrol or renew it. If the error persists, its fleet is not eligible for X.509: lifetime or quota are too large (see the output of `swarmkeep fleet register`).",
-    });
-  }
-  const crl = pem("X509 CRL", await agent.crl(signal));
-  // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
-  const key = await keystore.privateKey(decodeDeviceCertificate(certificate).key);
-  return { key, chain: files.chain, ca: files.ca, crl };
+  return completeTlsMaterial(await partialTlsMaterial({ ...options, agent, keystore }, signal));
 }
 
 /** Seconds between checks for a newer revocation list and certificate. */
 const REFRESH_SECONDS = 10;
 
-export interface DeviceTlsOptions {
+/** The issuer stays the one with which it was opened. Its warnings go to `onError` if there is no `onWarning`. */
+export interface DeviceTlsOptions extends IssuerOptions {
   readonly agent: Agent;
   readonly keystore: Pick<SealedKeystore, "privateKey">;
   readonly clock?: Clock;
+  /** `TLSv1.3` if not given. mbed TLS 2 and BearSSL need `TLSv1.2`. */
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3";
   /** Called with errors of updates; the current data remains in use while it is valid. */
   readonly onError?: (error: unknown) => void;
   /**
@@ -101,22 +93,27 @@ export class DeviceTls {
   readonly #options: DeviceTlsOptions;
   readonly #connections: TlsConnections;
   #material: TlsMaterial;
+  /** The Ed25519 list by which open connections are checked, DER. */
+  #list: Uint8Array;
   #context: SecureContext;
   /** Number of contexts so far. */
   #contexts = 1;
 
-  private constructor(options: DeviceTlsOptions, material: TlsMaterial) {
+  private constructor(options: DeviceTlsOptions, material: TlsMaterial, list: Uint8Array) {
     const { agent, clock = systemClock, closeWhen = ["revoked"], onEvent = ignore, onError = ignore } = options;
     expectLapses(closeWhen);
     this.#options = options;
-    this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, listOf(material));
+    this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, list);
+    this.#list = list;
     this.#material = material;
-    this.#context = createSecureContext(contextOptions(material));
+    this.#context = createSecureContext(contextOptions(material, options));
   }
 
   /** @throws as `tlsMaterial`; SwarmkeepError `close-reason-unknown` */
-  static async open(options: DeviceTlsOptions): Promise<DeviceTls> {
-    return new DeviceTls(options, await tlsMaterial(options.agent, options.keystore));
+  static async open(given: DeviceTlsOptions): Promise<DeviceTls> {
+    const options = { ...given, issuer: await chosenIssuer(given), onWarning: given.onWarning ?? given.onError };
+    const material = completeTlsMaterial(await partialTlsMaterial(options));
+    return new DeviceTls(options, material, await listOf(options, material));
   }
 
   /** The current context. Connections keep the one with which they were opened. */
@@ -129,7 +126,7 @@ export class DeviceTls {
    * that is not revoked. Every connection has a complete handshake (see `contextOptions`).
    */
   serverOptions(): TlsOptions {
-    return { ...contextOptions(this.#material), requestCert: true, rejectUnauthorized: true };
+    return { ...contextOptions(this.#material, this.#options), requestCert: true, rejectUnauthorized: true };
   }
 
   /**
@@ -183,7 +180,7 @@ export class DeviceTls {
     let served = this.#material;
     const serve = (): void => {
       if (served === this.#material) return;
-      for (const server of servers) server.setSecureContext(contextOptions(this.#material));
+      for (const server of servers) server.setSecureContext(contextOptions(this.#material, this.#options));
       served = this.#material;
     };
     while (!signal.aborted) {
@@ -200,15 +197,17 @@ export class DeviceTls {
   async #refresh(signal: AbortSignal | undefined, onFetched: () => void): Promise<void> {
     // Certificates also expire while no validator responds.
     this.#connections.check();
-    const material = await tlsMaterial(this.#options.agent, this.#options.keystore, signal);
+    const material = completeTlsMaterial(await partialTlsMaterial(this.#options, signal), this.#material);
     const known = this.#material;
     if (material.crl !== known.crl || material.chain !== known.chain || material.ca !== known.ca) {
-      this.#context = createSecureContext(contextOptions(material));
+      this.#context = createSecureContext(contextOptions(material, this.#options));
       this.#material = material;
       this.#contexts++;
     }
-    if (material.crl !== known.crl) this.#connections.setList(listOf(material));
     onFetched();
+    const list = await listOf(this.#options, material, signal);
+    if (Buffer.compare(list, this.#list) !== 0) this.#connections.setList(list);
+    this.#list = list;
     this.#connections.check();
     await this.#connections.checkExpired(signal);
   }
@@ -238,8 +237,13 @@ function expectLapses(lapses: readonly string[]): void {
   });
 }
 
-function listOf({ crl }: TlsMaterial): Uint8Array {
-  return parsePem(crl)[0]?.der ?? new Uint8Array();
+/** A twin has the serial of its original, whose list is also renewed while the committee signs no twins. */
+async function listOf(
+  { agent, issuer }: DeviceTlsOptions,
+  { crl }: TlsMaterial,
+  signal?: AbortSignal,
+): Promise<Uint8Array> {
+  return issuer === "p256" ? agent.crl(signal) : (parsePem(crl)[0]?.der ?? new Uint8Array());
 }
 
 /** Devices' certificates are decoded once; validators are rare peers. @throws Refusal */
@@ -248,7 +252,7 @@ function fieldsOf(certificate: Uint8Array): ShownCertificate {
     return decodedOnce(certificate);
   } catch (error) {
     if (!isMemberCertificate(decodeX509Certificate(certificate, "peer"))) throw error;
-    return decodeMemberCertificate(certificate);
+    return decodeMemberCertificate(judgedCertificate(certificate));
   }
 }
 
@@ -277,10 +281,10 @@ export function peerDevice(socket: TLSSocket, scope?: string): DeviceCertificate
 /** Decoding takes longer than the peer's signature in the handshake, and devices connect to the same peers again. */
 const decoded = new BoundedMap<string, DeviceCertificate>(256);
 
-/** Decodes a certificate that TLS has verified in this handshake. */
+/** Decodes a certificate that TLS has verified in this handshake; of a twin, its original. */
 function decodedOnce(certificate: Uint8Array): DeviceCertificate {
   const name = Buffer.from(certificate).toString("latin1");
-  return decoded.remember(name, () => decodeDeviceCertificate(Uint8Array.from(certificate)));
+  return decoded.remember(name, () => decodeDeviceCertificate(judgedCertificate(Uint8Array.from(certificate))));
 }
 
 function expectScope(device: DeviceCertificate, scope: string | undefined): void {
@@ -297,13 +301,17 @@ function expectScope(device: DeviceCertificate, scope: string | undefined): void
  * Without session tickets: OpenSSL does not verify the certificate of a resumed connection again, and each resumption
  * extends the session, so that a client could continue after its certificate has expired.
  */
-function contextOptions({ key, chain, ca, crl }: TlsMaterial): SecureContextOptions {
+function contextOptions(
+  { key, chain, ca, crl, root }: TlsMaterial,
+  { minVersion = "TLSv1.3" }: DeviceTlsOptions,
+): SecureContextOptions {
   return {
-    minVersion: "TLSv1.3",
+    minVersion,
     secureOptions: constants.SSL_OP_NO_TICKET,
     key: key.export({ format: "pem", type: "pkcs8" }),
     cert: chain,
     ca,
-    crl,
+    // Node reads only the first list of a text.
+    crl: root === undefined ? crl : parsePem(crl).map(({ label, der }) => pem(label, der)),
   };
 }

@@ -56,6 +56,8 @@ export interface ClientRequest {
 
 export interface ClientAnswer {
   readonly status: number;
+  /** By their names in lower case. A transport may leave them out. */
+  readonly headers?: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: Uint8Array;
   /**
    * Binding of the connection on which the request was sent: later requests of a session may have to use the same
@@ -120,7 +122,7 @@ export function createClient(options: ClientOptions): Client {
         throw decodeError(answer.status, answer.retryAfter, answer.body);
       }
       const { channelBinding, serverKey } = connection;
-      return { status: answer.status, body: answer.body, channelBinding, serverKey };
+      return { status: answer.status, headers: answer.headers, body: answer.body, channelBinding, serverKey };
     }
   }
 

@@ -39,6 +39,7 @@ export interface ClientCredentials {
 export interface RawAnswer {
   readonly status: number;
   readonly retryAfter: number | undefined;
+  readonly headers: IncomingMessage["headers"];
   readonly body: Uint8Array;
 }
 
@@ -204,6 +205,7 @@ export class Connection {
             resolve({
               status: incoming.statusCode ?? 0,
               retryAfter: retryAfter === undefined ? undefined : Number(retryAfter),
+              headers: incoming.headers,
               body: bytes,
             }),
           );

@@ -61,6 +61,15 @@ const KEY_PASSPHRASE: Secret = {
   fileVariable: "SWARMKEEP_KEY_PASSPHRASE_FILE",
 };
 
+/** Protects a PKCS#12 file that this program writes. */
+const PKCS12_PASSWORD: Secret = {
+  ...PIN,
+  name: "password of the PKCS#12 file",
+  code: "pkcs12-password",
+  variable: "SWARMKEEP_PKCS12_PASSWORD",
+  fileVariable: "SWARMKEEP_PKCS12_PASSWORD_FILE",
+};
+
 /** Replacement for bytes that are not in the text's encoding. */
 const GARBLED = "\ufffd";
 
@@ -114,6 +123,15 @@ export async function readPin(sources: PassphraseSources = {}): Promise<string> 
  */
 export async function readKeyPassphrase(sources: PassphraseSources = {}): Promise<string> {
   return usable(KEY_PASSPHRASE, (await readSecret(KEY_PASSPHRASE, sources)).meant);
+}
+
+/**
+ * Reads the password of a PKCS#12 file from the file given by the caller, from that of SWARMKEEP_PKCS12_PASSWORD_FILE, or
+ * from SWARMKEEP_PKCS12_PASSWORD.
+ * @throws SwarmkeepError `pkcs12-password-missing`, `pkcs12-password-exposed`, and those of files
+ */
+export async function readPkcs12Password(sources: PassphraseSources = {}): Promise<string> {
+  return usable(PKCS12_PASSWORD, (await readSecret(PKCS12_PASSWORD, sources)).meant);
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   REVOCATION_REASON,
   type RevocationReason,
 } from "../../base/statements/cose.js";
+import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
 import type { CustodySettings } from "../../custody/node/settings.js";
 import type { HolderSettings } from "../../daemon/holder-folder.js";
 import { parseHex } from "./command.js";
@@ -33,6 +34,10 @@ export function choose<T>(names: Readonly<Record<string, T>>, text: string, opti
 
 export function parseAlgorithm(text: string): GroupAlgorithm {
   return choose({ bls: COSE_ALG.bls, ed25519: COSE_ALG.eddsa }, text, "--alg");
+}
+
+export function parseIssuer(text: string, option = "--issuer"): IssuerName {
+  return choose<IssuerName>({ ed25519: "ed25519", p256: "p256" }, text, option);
 }
 
 export function parseKeyType(text: string, option = "--new-key"): KeyType {

@@ -26,7 +26,9 @@ static void configure(const struct settings *settings) {
     expect(wolfSSL_CTX_use_PrivateKey_file(context, settings->key, WOLFSSL_FILETYPE_PEM), "key");
   }
   tls = wolfSSL_new(context);
-  if (!is_server) expect(wolfSSL_check_domain_name(tls, settings->name), "name");
+  if (is_server) return;
+  expect(wolfSSL_UseSNI(tls, WOLFSSL_SNI_HOST_NAME, settings->name, strlen(settings->name)), "server name");
+  expect(wolfSSL_check_domain_name(tls, settings->name), "name");
 }
 
 static void shake_hands(int socket) {

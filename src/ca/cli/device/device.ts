@@ -47,6 +47,7 @@ import {
 import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../../../cli/shared/options.js";
 import { nowSeconds, readObject } from "../../../cli/shared/trust.js";
 import { registerCoap } from "./coap.js";
+import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
 import { readPrivateKey, registerInit } from "./init.js";
 import {
   type AnnounceOptions,
@@ -127,7 +128,7 @@ export function register(group: Command): void {
     .option("--watch", "keep renewing before expiry until stopped")
     .action(action(renew));
 
-  withAnnounceOptions(withDiscoverOption(group.command("run")))
+  withFileOptions(withAnnounceOptions(withDiscoverOption(group.command("run"))))
     .description(
       "keep certificate, key, CA certificate and revocation list up to date for other programs until stopped",
     )
@@ -314,7 +315,7 @@ async function makeCsr(context: CommandContext, { out, scope, name: names = [] }
   });
 }
 
-interface RunOptions extends DiscoverOptions, AnnounceOptions {
+interface RunOptions extends DiscoverOptions, AnnounceOptions, FileOptions {
   readonly out: string;
   readonly hook?: string;
   readonly interval: string;
@@ -332,10 +333,15 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
     const news = files.length > 0 ? files.join(", ") : "no changes";
     context.print({ folder, files }, `${news} in ${folder}`);
   };
+  const onWarning = ({ code, message, advice }: SwarmkeepError): void => {
+    const json = JSON.stringify({ warning: { code, message, advice } });
+    process.stderr.write(context.globals.json === true ? `${json}\n` : `warning: ${message} (${code})\n  ${advice}\n`);
+  };
+  const settings = await fileSettings(options);
   const besideNeighbours = neighbourService(context, options, !once);
   await withDevice(context, discoveryOf(options), async ({ agent, keystore }, signal) => {
     if ((await agent.certificate()) === undefined) report(context, await agent.enrol({ signal }));
-    const common = { agent, keystore, folder, hook, intervalSeconds };
+    const common = { ...settings, agent, keystore, folder, hook, intervalSeconds, onWarning };
     if (once) {
       const files = await writeTlsFolder(common, signal);
       written(files);

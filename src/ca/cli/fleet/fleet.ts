@@ -34,6 +34,7 @@ import { batchPath, expectName, provisioningContext } from "./batches.js";
 import { registerCoap } from "./coap.js";
 import { registerRegistration } from "./register.js";
 import { registerHostNames } from "./host-names.js";
+import { registerIssuer } from "./issuer.js";
 import { registerPay } from "./pay.js";
 
 const KEY_TYPES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
@@ -95,6 +96,7 @@ export function register(group: Command): void {
   registerCoap(group);
   registerPay(group);
   registerHostNames(group);
+  registerIssuer(group);
 }
 
 async function code(

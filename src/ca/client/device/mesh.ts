@@ -43,6 +43,8 @@ export interface MeshOptions {
   readonly clock: Clock;
   /** Numbers in [0, 1), to spread devices over validators. */
   readonly random: () => number;
+  /** Called with each successful answer of a member. */
+  readonly onAnswer?: (seat: number, answer: ClientAnswer) => void;
 }
 
 export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<CommitteeMember, Part>, "findInvalid"> {
@@ -317,6 +319,7 @@ export class Mesh {
       const client = await this.#client(member, as === "itself" && this.#shown !== undefined, signal);
       const answer = await client.request(request);
       this.#times.answered(member, clock.now() - begun);
+      this.#options.onAnswer?.(member.seat, answer);
       return answer;
     } catch (error) {
       if (request.signal?.aborted !== true) {

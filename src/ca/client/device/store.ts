@@ -19,6 +19,7 @@
  * activation.cbor     the swarm's statement about the attestation key of this machine's TPM
  * evidence.json       how this machine collects evidence (evidence/settings.ts)
  * commitments.cbor    commitments of members for the next certificate (ahead.ts)
+ * default-issuer.txt  the default issuer of its fleet, if that has chosen one; ../issuer/device-twins.ts lists more files
  * latencies.json      response times of validators in milliseconds, by seat
  * certified.json      accounts of validators that have shown a certificate of the swarm: it is then always required
  * ```

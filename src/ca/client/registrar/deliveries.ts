@@ -1,7 +1,12 @@
 /** Sends a registrar's signed message to the validators of the committee, each of which verifies it. */
-import { toHex0x } from "../../../base/encoding/hex.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { createClient } from "../../../base/net/client.js";
+import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
+
+const TIMEOUT_MILLISECONDS = 5_000;
 
 export interface Delivery {
   readonly account: string;
@@ -39,5 +44,32 @@ export async function deliver(
   throw new SwarmkeepError(
     `${good} of the ${t} required validators accepted the ${what}: ${[...new Set(reasons)].join("; ")}`,
     { kind: "network", code: "too-few-validators", advice: "Run the command again." },
+  );
+}
+
+/**
+ * Posts `body` to the other registered validators, which may take office later. Those that are unavailable now request
+ * it from a member then.
+ * @param given the result of `deliver`
+ */
+export async function deliverToCandidates(
+  { contracts }: MeshLedger,
+  given: readonly Delivery[],
+  path: string,
+  body: Uint8Array,
+): Promise<void> {
+  const { registry } = contracts;
+  const members = new Set(given.map(({ account }) => account.toLowerCase()));
+  const others = (await registry.candidates()).filter((account) => !members.has(account.toLowerCase()));
+  await Promise.allSettled(
+    others.map(async (account) => {
+      const { tlsPin, endpoint } = await registry.validator(account);
+      const client = createClient({
+        endpoint: parseEndpoint(endpoint),
+        trust: { kind: "pin", pin: fromHex0x(tlsPin) },
+        timeoutMilliseconds: TIMEOUT_MILLISECONDS,
+      });
+      await client.request({ method: "POST", path, body }).finally(() => client.close());
+    }),
   );
 }

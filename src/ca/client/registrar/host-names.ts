@@ -4,9 +4,7 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { type BaseWallet, recoverAddress } from "ethers";
 
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { createClient } from "../../../base/net/client.js";
-import { parseEndpoint } from "../../../base/net/endpoint.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   type HostNameRule,
@@ -16,12 +14,10 @@ import {
 } from "../../core/est/host-name-rule.js";
 import { type HostNames, REFUSED } from "../../core/est/host-names.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
-import { type Delivery, deliver } from "./deliveries.js";
+import { type Delivery, deliver, deliverToCandidates } from "./deliveries.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { signByAccount } from "./registrar.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
-
-const TIMEOUT_MILLISECONDS = 5_000;
 
 export interface GivenHostNames {
   readonly rule: HostNameRule;
@@ -46,29 +42,8 @@ export async function giveHostNames(
   const rule = { ...hostNames, fleetId, issued, signature };
   const body = encodeHostNameRule(rule);
   const given = await deliver(validators, CA_PATH.hostNames, body, "rule on host names");
-  await giveToCandidates(ledger, new Set(given.map(({ account }) => account.toLowerCase())), body);
+  await deliverToCandidates(ledger, given, CA_PATH.hostNames, body);
   return { rule, validators: given };
-}
-
-/** Candidates that are unavailable now request the rule from a member when they take office. */
-async function giveToCandidates(
-  { contracts }: MeshLedger,
-  members: ReadonlySet<string>,
-  body: Uint8Array,
-): Promise<void> {
-  const { registry } = contracts;
-  const others = (await registry.candidates()).filter((account) => !members.has(account.toLowerCase()));
-  await Promise.allSettled(
-    others.map(async (account) => {
-      const { tlsPin, endpoint } = await registry.validator(account);
-      const client = createClient({
-        endpoint: parseEndpoint(endpoint),
-        trust: { kind: "pin", pin: fromHex0x(tlsPin) },
-        timeoutMilliseconds: TIMEOUT_MILLISECONDS,
-      });
-      await client.request({ method: "POST", path: CA_PATH.hostNames, body }).finally(() => client.close());
-    }),
-  );
 }
 
 /**

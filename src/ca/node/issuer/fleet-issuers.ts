@@ -25,6 +25,10 @@ import {
   encodeFleetIssuers,
   fleetIssuerDigest,
 } from "../../core/issuer/fleet-issuer.js";
+import { ISSUER_HEADER } from "../../core/issuer/issuer-name.js";
+import { decodeRequest } from "../../core/request.js";
+
+const LEARN_SECONDS = 300;
 
 export interface FleetIssuersOptions {
   /** The file with all choices; it exists once there is one. */
@@ -38,6 +42,7 @@ export interface FleetIssuersOptions {
 export class FleetIssuers {
   readonly #options: FleetIssuersOptions;
   #newest: ReadonlyMap<number, FleetIssuer>;
+  #learned: { readonly peers: unknown; readonly at: number } | undefined;
   readonly #writes = new WorkQueue(1, () => overloaded(1));
 
   private constructor(options: FleetIssuersOptions, stored: readonly FleetIssuer[]) {
@@ -66,6 +71,20 @@ export class FleetIssuers {
     const choice = this.#verified(decodeFleetIssuer(encoded));
     await this.#store([choice]);
     return this.#newest.get(choice.fleetId) as FleetIssuer;
+  }
+
+  /** Returns the headers that tell a device its fleet's choice. @param request an issuance request that was granted */
+  headersFor(request: Uint8Array): Record<string, string> {
+    const choice = this.#newest.size === 0 ? undefined : this.ofDevice(decodeRequest(request).request.index);
+    return choice === undefined ? {} : { [ISSUER_HEADER]: `${choice.issuer} ${choice.issued}` };
+  }
+
+  /** Begins to `learn` in each new committee, and then every five minutes. Call it with each block. */
+  keepUp(peers: Pick<Peers, "seats" | "get">, signal: AbortSignal): void {
+    const now = this.#options.nowSeconds();
+    if (this.#learned?.peers === peers && now < this.#learned.at + LEARN_SECONDS) return;
+    this.#learned = { peers, at: now };
+    void this.learn(peers, signal);
   }
 
   /** Stores the newer choices of other members. Unavailable and dishonest ones change nothing. */

@@ -1,0 +1,95 @@
+/** A device's key, certificates and revocation lists, of either issuer. */
+import type { KeyObject } from "node:crypto";
+
+import { pem } from "../base/encoding/pem.js";
+import { isSameKey } from "../base/encoding/same-key.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import type { SealedKeystore } from "../ca/client/device/keystore.js";
+import { derOfPem } from "../ca/client/device/x509-files.js";
+import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../ca/core/issuer/issuer-name.js";
+import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
+import type { Agent } from "./agent.js";
+
+/** Certificates, key and revocation list for any TLS software, in PEM. */
+export interface TlsMaterial {
+  readonly key: KeyObject;
+  readonly chain: string;
+  /** Trust anchors for the mesh's certificates. */
+  readonly ca: string;
+  /** With `p256` several lists: those of the issuers, and the root's. Node's option `crl` needs them as an array. */
+  readonly crl: string;
+  /** The root alone; only with `p256`. */
+  readonly root?: string;
+}
+
+export interface IssuerOptions {
+  /** By default that of the device's fleet, which is `ed25519` unless it has chosen. `p256` is experimental. */
+  readonly issuer?: IssuerName | undefined;
+  /**
+   * Called with `p256` for each file that could not be renewed, so that the previous one stays (`no-twin`,
+   * `no-crl-twin`), and once if the device's key is one that most TLS libraries refuse (`ed25519-key`).
+   */
+  readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
+}
+
+export interface TlsSource extends IssuerOptions {
+  readonly agent: Agent;
+  readonly keystore: Pick<SealedKeystore, "privateKey">;
+}
+
+/** Material that lacks the key if the device has replaced it, and the new one has no twin yet. */
+export type PartialTlsMaterial = Omit<TlsMaterial, "key"> & { readonly key: KeyObject | undefined };
+
+/** @throws SwarmkeepError `issuer-unknown` */
+export async function chosenIssuer({ agent, issuer }: Pick<TlsSource, "agent" | "issuer">): Promise<IssuerName> {
+  if (issuer === undefined) return agent.defaultIssuer();
+  if (isIssuerName(issuer)) return issuer;
+  throw new SwarmkeepError(`${JSON.stringify(issuer)} is not an issuer`, {
+    kind: "usage",
+    code: "issuer-unknown",
+    advice: `Give ${ISSUER_NAMES.join(" or ")}.`,
+  });
+}
+
+/** @throws SwarmkeepError `no-x509`, and those of `chosenIssuer`, `Agent.crl` and `DeviceTwins.files` */
+export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal): Promise<PartialTlsMaterial> {
+  const { agent, keystore, onWarning } = source;
+  const issuer = await chosenIssuer(source);
+  const files = await agent.tlsFiles();
+  const certificate = files && derOfPem(Buffer.from(files.chain));
+  if (files === undefined || certificate === undefined) {
+    throw new SwarmkeepError("this device has no X.509 certificate, or not yet the mesh's own certificate", {
+      kind: "usage",
+      code: "no-x509",
+      advice:
+        "Enrol or renew it. If the error persists, its fleet is not eligible for X.509: lifetime or quota are too large (see the output of `swarmkeep fleet register`).",
+    });
+  }
+  if (issuer === "p256") {
+    const twins = await (await agent.twins()).files(certificate, { signal, onWarning });
+    const key = await keystore.privateKey(twins.key).catch((error: unknown) => {
+      const isReplaced = !isSameKey(twins.key, decodeDeviceCertificate(certificate).key);
+      if (isReplaced && error instanceof SwarmkeepError && error.code === "key-missing") return undefined;
+      throw error;
+    });
+    return { ...twins, key };
+  }
+  const crl = pem("X509 CRL", await agent.crl(signal));
+  // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
+  const key = await keystore.privateKey(decodeDeviceCertificate(certificate).key);
+  return { key, chain: files.chain, ca: files.ca, crl };
+}
+
+/** @param previous its key and chain stay if `material` has no key. @throws SwarmkeepError `no-twin` */
+export function completeTlsMaterial(
+  material: PartialTlsMaterial,
+  previous?: Pick<TlsMaterial, "key" | "chain">,
+): TlsMaterial {
+  const { key, chain } = material.key === undefined && previous !== undefined ? previous : material;
+  if (key !== undefined) return { ...material, key, chain };
+  throw new SwarmkeepError("this device's new key has no P-256 certificate yet", {
+    kind: "network",
+    code: "no-twin",
+    advice: "Try again; a running device does so itself.",
+  });
+}

@@ -1,0 +1,79 @@
+/** The test mesh with a P-256 issuer whose keys are plain ones. */
+import type { Transport } from "../../src/ca/client/device/transport.js";
+import { CHAIN_PATH, type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
+import { ISSUER_HEADER } from "../../src/ca/core/issuer/issuer-name.js";
+import { TWIN_PATH, crlTwinPath, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { decodeError, encodeError } from "../../src/base/net/error-body.js";
+import { meshId, rootHolder } from "../ca/core/fixtures.js";
+import { madeChain } from "../ca/core/issuer/made-chain.js";
+import { crlTwinOf, issuerKey, twinOf } from "../ca/core/issuer/made-twins.js";
+import { type TestMesh, refused } from "./mesh-fixture.js";
+
+export class TwinMesh {
+  readonly #mesh: TestMesh;
+  /** Undefined for a mesh without the issuer. */
+  chain: IssuerChain | undefined;
+  signsTwins = true;
+  /** Answers of a dishonest member in place of the honest ones. */
+  lie: (seat: number, path: string, honest: Uint8Array) => Uint8Array = (_seat, _path, honest) => honest;
+  /** The header of each member's answer to an issuance, by seat. */
+  readonly named = new Map<number, string>();
+  /** Paths of the issuer that were requested. */
+  readonly requests: string[] = [];
+  #made: IssuerChain | undefined;
+
+  constructor(mesh: TestMesh) {
+    this.#mesh = mesh;
+  }
+
+  get #now(): number {
+    return Math.floor(this.#mesh.clock.now() / 1000);
+  }
+
+  /** Publishes the next chain with issuers 1, 2 or both. @param wait seconds until issuer 2 signs leaves */
+  async publish(numbers: readonly number[], wait = 0): Promise<IssuerChain> {
+    const keys = [1, 2].map((number) => issuerKey(number).key.bytes);
+    this.#made ??= (await madeChain({ meshId, now: this.#now, keys })).chain;
+    const issuers = this.#made.issuers
+      .filter(({ number }) => numbers.includes(number))
+      .map((issuer) => (issuer.number === 2 ? { ...issuer, leavesFrom: this.#now + wait } : issuer));
+    const sequence = (this.chain?.sequence ?? 0) + 1;
+    return (this.chain = await createIssuerChain({ ...this.#made, sequence, issuers }, rootHolder.sign));
+  }
+
+  #answer(path: string, body: Uint8Array): Uint8Array {
+    const { chain } = this;
+    if (chain === undefined) throw refused("no-root-document", "there is no chain");
+    if (path === CHAIN_PATH.chain) return chain.encoded;
+    const isLeaf = path === TWIN_PATH.twin;
+    const issuer = isLeaf
+      ? leafIssuer(chain, 1, this.#now)
+      : chain.issuers.find(({ number }) => path === crlTwinPath(number));
+    if (issuer === undefined || !this.signsTwins) throw refused("no-issuer-key", "the committee has no key");
+    if (!isLeaf) return crlTwinOf(this.#mesh.crl(), issuer);
+    return encodeTwinAnswer({ twin: twinOf(decodeTwinRequest(body).certificate, issuer), issuer: issuer.number });
+  }
+
+  readonly transport: Transport = (endpoint, ...rest) => {
+    const client = this.#mesh.transport(endpoint, ...rest);
+    const seat = this.#mesh.validators.findIndex((one) => one.endpoint === endpoint) + 1;
+    return {
+      close: () => client.close(),
+      request: async (request) => {
+        const { path, body } = request;
+        if (!/issuer\/|p256/.test(path)) {
+          const named = path.startsWith(CA_PATH.issue) ? this.named.get(seat) : undefined;
+          return { ...(await client.request(request)), headers: { [ISSUER_HEADER]: named } };
+        }
+        this.requests.push(path);
+        try {
+          const answer = this.lie(seat, path, this.#answer(path, body as Uint8Array));
+          return { status: 200, body: answer, channelBinding: new Uint8Array(32), serverKey: undefined };
+        } catch (error) {
+          throw decodeError(404, undefined, encodeError(error as ReturnType<typeof refused>));
+        }
+      },
+    };
+  };
+}
