@@ -4,6 +4,7 @@ import type { KeyObject } from "node:crypto";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
+import { retry } from "../base/runtime/retry.js";
 import type { Certificate } from "../ca/core/certificate.js";
 import { initDevice, openDevice } from "../device/open.js";
 import type { Agent, EnrolOptions } from "../device/agent.js";
@@ -156,13 +157,12 @@ async function expectUploads(
   registered: Parameters<typeof uploadChannelKeys>[3],
 ): Promise<void> {
   const validators = await local.validators();
-  for (let tries = 0; ; tries++) {
+  const upload = async (): Promise<void> => {
     const uploads = await uploadChannelKeys(local.ledger, validators, registrar, registered);
-    const failed = uploads.filter(({ error }) => error !== undefined);
-    if (failed.length === 0) return;
-    if (tries === 20) throw failed[0]?.error;
-    await new Promise((resolve) => setTimeout(resolve, 500));
-  }
+    const failed = uploads.find(({ error }) => error !== undefined);
+    if (failed !== undefined) throw failed.error;
+  };
+  await retry(upload, { attempts: 21, delayAfter: () => 500 });
 }
 
 interface Enrolment {

@@ -3,8 +3,8 @@
  * the roots, with which the records are compared.
  */
 import { fromHex0x } from "../base/encoding/hex.js";
-import { pause } from "../base/ledger/backoff.js";
 import { BATCH_BYTES, contentWith } from "../attestation/core/attestation-batches.js";
+import { pause } from "../base/runtime/clock.js";
 import type { Database } from "./database.js";
 import { fetched } from "./requests/fetched.js";
 import { type BatchRow, addRecords, nextUnread } from "./views/attestation/table.js";

@@ -5,12 +5,12 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { MeshAddresses } from "../base/ledger/contracts.js";
-import { pause } from "../base/ledger/backoff.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
 import { LedgerError, isPassing } from "../base/ledger/errors.js";
 import { HeadSignal } from "../base/ledger/heads.js";
 import { type Places, placesOf } from "../base/ledger/places.js";
 import { type Release, releaseOf } from "../base/ledger/release.js";
+import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
 import type { CompanionAddresses } from "../base/runtime/mesh-file.js";
 import type { Database } from "./database.js";

@@ -2,7 +2,7 @@
  * Reads the state of the P-256 issuer and of the roots' CRLs, which the ledger does not have, from `/health` of the
  * validators whose addresses the operator gives.
  */
-import { pause } from "../base/ledger/backoff.js";
+import { pause } from "../base/runtime/clock.js";
 import { DEADLINE_NAMES, type RootDeadline } from "../ca/core/issuer/root-deadlines.js";
 import { fetched } from "./requests/fetched.js";
 

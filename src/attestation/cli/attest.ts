@@ -22,7 +22,7 @@ import { ATTESTATION_PATH } from "../core/paths.js";
 import { LEAVES_BYTES } from "../core/attestation-chain.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { readReplaced, writeOutput } from "../../base/runtime/output.js";
-import { systemClock } from "../../base/runtime/clock.js";
+import { pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
@@ -147,7 +147,7 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
         return RETRY_SECONDS;
       });
       // An interruption is the normal end.
-      await systemClock.sleep(1_000 * seconds, signal).catch(() => undefined);
+      await pause(1_000 * seconds, signal);
     }
   });
 }

@@ -3,7 +3,7 @@
  * time, and report it with different codes and messages, so any request that fails for several blocks is repeated with
  * fewer, down to one.
  */
-import { Backoff, pause } from "./backoff.js";
+import { backoff, retry } from "../runtime/retry.js";
 import { LedgerError, type LedgerErrorCode } from "./errors.js";
 
 /** Initial number of blocks in a request, which most public endpoints accept. */
@@ -100,22 +100,12 @@ export class BlockRanges {
     last: number,
     ask: (from: number, to: number) => Promise<T>,
   ): AsyncGenerator<T, void, undefined> {
-    const backoff = new Backoff();
-    let failures = 0;
     for (let next = from; next <= last;) {
-      let part: Part<T> | undefined;
-      try {
-        part = await this.attempt(next, last, ask);
-      } catch (error) {
-        if (!(error instanceof LedgerError) || error.code !== "rate-limited" || ++failures > MAXIMUM_WAITS) throw error;
-        const seconds = error.details["retryAfterSeconds"];
-        if (typeof seconds === "number") await pause(1_000 * Math.min(seconds, MAXIMUM_WAIT_SECONDS));
-        else await backoff.wait();
-        continue;
-      }
+      const part = await retry(() => this.attempt(next, last, ask), {
+        attempts: MAXIMUM_WAITS + 1,
+        delayAfter: rateLimitDelay,
+      });
       if (part === undefined) continue;
-      failures = 0;
-      backoff.reset();
       yield part.result;
       next = part.to + 1;
     }
@@ -133,4 +123,10 @@ export class BlockRanges {
     this.#patience = Math.min(MAXIMUM_PATIENCE, this.#patience * 2);
     this.#size = Math.max(1, Math.floor(blocks / (code === "timeout" ? TIMEOUT_DIVISOR : 2)));
   }
+}
+
+function rateLimitDelay(error: unknown, failed: number): number | undefined {
+  if (!(error instanceof LedgerError) || error.code !== "rate-limited") return undefined;
+  const seconds = error.details["retryAfterSeconds"];
+  return typeof seconds === "number" ? 1_000 * Math.min(seconds, MAXIMUM_WAIT_SECONDS) : backoff(failed - 1);
 }

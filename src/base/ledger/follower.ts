@@ -3,7 +3,8 @@
  * the consumer stores. Temporary errors are retried and reported in `health`; a change of finalised history ends the
  * follower.
  */
-import { Backoff } from "./backoff.js";
+import { pause } from "../runtime/clock.js";
+import { backoff } from "../runtime/retry.js";
 import { BlockRanges } from "./block-ranges.js";
 import { LedgerError, isPassing } from "./errors.js";
 import { HeadSignal } from "./heads.js";
@@ -73,7 +74,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
     const heads = new HeadSignal(source.endpoints, pollMs);
     // Needed if the consumer never asks for another batch, since no code below runs then.
     signal?.addEventListener("abort", () => heads.close(), { once: true });
-    const backoff = new Backoff();
+    let failures = 0;
     let { cursor } = this.#options;
     try {
       for (;;) {
@@ -85,10 +86,10 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
           const failure = asLedgerError(error);
           this.#report({ ok: false, finalised: this.#health.finalised, error: failure });
           if (!isPassing(failure)) throw failure;
-          await backoff.wait(signal);
+          await pause(backoff(failures++), signal);
           continue;
         }
-        backoff.reset();
+        failures = 0;
         if (batch !== undefined) {
           cursor = batch.through;
           yield batch;

@@ -1,5 +1,6 @@
 /** Signals when an endpoint may have a new block: by subscription if it has a WebSocket, otherwise by polling. */
-import { Backoff, pause } from "./backoff.js";
+import { pause } from "../runtime/clock.js";
+import { backoff } from "../runtime/retry.js";
 import type { Endpoint } from "./endpoint.js";
 
 /** Factor by which polling slows down during a subscription. */
@@ -70,7 +71,7 @@ export class HeadSignal {
 
   async #subscribe(endpoint: Endpoint): Promise<void> {
     const { signal } = this.#stop;
-    const backoff = new Backoff();
+    let failures = 0;
     while (!signal.aborted) {
       try {
         const heads = new AnnouncedHeads();
@@ -79,7 +80,7 @@ export class HeadSignal {
           this.#notify();
         });
         if (subscription === undefined) return;
-        backoff.reset();
+        failures = 0;
         await this.#follow(endpoint, subscription.closed, heads).finally(() => {
           // The connection is shared, so it is closed only if it stopped delivering.
           if (!signal.aborted) subscription.end();
@@ -87,7 +88,7 @@ export class HeadSignal {
       } catch {
         // Polling continues, and users of the endpoint report why it does not answer.
       }
-      await backoff.wait(signal);
+      await pause(backoff(failures++), signal);
     }
   }
 

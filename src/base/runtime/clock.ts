@@ -29,6 +29,11 @@ export const systemClock: Clock = {
     }),
 };
 
+/** Resolves after `milliseconds`, or as soon as the signal is aborted. */
+export function pause(milliseconds: number, signal?: AbortSignal, clock: Clock = systemClock): Promise<void> {
+  return clock.sleep(milliseconds, signal).catch(() => undefined);
+}
+
 /** Waits for `work`, which goes on if the signal is aborted. @throws the signal's reason */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return work;

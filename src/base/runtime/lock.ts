@@ -9,12 +9,12 @@
 import { randomBytes } from "node:crypto";
 import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { PRIVATE_FILE, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
+import { retry } from "./retry.js";
 
 interface Holder {
   /** 0 after the release. */
@@ -52,17 +52,10 @@ export async function takeLock(folder: string): Promise<Lock> {
 const RETRY_MILLISECONDS = 25;
 
 /** Same as `takeLock`, but waits for a lock that is in use. @throws also if `signal` is aborted while it waits */
-export async function waitForLock(folder: string, milliseconds: number, signal?: AbortSignal): Promise<Lock> {
-  const end = performance.now() + milliseconds;
-  for (;;) {
-    try {
-      return await takeLock(folder);
-    } catch (error) {
-      const isHeld = error instanceof SwarmkeepError && error.code === "folder-locked";
-      if (!isHeld || performance.now() >= end) throw error;
-    }
-    await setTimeout(RETRY_MILLISECONDS, undefined, { signal });
-  }
+export function waitForLock(folder: string, milliseconds: number, signal?: AbortSignal): Promise<Lock> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof SwarmkeepError && error.code === "folder-locked" ? RETRY_MILLISECONDS : undefined;
+  return retry(() => takeLock(folder), { milliseconds, signal, delayAfter });
 }
 
 function lockPath(folder: string, number: number): string {

@@ -1,23 +1,62 @@
-/** Repeats work that failed, a limited number of times. */
-import { systemClock } from "./clock.js";
+/** Repeats work that failed, within a limit, and computes delays between attempts. */
+import { type Clock, pause, systemClock } from "./clock.js";
 
-export interface RetryOptions {
+interface Limits {
   /** Number of attempts, including the first one. */
-  readonly attempts: number;
-  /** Returns the milliseconds until the next attempt; undefined for an error that waiting cannot end. */
-  readonly delayAfter: (error: unknown) => number | undefined;
+  readonly attempts?: number;
+  /** Time after which a failure is final. An attempt in progress is not interrupted. */
+  readonly milliseconds?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** @throws the last error of `work`; the signal's reason if it is aborted during a delay */
-export async function retry<T>(work: () => Promise<T>, { attempts, delayAfter, signal }: RetryOptions): Promise<T> {
+/** Every retry has at least one limit. */
+type Limited = { readonly attempts: number } | { readonly milliseconds: number } | { readonly signal: AbortSignal };
+
+interface Policy {
+  /**
+   * Returns the milliseconds until the next attempt; undefined for an error that waiting cannot end. Not called after the last one.
+   * @param failed number of attempts so far
+   */
+  readonly delayAfter: (error: unknown, failed: number) => number | undefined | Promise<number | undefined>;
+  /** Throws the last error of the work instead of the signal's reason, if that says more than a timeout. */
+  readonly keepsErrorOnAbort?: boolean;
+  readonly clock?: Clock;
+}
+
+export type RetryOptions = Limits & Limited & Policy;
+
+/** Setting the system's time must not change a limit. */
+const monotonic: Clock = { ...systemClock, now: () => performance.now() };
+
+/** @throws the last error of `work`; errors of `delayAfter`; the signal's reason if it is aborted before another attempt */
+export async function retry<T>(work: () => Promise<T>, options: RetryOptions): Promise<T> {
+  const { attempts = Infinity, milliseconds = Infinity, signal, delayAfter, clock = monotonic } = options;
+  const end = clock.now() + milliseconds;
   for (let attempt = 1; ; attempt++) {
     try {
       return await work();
     } catch (error) {
-      const delay = attempt < attempts ? delayAfter(error) : undefined;
+      const delay = attempt < attempts && clock.now() < end ? await delayAfter(error, attempt) : undefined;
       if (delay === undefined) throw error;
-      await systemClock.sleep(delay, signal);
+      if (delay > 0) await pause(delay, signal, clock);
+      if (signal?.aborted) throw options.keepsErrorOnAbort ? error : signal.reason;
     }
   }
+}
+
+export interface BackoffRange {
+  readonly firstMilliseconds: number;
+  readonly longestMilliseconds: number;
+}
+
+const LEDGER_RANGE: BackoffRange = { firstMilliseconds: 250, longestMilliseconds: 15_000 };
+
+/**
+ * Returns between half and all of a delay that doubles with each failure, so that the clients of a restarted server do not all return
+ * at once.
+ * @param earlier number of failures before the last one
+ * @param random in [0, 1)
+ */
+export function backoff(earlier: number, range = LEDGER_RANGE, random = Math.random()): number {
+  return (Math.min(range.longestMilliseconds, range.firstMilliseconds * 2 ** earlier) * (1 + random)) / 2;
 }

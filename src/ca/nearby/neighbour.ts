@@ -6,7 +6,7 @@ import { decodeDrlProof, drlPosition, isListed } from "../core/drl.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
 import { type Offer, keepAnnounced } from "./mdns/announcing.js";
 import { type Link, checkInterfaces } from "./mdns/links.js";
-import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { pause, seconds } from "../../base/runtime/clock.js";
 import { CA_PATH } from "../core/paths.js";
 import type { IssuanceContext } from "../client/device/issuance.js";
 import type { RevocationReaders } from "../client/device/revocation-data.js";
@@ -56,7 +56,7 @@ export async function serveNeighbours(
     while (!signal.aborted) {
       // Without an uplink it serves what it has.
       await update().catch(() => undefined);
-      await systemClock.sleep(UPDATE_MILLISECONDS, signal).catch(() => undefined);
+      await pause(UPDATE_MILLISECONDS, signal);
     }
   }
 

@@ -2,6 +2,7 @@
 import type { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 import { LOCAL_CHAIN_ID } from "../../base/ledger/local-node.js";
+import { pause } from "../../base/runtime/clock.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { firstEndpoint } from "./ledger.js";
 
@@ -17,7 +18,7 @@ export async function fundFromNode(endpoint: Endpoint, accounts: readonly string
   for (const to of accounts) hashes.push(await endpoint.send("eth_sendTransaction", [{ from, to, value }]));
   for (const hash of hashes) {
     while ((await endpoint.send("eth_getTransactionReceipt", [hash])) === null) {
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await pause(100);
     }
   }
 }

@@ -1,17 +1,22 @@
 /** Connections to custodians over TLS. Each custodian has to have the key of its pin, and the client authenticates by its own key. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { type Client, type ClientOptions, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { RemoteError } from "../../base/net/error-body.js";
+import { retry } from "../../base/runtime/retry.js";
 import type { Target } from "../core/mandate.js";
 import { encodeEnvelope } from "../core/order.js";
 import { CUSTODY_PATH } from "../core/paths.js";
-import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
 
 const TOO_MANY_REQUESTS = 429;
+/** Ten minutes if a custodian asks for a second each time. Ends a request without a signal of its own. */
+const PATIENT_ATTEMPTS = 600;
+/** A custodian connects to the other custodians of all its keys, whose endpoints its customers choose. */
+export const MAXIMUM_CLIENTS = 256;
 
 export interface CustodianRequest {
   readonly body: Uint8Array;
@@ -24,7 +29,8 @@ export type Connections = Pick<CustodianConnections, "post" | "postPatiently">;
 
 export class CustodianConnections {
   readonly #connect: (options: ClientOptions) => Client;
-  readonly #clients = new Map<string, Client>();
+  /** Closing a client lets its requests in progress finish. */
+  readonly #clients = new BoundedMap<string, Client>(MAXIMUM_CLIENTS, (client) => client.close());
   readonly #end = new AbortController();
   readonly #user: ClientUser;
 
@@ -48,35 +54,29 @@ export class CustodianConnections {
    * Repeats a request at the time that the custodian names. Many operations at once exceed the rate that it permits, and wait.
    * @param isWorthwhile selects the errors after which the request is repeated
    */
-  async postPatiently(
+  postPatiently(
     target: Target,
     path: string,
     request: CustodianRequest,
     isWorthwhile = ({ status }: RemoteError): boolean => status === TOO_MANY_REQUESTS,
   ): Promise<Uint8Array> {
-    for (;;) {
-      try {
-        return await this.post(target, path, request);
-      } catch (error) {
-        if (!(error instanceof RemoteError) || error.retryAfter === undefined || !isWorthwhile(error)) throw error;
-        await systemClock.sleep(1_000 * error.retryAfter, request.signal).catch(() => {
-          throw error;
-        });
-      }
-    }
+    const delayAfter = (error: unknown): number | undefined =>
+      error instanceof RemoteError && error.retryAfter !== undefined && isWorthwhile(error)
+        ? 1_000 * error.retryAfter
+        : undefined;
+    const limits = { attempts: PATIENT_ATTEMPTS, signal: request.signal };
+    return retry(() => this.post(target, path, request), { ...limits, delayAfter, keepsErrorOnAbort: true });
   }
 
   async post({ pin, endpoint }: Target, path: string, request: CustodianRequest): Promise<Uint8Array> {
     const name = `${endpoint} ${bytesToHex(pin)}`;
-    let client = this.#clients.get(name);
-    if (client === undefined) {
-      client = this.#connect({
+    const client = this.#clients.remember(name, () =>
+      this.#connect({
         endpoint: parseEndpoint(endpoint),
         trust: { kind: "pin", pin },
         credentials: () => this.#user.credentials(),
-      });
-      this.#clients.set(name, client);
-    }
+      }),
+    );
     try {
       // Without a listener on the common signal for each request.
       const signal = AbortSignal.any([...(request.signal === undefined ? [] : [request.signal]), this.#end.signal]);

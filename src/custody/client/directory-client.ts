@@ -2,6 +2,7 @@
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { retry } from "../../base/runtime/retry.js";
 import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors, encodeAnchorUpdate } from "../core/audit-anchor.js";
 import {
   type DirectoryChange,
@@ -42,6 +43,8 @@ export interface DirectoryOptions {
   readonly folder: string;
   /** How long a command waits until an update is final, in milliseconds. Default: enough for chains that finalise blocks at once. */
   readonly patience?: number;
+  /** Versions that one call of `list` may put on the ledger. Default: 64. */
+  readonly maximumUpdates?: number;
   /** Has the swarm sign an encoded update. */
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
@@ -60,6 +63,8 @@ export interface EarlierVersions {
 const GAP_REFUSED = new Set(["malformed", "custody-change", "directory-record"]);
 /** Another program may update the directory of the same customer meanwhile. */
 const ATTEMPTS = 3;
+/** Each update costs gas, and custodians decide how many versions lie between the listed one and the newest. */
+const MAXIMUM_UPDATES = 64;
 const PATIENCE = 15_000;
 const LOOK = 1_000;
 
@@ -80,16 +85,26 @@ export class DirectoryClient {
    * Lists a record that all its custodians have stored; does nothing if it is listed. Versions between the listed one and this one are
    * listed first if too few custodians of the listed one are left.
    * @returns false if it cannot follow what the directory has
-   * @throws SwarmkeepError with the refusals of members; LedgerError
+   * @throws SwarmkeepError with the refusals of members, or `directory-behind`; LedgerError
    */
   async list(complete: CompleteRecord, earlier: EarlierVersions = {}): Promise<boolean> {
     // Before it is sent: the next version is compared with it, whether this process survives or not.
     await this.reader.records.keep(complete.record);
-    for (;;) {
+    const { maximumUpdates = MAXIMUM_UPDATES } = this.#options;
+    for (let updates = 0; updates < maximumUpdates; updates++) {
       const listed = await this.#change((state) => this.#listNext(state, complete, earlier));
       if (listed === undefined) return false;
       if (listed === complete) return true;
     }
+    throw new SwarmkeepError(
+      `version ${complete.record.plan.version} of the key is still not listed after ${maximumUpdates} updates`,
+      {
+        kind: "network",
+        code: "directory-behind",
+        advice: "Run the command again: it continues with the version that is listed now.",
+        details: { updates: maximumUpdates },
+      },
+    );
   }
 
   /** Lists the latest version up to `last` that can follow the listed one, and returns it. */
@@ -161,16 +176,11 @@ export class DirectoryClient {
   }
 
   /** Repeats a change with the newest state if another program was faster. */
-  async #change<T>(work: (state: DirectoryState) => Promise<T>): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-      const state = await this.reader.newest(this.#options.identity.pin);
-      try {
-        return await work(state);
-      } catch (error) {
-        const isOvertaken = error instanceof LedgerError && error.details["error"] === "WrongUpdate";
-        if (!isOvertaken || attempt === ATTEMPTS) throw error;
-      }
-    }
+  #change<T>(work: (state: DirectoryState) => Promise<T>): Promise<T> {
+    const delayAfter = (error: unknown): number | undefined =>
+      error instanceof LedgerError && error.details["error"] === "WrongUpdate" ? 0 : undefined;
+    const attempt = async (): Promise<T> => work(await this.reader.newest(this.#options.identity.pin));
+    return retry(attempt, { attempts: ATTEMPTS, delayAfter });
   }
 
   /**
@@ -245,15 +255,8 @@ async function signBySwarm(
 const HANDOVER = new Set(["not-in-office", "too-few-parts", "no-committee"]);
 
 /** Repeats work for which the committee in office has to be found again: it may end in the middle. */
-export async function throughHandover<T>(work: () => Promise<T>, clock: Clock = systemClock): Promise<T> {
-  const until = clock.now() + PATIENCE;
-  for (;;) {
-    try {
-      return await work();
-    } catch (error) {
-      const isHandover = error instanceof SwarmkeepError && HANDOVER.has(error.code);
-      if (!isHandover || clock.now() >= until) throw error;
-      await clock.sleep(LOOK);
-    }
-  }
+export function throughHandover<T>(work: () => Promise<T>, clock: Clock = systemClock): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof SwarmkeepError && HANDOVER.has(error.code) ? LOOK : undefined;
+  return retry(work, { milliseconds: PATIENCE, clock, delayAfter });
 }

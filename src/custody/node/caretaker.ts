@@ -16,7 +16,7 @@ import { type CompleteRecord, isSuccessor, mandatedPlan } from "../core/successi
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { CustodianClient } from "../client/custodian-client.js";
 import type { TrustBook } from "../client/trust-book.js";
-import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { type Clock, pause, seconds } from "../../base/runtime/clock.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { inParallel } from "../../base/runtime/in-parallel.js";
@@ -91,7 +91,7 @@ export class Caretaker {
         waiting.add(customer);
         if (!busy.has(customer)) busy.set(customer, serve(customer));
       }
-      await clock.sleep(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal])).catch(() => undefined);
+      await pause(1_000 * LOOK_SECONDS, AbortSignal.any([signal, this.#pause.signal]), clock);
     }
     await Promise.all(busy.values());
     this.#client.close();

@@ -2,7 +2,7 @@
 import type { Projection } from "../../base/ledger/projection.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { TrustBook } from "../client/trust-book.js";
-import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { type Clock, pause, seconds } from "../../base/runtime/clock.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import type { Logger } from "../../base/runtime/log.js";
@@ -84,6 +84,6 @@ async function deleteWhenDue(custodian: Custodian, clock: Clock, log: Logger, si
     } catch (error) {
       log.warn({ error }, "custody keys could not be deleted yet");
     }
-    await clock.sleep(DELETION_MILLISECONDS, signal).catch(() => undefined);
+    await pause(DELETION_MILLISECONDS, signal, clock);
   }
 }

@@ -2,10 +2,10 @@
  * Watches the mesh by the operator's rules. Alerts are on disk before they are sent, and their delivery is recorded: a
  * restart neither loses nor repeats one, except if the process ends between a delivery and its record.
  */
-import { pause } from "../../base/ledger/backoff.js";
 import { withoutCredentials } from "../../base/ledger/endpoint.js";
 import { JsonPoster } from "../../base/ledger/http-post.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { pause } from "../../base/runtime/clock.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { type Alert, type Waiting, identityOf, undelivered, unfinished, updated, withDelivery } from "./alerts.js";
 import type { AlertSettings } from "./file.js";

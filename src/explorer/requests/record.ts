@@ -2,7 +2,7 @@
  * Record of certificate requests by hour, from the metrics of validators whose addresses the operator gives. It is
  * apart from the index, since it cannot be restored from the chain.
  */
-import { pause } from "../../base/ledger/backoff.js";
+import { pause } from "../../base/runtime/clock.js";
 import { Database } from "../database.js";
 import { fetched } from "./fetched.js";
 import { type Counters, addedSince, countersIn } from "./samples.js";

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 
-import { retry } from "../../../src/base/runtime/retry.js";
+import { FakeClock } from "../../../src/base/runtime/clock.js";
+import { backoff, retry } from "../../../src/base/runtime/retry.js";
 import { errorOf } from "../../errors.js";
 
 describe("a retry", () => {
@@ -28,5 +29,26 @@ describe("a retry", () => {
     setImmediate(() => stop.abort(new Error("stopped")));
     expect((await errorOf(work)).message).to.equal("stopped");
     expect(calls).to.equal(1);
+  });
+
+  it("throws the last error instead of the signal's reason if it is asked to, also without a delay", async () => {
+    const options = { signal: AbortSignal.abort(new Error("stopped")), delayAfter: () => 0 };
+    expect((await errorOf(retry(failing(9), options))).message).to.equal("stopped");
+    expect((await errorOf(retry(failing(9), { ...options, keepsErrorOnAbort: true }))).message).to.equal("attempt 2");
+  });
+
+  it("ends with the first failure after its time", async () => {
+    const clock = new FakeClock();
+    const work = errorOf(retry(failing(9), { milliseconds: 25, clock, delayAfter: (_, failed) => 10 * failed }));
+    await new Promise((resolve) => setImmediate(resolve));
+    await clock.advance(1_000);
+    // At 0, 10 and 30 ms.
+    expect((await work).message).to.equal("attempt 3");
+  });
+
+  it("backs off by half to all of a delay that doubles up to a limit", () => {
+    const range = { firstMilliseconds: 100, longestMilliseconds: 500 };
+    expect([0, 1, 2, 3, 5_000].map((earlier) => backoff(earlier, range, 0))).to.deep.equal([50, 100, 200, 250, 250]);
+    expect(backoff(1, range, 0.5)).to.equal(150);
   });
 });

@@ -253,6 +253,20 @@ describe("an owner whose key has parted from the ledger", function () {
     });
   });
 
+  it("lists a limited number of versions at a time, and continues with the next call", async () => {
+    const first = await create(access);
+    revoke(1);
+    const second = await byCustodian(first, [1, 3]);
+    await announced(second, first);
+    revoke(2);
+    const third = await byCustodian(second.record, [2, 4]);
+    const { directory } = world.withMesh(client, "", 1);
+    const earlier = { previous: first, steps: [second] };
+    expect(await codeOf(directory.list(third, earlier))).to.equal("directory-behind");
+    expect(await directory.reader.listingOf(second.record)).to.equal("current");
+    expect(await directory.list(third, earlier)).to.equal(true);
+  });
+
   it("signs after a rotation was killed once it was listed, which its agent then completes", async () => {
     const first = await create(access);
     const pending = await byCustomer(first);

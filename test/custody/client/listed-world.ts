@@ -21,7 +21,11 @@ import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 
 export interface ListedWorld {
   /** Gives a client the mesh, as `keys init --mesh` does. @param copy names a folder that has read nothing of the ledger */
-  withMesh<T extends KeyAccess>(client: T, copy?: string): T & { readonly directory: DirectoryClient };
+  withMesh<T extends KeyAccess>(
+    client: T,
+    copy?: string,
+    maximumUpdates?: number,
+  ): T & { readonly directory: DirectoryClient };
   /** Makes all updates final. */
   mine(): Promise<unknown>;
   /** True once the group key is to count as replaced: members then verify no earlier signature. */
@@ -50,13 +54,14 @@ export async function listedWorld(): Promise<ListedWorld> {
   const directories: DirectoryClient[] = [];
   const world: ListedWorld = {
     isRekeyed: false,
-    withMesh(client, copy = "") {
+    withMesh(client, copy = "", maximumUpdates) {
       const directory = new DirectoryClient({
         mesh,
         identity: client.folder.identity,
         privateKey,
         folder: join(client.folder.directories, copy),
         patience: 0,
+        ...(maximumUpdates !== undefined && { maximumUpdates }),
         signBySwarm: async (body) =>
           blstBls.sign(GROUP_SECRET, ofRecords(body, separatorOf, nativeSignatures, isOfSwarm)),
       });

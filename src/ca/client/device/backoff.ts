@@ -2,8 +2,9 @@
  * Delays between attempts and before renewals, always with jitter, so that a fleet that was offline does not reconnect
  * all at once.
  */
-const FIRST_MILLISECONDS = 500;
-const LONGEST_MILLISECONDS = 60_000;
+import { backoff } from "../../../base/runtime/retry.js";
+
+const RANGE = { firstMilliseconds: 500, longestMilliseconds: 60_000 } as const;
 const HANDOVER_MILLISECONDS = 1_000;
 
 /**
@@ -15,8 +16,7 @@ const HANDOVER_MILLISECONDS = 1_000;
  * ```
  */
 export function backoffMilliseconds(attempt: number, random: number): number {
-  const longest = Math.min(LONGEST_MILLISECONDS, FIRST_MILLISECONDS * 2 ** Math.min(attempt, 20));
-  return (longest * (1 + random)) / 2;
+  return backoff(attempt, RANGE, random);
 }
 
 /**

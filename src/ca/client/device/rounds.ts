@@ -2,6 +2,7 @@
  * Repeats a request to the members while too few answer correctly: with a newer committee list if there is one,
  * otherwise after a delay.
  */
+import { retry } from "../../../base/runtime/retry.js";
 import { GatherError } from "../../../committee/core/gather.js";
 import type { IssuanceContext } from "./issuance.js";
 import { Patience } from "./patience.js";
@@ -17,21 +18,18 @@ export interface RoundsOptions {
  * @throws SwarmkeepError of kind `refused` with the validators' reason, or `too-few-validators`; errors of `ask`; the
  * signal's reason
  */
-export async function askInRounds<T>(
+export function askInRounds<T>(
   { mesh, clock, random }: Pick<IssuanceContext, "mesh" | "clock" | "random">,
   { attempts, signal }: RoundsOptions,
   ask: () => Promise<T>,
 ): Promise<T> {
   const patience = new Patience(attempts, random);
-  for (;;) {
-    try {
-      return await ask();
-    } catch (error) {
-      if (!(error instanceof GatherError)) throw error;
-      const verdict = judgeFailures(error, mesh.quorum, 0);
-      if (verdict.next === "give-up") throw verdict.error;
-      const wait = patience.after(error, await mesh.refresh([], signal));
-      if (wait > 0) await clock.sleep(wait, signal);
-    }
-  }
+  const delayAfter = async (error: unknown): Promise<number | undefined> => {
+    if (!(error instanceof GatherError)) return undefined;
+    const verdict = judgeFailures(error, mesh.quorum, 0);
+    if (verdict.next === "give-up") throw verdict.error;
+    return patience.after(error, await mesh.refresh([], signal));
+  };
+  // `patience` counts the rounds, and throws after the last one.
+  return retry(ask, { attempts: Infinity, signal, clock, delayAfter });
 }

@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { CODE, type CoapMessage, TYPE, decodeCoapMessage, encodeCoapMessage, headerOf } from "../messages.js";
-import { type Clock, systemClock } from "../../../base/runtime/clock.js";
+import { type Clock, pause, systemClock } from "../../../base/runtime/clock.js";
 import type { Receiver } from "../dtls/server.js";
 import { CoapError, type Reply, errorReply } from "./resource.js";
 import { type TransferOptions, Transfers } from "./transfers.js";
@@ -112,7 +112,7 @@ export class CoapSession implements Receiver {
     this.#unconfirmed = { id, stop };
     const first = randomInt(ACK_TIMEOUT_MILLISECONDS, 1.5 * ACK_TIMEOUT_MILLISECONDS);
     for (let attempt = 0; attempt < MAX_RETRANSMIT; attempt++) {
-      await this.#clock.sleep(first << attempt, stop.signal).catch(() => undefined);
+      await pause(first << attempt, stop.signal, this.#clock);
       if (stop.signal.aborted) return;
       this.#send(response);
     }

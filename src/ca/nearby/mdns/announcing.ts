@@ -1,5 +1,5 @@
 /** Keeps a service announced on interfaces that may come up, go down and change their address. */
-import { systemClock } from "../../../base/runtime/clock.js";
+import { pause } from "../../../base/runtime/clock.js";
 import { type Link, linksOf, noLink } from "./links.js";
 import { Responder } from "./responder.js";
 import type { Service } from "./service.js";
@@ -65,7 +65,7 @@ export async function keepAnnounced(options: AnnouncingOptions, signal: AbortSig
     for (const error of failures) if (!reported.includes(String(error))) onEvent({ event: "failed", error });
     reported = failures.map(String);
     const isSettled = failures.length === 0 && options.isReady === undefined;
-    await systemClock.sleep(CHECK_MILLISECONDS[isSettled ? "settled" : "watchful"], signal).catch(() => undefined);
+    await pause(CHECK_MILLISECONDS[isSettled ? "settled" : "watchful"], signal);
   }
   for (const withdraw of open.values()) await withdraw();
 }

@@ -13,6 +13,7 @@ import { placesOf } from "../../../base/ledger/places.js";
 import { NEWEST_RELEASE, type Release, releaseOf } from "../../../base/ledger/release.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import { PUBLIC_FILE } from "../../../base/runtime/atomic-file.js";
+import { pause } from "../../../base/runtime/clock.js";
 import { readReplaced, writeOutput } from "../../../base/runtime/output.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { deviceOfOperator } from "../../../base/statements/device-operator.js";
@@ -294,7 +295,7 @@ async function until(
         advice: "Run the command again at any time to continue.",
       });
     }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MILLISECONDS));
+    await pause(POLL_MILLISECONDS);
   }
 }
 

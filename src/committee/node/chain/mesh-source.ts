@@ -9,7 +9,7 @@ import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { MeshHistory } from "../../../base/ledger/mesh-history.js";
 import { expectFitNodes } from "../../../base/ledger/node-check.js";
-import { whenReachable } from "../../../base/ledger/patience.js";
+import { whenReachable } from "../../../base/ledger/when-reachable.js";
 import { placesOf } from "../../../base/ledger/places.js";
 import { provenPlaces } from "../../../base/ledger/proven-places.js";
 import { LedgerSource } from "../../../base/ledger/source.js";

@@ -1,5 +1,5 @@
 /** Sends the same request to all members of a committee, repeatedly, until enough of them have responded. */
-import type { Clock } from "../../../base/runtime/clock.js";
+import { type Clock, pause } from "../../../base/runtime/clock.js";
 
 const RETRY = { first: 100, most: 1_000 } as const;
 
@@ -46,7 +46,7 @@ export async function pollMembers<Answer>(options: PollOptions<Answer>): Promise
           answers.push(await ask(seat, stop));
           return look();
         } catch {
-          await clock.sleep(delay, stop).catch(() => undefined);
+          await pause(delay, stop, clock);
         }
       }
     }),

@@ -6,6 +6,7 @@
  * or refuses, and returns the record that has to be on disk before this member signs. The requesting member uses its
  * own topic as well, so that a signature requires t members that have each built and checked the message.
  */
+import { retry } from "../../../base/runtime/retry.js";
 import { type CommitmentAnswer, PATH } from "../../core/api.js";
 import { type FrostCommitRequest, type FrostKind, encodeFrostCommitRequest } from "../../core/member-messages.js";
 import type { Clock } from "../../../base/runtime/clock.js";
@@ -77,17 +78,11 @@ export async function signByCommittee(
   const { message, claim } = await topicOf(topics, kind)({ ...given, seat: signer.seat, tlsKey: signer.tlsKey });
   await claim?.();
   const body = encodeFrostCommitRequest({ ...given, seat: signer.seat });
-  const ask = async (seat: number, abort: AbortSignal): Promise<CommitmentAnswer> => {
-    for (;;) {
-      try {
-        // Requests that are no longer needed are still awaited, since aborting one would close the connection.
-        return await postForCommitment(peers, seat, PATH.frostCommit, body, signal);
-      } catch (error) {
-        if (!(error instanceof SwarmkeepError) || error.code !== "statement-unknown") throw error;
-        await clock.sleep(BEHIND_MILLISECONDS, abort);
-      }
-    }
-  };
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof SwarmkeepError && error.code === "statement-unknown" ? BEHIND_MILLISECONDS : undefined;
+  // Requests that are no longer needed are still awaited, since aborting one would close the connection.
+  const ask = (seat: number, abort: AbortSignal): Promise<CommitmentAnswer> =>
+    retry(() => postForCommitment(peers, seat, PATH.frostCommit, body, signal), { signal: abort, clock, delayAfter });
   const signature = await combineShares(signing, { message, what: `kind ${kind}, number ${number}`, ask }, signal);
   return { message, signature };
 }

@@ -9,7 +9,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Vote, VoteKind } from "../../core/member-messages.js";
 import type { Participation } from "../../core/participation.js";
 import { VoteBook } from "../../core/votes.js";
-import type { Clock } from "../../../base/runtime/clock.js";
+import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Journal } from "../../../base/runtime/journal.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -217,7 +217,7 @@ export class Voting {
       if (stop.aborted) return;
       if (receipt instanceof Uint8Array && bls.verify(committee.keys.bls, message, receipt)) return finish(receipt);
       // The member is unavailable or behind if it has not counted the vote.
-      await clock.sleep(receipt === false ? delay : REPEAT, stop).catch(() => undefined);
+      await pause(receipt === false ? delay : REPEAT, stop, clock);
     }
   }
 }

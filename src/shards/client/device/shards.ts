@@ -16,6 +16,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
+import { retry } from "../../../base/runtime/retry.js";
 import { decodeCertificate } from "../../../ca/core/certificate.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
@@ -200,25 +201,23 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     }
   };
 
-  const freshMap = async (known: ShardMapTerms | undefined, signal?: AbortSignal): Promise<ShardMapTerms> => {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const encoded = await signedMap(signal);
-        const terms = verified(encoded);
-        if (known?.subject === terms.subject && terms.version < known.version) throw olderThan(known, terms);
-        await writeAtomically(file.map, encoded);
-        await standing.clear();
-        return terms;
-      } catch (error) {
-        const mayPass = error instanceof SwarmkeepError && DIFFERENT.has(error.code);
-        if (!mayPass || attempt === ATTEMPTS) throw error;
-        // The members may have left office since this list was made. Without answers and without a newer list, there is
-        // no point in continuing.
-        const isNewer = await mesh.refresh([], signal);
-        if (!isNewer && !wasAnswered(error)) throw error;
-        await clock.sleep(RETRY_MILLISECONDS, signal);
-      }
-    }
+  const freshMap = (known: ShardMapTerms | undefined, signal?: AbortSignal): Promise<ShardMapTerms> => {
+    const obtain = async (): Promise<ShardMapTerms> => {
+      const encoded = await signedMap(signal);
+      const terms = verified(encoded);
+      if (known?.subject === terms.subject && terms.version < known.version) throw olderThan(known, terms);
+      await writeAtomically(file.map, encoded);
+      await standing.clear();
+      return terms;
+    };
+    const delayAfter = async (error: unknown): Promise<number | undefined> => {
+      if (!(error instanceof SwarmkeepError && DIFFERENT.has(error.code))) return undefined;
+      // The members may have left office since this list was made. Without answers and without a newer list, there is
+      // no point in continuing.
+      const isNewer = await mesh.refresh([], signal);
+      return isNewer || wasAnswered(error) ? RETRY_MILLISECONDS : undefined;
+    };
+    return retry(obtain, { attempts: ATTEMPTS, signal, clock, delayAfter });
   };
 
   const currentMap = async ({ offline = false, signal }: UseOptions = {}): Promise<ShardMapTerms> => {

@@ -5,7 +5,7 @@
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
-import { type Clock, seconds, systemClock } from "../../../base/runtime/clock.js";
+import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
 import type { KeySource } from "../../keys/derivation.js";
 import { type RegistrarFolder, batchesFolder } from "../../../ca/client/registrar/registrar-folder.js";
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
@@ -81,7 +81,7 @@ export async function keepShards(options: ServiceOptions, signal: AbortSignal): 
     } catch (error) {
       if (!signal.aborted) options.onEvent({ event: "failed", error });
     }
-    await options.clock.sleep(1_000 * options.intervalSeconds, signal).catch(() => undefined);
+    await pause(1_000 * options.intervalSeconds, signal, options.clock);
   }
 }
 

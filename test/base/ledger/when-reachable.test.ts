@@ -1,8 +1,7 @@
 import { expect } from "chai";
 
-import { Backoff } from "../../../src/base/ledger/backoff.js";
 import { LedgerError } from "../../../src/base/ledger/errors.js";
-import { whenReachable } from "../../../src/base/ledger/patience.js";
+import { whenReachable } from "../../../src/base/ledger/when-reachable.js";
 import { failure } from "./support/failure.js";
 
 describe("a start without the ledger", () => {
@@ -17,7 +16,11 @@ describe("a start without the ledger", () => {
       if (answer instanceof Error) throw answer;
       return answer;
     };
-    const done = whenReachable(work, { signal, onWait: (error) => told.push(error), backoff: new Backoff(1, 5) });
+    const done = whenReachable(work, {
+      signal,
+      onWait: (error) => told.push(error),
+      range: { firstMilliseconds: 1, longestMilliseconds: 5 },
+    });
     return { done, told };
   }
 
