@@ -29,7 +29,7 @@ function deadlineFinding({ subject, ends, warnsFrom }: RootDeadline, now: number
 }
 
 /** Returns at most one finding for each title, the worst. */
-export function issuerFindings({ issuer, now }: Facts): Finding[] {
+export function issuerFindings({ issuer, now }: Pick<Facts, "issuer" | "now">): Finding[] {
   if (issuer === undefined) return [];
   const { deadlines, warnings } = issuer;
   const late = deadlines.flatMap((deadline) => deadlineFinding(deadline, now) ?? []);
@@ -46,5 +46,5 @@ export function issuerFindings({ issuer, now }: Facts): Finding[] {
     ...late,
     ...good,
   ];
-  return worstFirst.filter((finding) => finding === worstFirst.find(({ title }) => title === finding.title));
+  return worstFirst.filter((finding, at) => at === worstFirst.findIndex(({ title }) => title === finding.title));
 }

@@ -1,0 +1,92 @@
+/** Verification of the issuer chain and of a root's CRL. */
+import { expect } from "chai";
+
+import { decodeCbor, encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { isIssuedBy } from "../../../../src/base/encoding/x509/x509.js";
+import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import {
+  type CertifiedIssuer,
+  type IssuerChainFields,
+  createIssuerChain,
+  verifyIssuerChain,
+} from "../../../../src/ca/core/issuer/chain.js";
+import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { codeOf, codeOfCall } from "../../../errors.js";
+import { madeChain, madeRoot, plainKey } from "./made-chain.js";
+
+const now = 1_800_000_000;
+const meshId = new Uint8Array(32).fill(7);
+
+describe("the issuer chain", () => {
+  let made: Awaited<ReturnType<typeof madeChain>>;
+  let issuer: CertifiedIssuer;
+  before(async () => {
+    made = await madeChain({ meshId, now, wanted: 2 });
+    issuer = made.chain.issuers[0] as CertifiedIssuer;
+  });
+  const verdict = (encoded: Uint8Array, trust = made.trust): string =>
+    codeOfCall(() => verifyIssuerChain(encoded, trust, nativeSignatures));
+  const signed = async (changes: Partial<IssuerChainFields>, sign = made.first.sign): Promise<string> =>
+    verdict((await createIssuerChain({ ...made.chain, ...changes }, sign)).encoded);
+
+  it("verifies under the first root, which certifies nothing in it", () => {
+    expect(verifyIssuerChain(made.chain.encoded, made.trust, nativeSignatures)).to.deep.equal(made.chain);
+    for (const certificate of [made.chain.root, issuer.certificate]) {
+      expect(isIssuedBy(certificate, made.first.certificate, nativeSignatures)).to.equal(false);
+    }
+  });
+
+  it("is refused with any byte changed, of another mesh, and with a signature of another key or purpose", async () => {
+    const { encoded } = made.chain;
+    for (let at = 0; at < encoded.length; at += 7) {
+      expect(verdict(encoded.with(at, (encoded[at] as number) ^ 1)), `byte ${at}`).to.be.oneOf([
+        "bad-signature",
+        "malformed",
+      ]);
+    }
+    expect(verdict(encoded, { ...made.trust, meshId: new Uint8Array(32) })).to.equal("wrong-mesh");
+    expect(await signed({}, made.second.sign)).to.equal("bad-signature");
+    const [body] = decodeCbor(encoded, "chain") as [Uint8Array];
+    expect(verdict(encodeCbor([body, made.first.sign(body)]))).to.equal("bad-signature");
+    expect(verdict(new Uint8Array(40_000))).to.equal("malformed");
+  });
+
+  it("is refused if its parts do not belong together, although the first root signed it", async () => {
+    const { rootCrl, root } = made.chain;
+    const stranger = await madeRoot(3, now);
+    const entries = [{ serial: issuer.certificate.serial, revoked: now, reason: "compromised" } as const];
+    const strangers = await createRootCrl(rootCrl, stranger.certificate, stranger.sign);
+    expect({
+      firstRoot: await signed({ root: made.first.certificate }),
+      otherList: await signed({ rootCrl: strangers }),
+      forgedList: await signed({ rootCrl: await createRootCrl(rootCrl, root, plainKey(9).sign) }),
+      otherRoot: await signed({ root: stranger.certificate, rootCrl: strangers }),
+      revoked: await signed({ rootCrl: await createRootCrl({ ...rootCrl, entries }, root, made.second.sign) }),
+      renumbered: await signed({ issuers: [{ ...issuer, number: 2 }], wanted: undefined }),
+      twice: await signed({ issuers: [issuer, issuer] }),
+      wantedAgain: await signed({ wanted: 1, lastNumber: 1 }),
+      wantedEarlier: await signed({ lastNumber: 3 }),
+    }).to.deep.equal({
+      firstRoot: "wrong-kind",
+      otherList: "wrong-mesh",
+      forgedList: "bad-signature",
+      otherRoot: "bad-signature",
+      revoked: "revoked",
+      renumbered: "wrong-kind",
+      twice: "malformed",
+      wantedAgain: "malformed",
+      wantedEarlier: "malformed",
+    });
+  });
+
+  it("has a root's CRL of at most 256 entries, which fits its limit", async () => {
+    const { certificate, sign } = made.second;
+    const entry = { serial: new Uint8Array(16).fill(0xff), revoked: 4_000_000_000, reason: "replaced" } as const;
+    const listOf = (length: number) =>
+      createRootCrl({ ...made.chain.rootCrl, entries: Array.from({ length }, () => entry) }, certificate, sign);
+    const full = await listOf(256);
+    expect(verifyRootCrl(full.encoded, certificate, nativeSignatures)).to.deep.equal(full);
+    expect(await signed({ rootCrl: full })).to.equal("done");
+    expect(await codeOf(listOf(257))).to.equal("malformed");
+  });
+});
