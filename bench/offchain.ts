@@ -28,6 +28,7 @@ import { idleValidator } from "./offchain/idleValidator.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
 import { issuedOverCfssl } from "./offchain/issuedOverCfssl.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
+import { p256Sign } from "./offchain/p256Sign.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
 import { renewedPerSecondOverBareSign } from "./offchain/renewedPerSecondOverBareSign.js";
@@ -65,6 +66,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   ...rotationOverCryptography,
   rotationSeconds7,
   frostSignMilliseconds5of7,
+  ...p256Sign,
   custodyRepairSeconds,
   chosenOverRandomCustodians,
   x509IssuedPerSecond,

@@ -1,5 +1,5 @@
 /**
- * One FROST-Ed25519 signature by 5 of 7 on one thread: both rounds of all five, every share verified by the combiner.
+ * One FROST-Ed25519 signature by t of n on one thread: both rounds of all t, every share verified by the combiner.
  */
 import { randomBytes } from "node:crypto";
 
@@ -10,9 +10,9 @@ import { sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
 
 const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length));
 
-/** Signs like a device that calls five validators, without the network. */
-export function frostSigner(): { readonly groupKey: Uint8Array; sign(message: Uint8Array): Promise<Uint8Array> } {
-  const { ed25519: key, edShares } = sharedKeys(7, "frost bench");
+/** Signs like a device that calls t validators, without the network. */
+export function frostSigner(n = 7): { readonly groupKey: Uint8Array; sign(message: Uint8Array): Promise<Uint8Array> } {
+  const { ed25519: key, edShares } = sharedKeys(n, "frost bench");
   const members = [...edShares].slice(0, key.t).map(([seat, share]) => ({ seat, share }));
   return {
     groupKey: key.groupKey,

@@ -32,8 +32,8 @@ interface Loader {
   reserve(memory: Memory, size: number, alignment: number): number;
 }
 
-function packageFiles(): { loader: Loader; paths: { name: string; path: string }[] } {
-  const require = createRequire(import.meta.url);
+function packageFiles(from: string): { loader: Loader; paths: { name: string; path: string }[] } {
+  const require = createRequire(from);
   try {
     const names = ["WasmSupport", "Hacl_Bignum256_32"];
     const paths = names.map((name) => ({ name, path: require.resolve(`hacl-wasm/${name}.wasm`) }));
@@ -48,9 +48,12 @@ function packageFiles(): { loader: Loader; paths: { name: string; path: string }
   }
 }
 
-/** @throws SwarmkeepError `ecdsa-unavailable` */
-export async function loadField(prime: bigint): Promise<Field> {
-  const { loader, paths } = packageFiles();
+/**
+ * @param from the file from which the package is resolved
+ * @throws SwarmkeepError `ecdsa-unavailable`
+ */
+export async function loadField(prime: bigint, from: string = import.meta.url): Promise<Field> {
+  const { loader, paths } = packageFiles(from);
   loader.setMyPrint(() => undefined);
   const modules = await Promise.all(paths.map(async ({ name, path }) => ({ name, buf: await readFile(path) })));
   const { Karamel, Hacl_Bignum256_32: exports } = await loader.link({}, modules);

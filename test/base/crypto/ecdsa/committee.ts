@@ -111,7 +111,7 @@ export class Committee {
     const { key, votes } = await shareKey({
       receivers,
       from: from && dealers && { dealers, key: from.key },
-      subject: new Uint8Array(0),
+      subject: random(8),
       isVote: (_, voted, vote) => equalBytes(vote, keyIdOf(voted)),
     });
     this.key = key;
