@@ -6,9 +6,11 @@ export const PASSPHRASE = "an end to end test";
  * @throws Error with `what` and the last error of `look`, after `seconds`.
  */
 export async function eventually<T>(what: string, look: () => Promise<T | undefined>, seconds = 90): Promise<T> {
-  const deadline = performance.now() + 1000 * seconds;
+  const began = performance.now();
+  const deadline = began + 1000 * seconds;
   let last: unknown = "it was not so yet";
   for (;;) {
+    const asked = performance.now();
     try {
       const found = await look();
       if (found !== undefined) return found;
@@ -18,6 +20,9 @@ export async function eventually<T>(what: string, look: () => Promise<T | undefi
     if (performance.now() > deadline) {
       throw new Error(`it did not come about in ${seconds} s that ${what}: ${String(last)}`, { cause: last });
     }
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    // Looks take the processor from what they wait for: rarer in a long wait, and if each one is a command.
+    const now = performance.now();
+    const pause = Math.max(100, Math.min((now - began) / 10, 500), Math.min(now - asked, 2_000));
+    await new Promise((resolve) => setTimeout(resolve, pause));
   }
 }
