@@ -35,8 +35,11 @@ import { ValidatorProcess } from "./validator-process.js";
 /** A chain that mines each transaction at once, and saves its megabytes of state only when it is stopped. */
 export const CHAIN = { kind: "anvil", eager: true, saveSeconds: 86_400 } as const;
 const ETHER = 10n ** 18n;
-/** Long, so that no member misses a phase on busy cores. A phase ends early when all members have acted. */
-const PHASE_SECONDS = 60;
+/**
+ * Deadlines that busy cores can meet. They cost no time: a phase ends when all members have acted, and a head is
+ * replaced long before it expires.
+ */
+const LENIENT = { phaseSeconds: 60, headLifetimeSeconds: 300 } as const;
 /** Scopes that the registrar of every mesh may use. */
 export const SCOPES = ["grp:city", "geo:u33"];
 
@@ -128,7 +131,7 @@ export class LocalMesh {
     const operatorFolder = join(this.folder, "operator");
     const operator = await createOperatorFolder(operatorFolder, PASSPHRASE, {
       rootName: "Test root CA",
-      parameters: { ...LOCAL_PARAMETERS, phaseSeconds: PHASE_SECONDS, committeeSize: count, ...parameters },
+      parameters: { ...LOCAL_PARAMETERS, ...LENIENT, committeeSize: count, ...parameters },
       now: Math.floor(Date.now() / 1000),
       cost: LIGHT_KDF,
     });
@@ -287,7 +290,8 @@ const open = new Set<LocalMesh>();
 
 /** Meshes that scenarios share. Seven validators tolerate two faults, and found their mesh while they are killed. */
 const SHARED = {
-  seven: { validators: 7, start: startWithCrashes },
+  // copies.test.ts sets a clock ahead by more than the lifetime of a head.
+  seven: { validators: 7, parameters: { headLifetimeSeconds: 60 }, start: startWithCrashes },
   four: { validators: 4 },
 } satisfies Record<string, MeshOptions>;
 const shared = new Map<keyof typeof SHARED, Promise<LocalMesh>>();
