@@ -23,7 +23,7 @@ import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import { meshId } from "../ca/core/fixtures.js";
-import { MAIN } from "../cli/command-line.js";
+import { program } from "../e2e/program.js";
 import { eventually } from "../e2e/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
@@ -53,10 +53,14 @@ describe("commands of a device", function () {
   after(removeScratchFolders);
 
   const start = (args: readonly string[], failpoint?: string): ChildProcess =>
-    spawn(process.execPath, [MAIN, "--data", join(folder, "device"), "--passphrase-file", passphraseFile, ...args], {
-      env: { ...process.env, HOME: folder, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) },
-      stdio: ["ignore", "pipe", "pipe"],
-    });
+    spawn(
+      process.execPath,
+      [program(), "--data", join(folder, "device"), "--passphrase-file", passphraseFile, ...args],
+      {
+        env: { ...process.env, HOME: folder, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) },
+        stdio: ["ignore", "pipe", "pipe"],
+      },
+    );
 
   async function run(args: readonly string[], failpoint?: string): Promise<Outcome> {
     const child = start(args, failpoint);

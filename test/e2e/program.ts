@@ -1,7 +1,7 @@
 /**
- * The program that scenarios run: the built files, bundled into one with V8's compiled code beside it. Scenarios start
- * it some 500 times, and Node takes longer to load its thousand modules than most commands take to run. The package has
- * no bundle, which would not fit a device; test/cli, test/package and `npm start` run the files as they are shipped.
+ * The program that tests run: the built files, bundled into one with V8's compiled code beside it. Tests start
+ * it a thousand times, and Node takes longer to load its thousand modules than most commands take to run. The package has
+ * no bundle, which would not fit a device; test/package, `npm start` and the users of `MAIN` run the files as they are shipped.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
