@@ -6,7 +6,7 @@ import {
   MAXIMUM_RECORD_LENGTH,
   attestationPayload,
   encodeAttestationRecord,
-} from "../../src/attestation/core/attestation-record.js";
+} from "../../src/ca/core/attestation-record.js";
 import { toBytes } from "../../src/base/crypto/bytes.js";
 import { type LogPlace, readBatches } from "../../src/attestation/ledger/attestation-log.js";
 import { INTERFACES } from "../../src/base/ledger/contracts.js";

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { verifyAttestationRecord } from "../../src/attestation/core/attestation-record.js";
+import { verifyAttestationRecord } from "../../src/ca/core/attestation-record.js";
 import { decodeCertificate, verifyCertificate } from "../../src/ca/core/certificate.js";
 import { HeadMemory } from "../../src/ca/core/head-memory.js";
 import { checkRequest } from "../../src/ca/core/request-check.js";

@@ -11,7 +11,7 @@ import { concatBytes } from "@noble/hashes/utils.js";
 import { recordPayload } from "../../src/attestation/evidence/appraisal.js";
 import { SOFTWARE, signSoftware } from "../../src/attestation/evidence/kinds/software.js";
 import { encodePolicy } from "../../src/attestation/evidence/policy.js";
-import { attestationToSign, encodeAttestationRecord } from "../../src/attestation/core/attestation-record.js";
+import { attestationToSign, encodeAttestationRecord } from "../../src/ca/core/attestation-record.js";
 import { attestationNonce } from "../../src/attestation/core/attestation-request.js";
 import { encodeBundle } from "../../src/ca/core/bundle.js";
 import {

@@ -7,7 +7,7 @@ import { expect } from "chai";
 import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
 import { formatPolicyFile, parsePolicyFile, policyFor } from "../../src/attestation/evidence/policy-file.js";
 import { encodePolicy } from "../../src/attestation/evidence/policy.js";
-import { ATTESTATION_REASON } from "../../src/attestation/core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../src/ca/core/attestation-record.js";
 import { softwareSource } from "../../src/attestation/client/collectors/software.js";
 import { setAppraisalPolicy, withAttestationLog } from "../../src/attestation/client/attestation-log.js";
 import { withSender } from "../../src/committee/client/ledger.js";

@@ -12,7 +12,11 @@ import { encodePolicy, policyDigest, RECORD_AGE } from "../evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile, policyFor } from "../evidence/policy-file.js";
 import { evidenceFromFiles } from "../evidence/vendor-files.js";
 import { kindName } from "../evidence/words.js";
-import { ATTESTATION_REASON, decodeAttestationRecord, verifyAttestationRecord } from "../core/attestation-record.js";
+import {
+  ATTESTATION_REASON,
+  decodeAttestationRecord,
+  verifyAttestationRecord,
+} from "../../ca/core/attestation-record.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { expectSatisfied } from "../client/attestation.js";
 import { sourceOf } from "../client/collectors/settings.js";

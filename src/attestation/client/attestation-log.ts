@@ -3,7 +3,7 @@ import { AttestationLog__factory } from "../../../typechain-types/factories/Atte
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { policyDigest } from "../evidence/policy.js";
 import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
-import type { AttestationRecord } from "../core/attestation-record.js";
+import type { AttestationRecord } from "../../ca/core/attestation-record.js";
 import { chunks, equalBytes } from "../../base/crypto/bytes.js";
 import { type LogBatch, type LogPlace, readBatches } from "../ledger/attestation-log.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";

@@ -15,7 +15,7 @@ import {
   attestationToSign,
   decodeAttestationPayload,
   encodeAttestationRecord,
-} from "../core/attestation-record.js";
+} from "../../ca/core/attestation-record.js";
 import {
   type Enrolling,
   attestationNonce,

@@ -2,7 +2,11 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { policyDigest } from "../evidence/policy.js";
-import { ATTESTATION_REASON, type AttestationRecord, decodeAttestationRecord } from "../core/attestation-record.js";
+import {
+  ATTESTATION_REASON,
+  type AttestationRecord,
+  decodeAttestationRecord,
+} from "../../ca/core/attestation-record.js";
 import type { SignedDrlHead } from "../../ca/core/drl.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { ATTESTATION_PATH } from "../core/paths.js";

@@ -3,7 +3,7 @@
  * that members sign.
  */
 import { MAXIMUM_BATCH, attestationLeaf, batchRoot } from "./attestation-chain.js";
-import { MAXIMUM_RECORD_LENGTH } from "./attestation-record.js";
+import { MAXIMUM_RECORD_LENGTH } from "../../ca/core/attestation-record.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";

@@ -4,7 +4,7 @@
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { ATTESTATION_REASON, type AttestationVerdict, attestationPayload } from "../core/attestation-record.js";
+import { ATTESTATION_REASON, type AttestationVerdict, attestationPayload } from "../../ca/core/attestation-record.js";
 import { attestationNonce } from "../core/attestation-request.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";

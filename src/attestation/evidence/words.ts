@@ -1,5 +1,5 @@
 /** Explains records for people. */
-import { ATTESTATION_REASON, type AttestationRecord } from "../core/attestation-record.js";
+import { ATTESTATION_REASON, type AttestationRecord } from "../../ca/core/attestation-record.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
 
 /** Returns the name of a kind in policies; kinds of later releases have only a number. */

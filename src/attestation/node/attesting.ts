@@ -5,7 +5,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import { recordPayload } from "../evidence/appraisal.js";
-import { attestationToSign, decodeAttestationPayload } from "../core/attestation-record.js";
+import { attestationToSign, decodeAttestationPayload } from "../../ca/core/attestation-record.js";
 import { decodeAttestationRequest, verifyAttestationRequest } from "../core/attestation-request.js";
 import { verifyDrlHead } from "../../ca/core/drl.js";
 import { HeadMemory } from "../../ca/core/head-memory.js";

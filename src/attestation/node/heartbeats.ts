@@ -1,5 +1,5 @@
 /** Which attestation records move the deadline of their device, and how far (docs/protocol.md, section 22.7). */
-import { ATTESTATION_REASON } from "../core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import type { Heartbeat } from "../core/attestation-deadlines.js";
 import { summaryOf } from "./record-summary.js";

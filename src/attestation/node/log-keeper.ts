@@ -12,7 +12,7 @@ import { expectAscending } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Bls } from "../../base/crypto/bls.js";
-import type { LoggedBatch } from "../../base/ledger/attestation-projection.js";
+import type { LoggedBatch } from "../ledger/attestation-book.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { signatureStruct } from "../../base/ledger/points.js";
 import type { Office } from "../../base/ledger/projection.js";

@@ -1,5 +1,5 @@
 /** Leaf and fields of a record's payload. Cached, since each step of a batch needs them for thousands of records. */
-import { type AttestationRecord, decodeAttestationPayload } from "../core/attestation-record.js";
+import { type AttestationRecord, decodeAttestationPayload } from "../../ca/core/attestation-record.js";
 import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
 
 export interface RecordSummary extends Pick<AttestationRecord, "index" | "reason" | "issued" | "expires"> {

@@ -1,5 +1,5 @@
 /** Decides which pending records a member proposes, and which ones it gives up (docs/protocol.md, section 22.4). */
-import { ATTESTATION_REASON } from "../core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import { inFairOrder } from "./fair-order.js";
 import type { PendingRecords } from "./pending-records.js";

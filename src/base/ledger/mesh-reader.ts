@@ -9,7 +9,7 @@ import type { ContractName } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import type { Places } from "./places.js";
 import { batchHash, type Batch, type Fleet, type Projection } from "./projection.js";
-import type { MapFields, MapVersion } from "./shard-book.js";
+import type { MapFields, MapVersion } from "../../shards/ledger/shard-book.js";
 import type { LedgerSource } from "./source.js";
 import { wordHex, type VerifiedHeader } from "./state-proof.js";
 import { FLEET_SLOTS, OFFICE_SLOTS, REVOCATION_SLOTS, SHARD_SLOTS, bitsOf } from "./storage-layout.js";

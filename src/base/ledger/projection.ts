@@ -9,7 +9,7 @@ import { AbiCoder, dataSlice, keccak256, toBeHex } from "ethers";
 
 import type { WeightInputs } from "../statements/weight.js";
 import { deviceOfOperator } from "../statements/device-operator.js";
-import { AttestationProjection } from "./attestation-projection.js";
+import { AttestationProjection } from "../../attestation/ledger/attestation-book.js";
 import { RevocationBitmap } from "./bitmap.js";
 import { INTERFACES } from "./contracts.js";
 import type { LedgerEvent, LedgerEventNamed, Plain } from "./events.js";
@@ -17,7 +17,7 @@ import { History } from "./history.js";
 import { MeasurementProjection } from "./measurement-projection.js";
 import { RewardProjection } from "./reward-projection.js";
 import { RotationProjection } from "./rotation-projection.js";
-import { ShardBook } from "./shard-book.js";
+import { ShardBook } from "../../shards/ledger/shard-book.js";
 
 export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
 export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];

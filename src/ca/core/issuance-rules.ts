@@ -5,7 +5,7 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { ATTESTATION_REASON, type AttestationRecord } from "../../attestation/core/attestation-record.js";
+import { ATTESTATION_REASON, type AttestationRecord } from "./attestation-record.js";
 import type { CertificateFields, SerialFields } from "./certificate.js";
 import type { Enrolment } from "./request.js";
 import { isSameKey } from "../../base/encoding/same-key.js";

@@ -3,7 +3,7 @@
  * 7), as one function of the request, the finalised ledger and the connection. Every field of the signed bytes is built
  * here, none is copied from the request.
  */
-import { verifyAttestationRecord } from "../../attestation/core/attestation-record.js";
+import { verifyAttestationRecord } from "./attestation-record.js";
 import { type CertificateTrust, certificatePayload, certificateToSign } from "./certificate.js";
 import { type RequestMemory, checkRequest } from "./request-check.js";
 import { type EnrolRequest, REQUEST_KIND, decodeRequest } from "./request.js";

@@ -18,7 +18,7 @@ import { isScope } from "../../base/statements/scope.js";
 import { TAG } from "../../base/statements/tags.js";
 import { MAXIMUM_REQUESTED_NAMES } from "../../base/statements/x509.js";
 import { when } from "../../base/statements/time.js";
-import { MAXIMUM_RECORD_LENGTH } from "../../attestation/core/attestation-record.js";
+import { MAXIMUM_RECORD_LENGTH } from "./attestation-record.js";
 import { type CertificateFields, MAXIMUM_CERTIFICATE_LENGTH, certificateSerial } from "./certificate.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type SignedObject, type Signer, decodeSignedObject, signObject } from "../../base/encoding/cose.js";

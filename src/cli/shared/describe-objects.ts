@@ -4,7 +4,7 @@ import {
   ATTESTATION_REASON,
   type AttestationRecord,
   decodeAttestationRecord,
-} from "../../attestation/core/attestation-record.js";
+} from "../../ca/core/attestation-record.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import { decodeBundle } from "../../ca/core/bundle.js";
 import { type CertificateFields, decodeCertificate } from "../../ca/core/certificate.js";

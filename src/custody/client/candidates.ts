@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
-import { ATTESTATION_REASON, verifyAttestationRecord } from "../../attestation/core/attestation-record.js";
+import { ATTESTATION_REASON, verifyAttestationRecord } from "../../ca/core/attestation-record.js";
 import type { CertificateTrust } from "../../ca/core/certificate.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

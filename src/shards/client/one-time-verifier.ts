@@ -10,7 +10,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
 import { type MeshContracts, contractsAt } from "../../base/ledger/contracts.js";
 import { placesOf } from "../../base/ledger/places.js";
-import { limitConcerns, withLimit } from "../../base/ledger/shard-book.js";
+import { limitConcerns, withLimit } from "../ledger/shard-book.js";
 
 /** A mesh, with the values of its mesh file. */
 export interface VerifierMesh {

@@ -3,7 +3,7 @@
  * fleet's registrar, returns each only to its device while the map is active and the device is not revoked, returns
  * samples to the registrar, and deletes ended versions.
  */
-import { type MapStatus, type MapVersion, SERVED } from "../../base/ledger/shard-book.js";
+import { type MapStatus, type MapVersion, SERVED } from "../ledger/shard-book.js";
 import {
   type MapName,
   type ShardAnswer,

@@ -5,7 +5,7 @@
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import type { MeshReader } from "../../base/ledger/mesh-reader.js";
-import type { MapVersion } from "../../base/ledger/shard-book.js";
+import type { MapVersion } from "../ledger/shard-book.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
 
 /** Blocks for which a proof is reused: many devices request the same map. */

@@ -11,7 +11,7 @@ import {
   shardMapToSign,
 } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { type MapVersion, SERVED } from "../../base/ledger/shard-book.js";
+import { type MapVersion, SERVED } from "../ledger/shard-book.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { excluded } from "../core/exclusion.js";

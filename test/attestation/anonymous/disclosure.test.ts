@@ -7,7 +7,7 @@ import { expect } from "chai";
 
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { formatPolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
-import { decodeAttestationRecord } from "../../../src/attestation/core/attestation-record.js";
+import { decodeAttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { verifyClaimDisclosure } from "../../../src/api/verify.js";
 import { initDevice, openDevice } from "../../../src/device/open.js";

@@ -13,7 +13,7 @@ import {
   MAXIMUM_RECORD_LENGTH,
   decodeAttestationRecord,
   verifyAttestationRecord,
-} from "../../../src/attestation/core/attestation-record.js";
+} from "../../../src/ca/core/attestation-record.js";
 import {
   type AttestationClaim,
   MAXIMUM_EVIDENCE_LENGTH,

@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { TPM2, decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
 import { formatPolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
 import { type AttestationPolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
-import { ATTESTATION_REASON } from "../../../src/attestation/core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { verifyClaimDisclosure } from "../../../src/attestation/core/anonymous/claim-disclosure.js";
 import { parseSinglePem } from "../../../src/base/encoding/pem.js";
 import { SoftwareTpm, missingForTpm } from "../../../src/demo/software-tpm.js";

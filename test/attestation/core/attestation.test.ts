@@ -8,7 +8,7 @@ import {
   attestationToSign,
   encodeAttestationRecord,
   verifyAttestationRecord,
-} from "../../../src/attestation/core/attestation-record.js";
+} from "../../../src/ca/core/attestation-record.js";
 import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { codeOfCall } from "../../errors.js";

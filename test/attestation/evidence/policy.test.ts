@@ -11,7 +11,7 @@ import {
 } from "../../../src/attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
 import { verdictInWords } from "../../../src/attestation/evidence/words.js";
-import { ATTESTATION_REASON } from "../../../src/attestation/core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { type CborValue, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { checks, ed25519Holder, externalAad, trust } from "../../ca/core/fixtures.js";

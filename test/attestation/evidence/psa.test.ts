@@ -4,7 +4,7 @@ import { appraise } from "../../../src/attestation/evidence/appraisal.js";
 import { PSA, encodePsa } from "../../../src/attestation/evidence/kinds/psa.js";
 import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
 import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-files.js";
-import { ATTESTATION_REASON } from "../../../src/attestation/core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { codeOfCall } from "../../errors.js";
 import { NONCE } from "./made-evidence.js";

@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { expect } from "chai";
 import { getBytes, hexlify, sha256 } from "ethers";
 
-import { ATTESTATION_REASON, type AttestationRecord } from "../../../src/attestation/core/attestation-record.js";
+import { ATTESTATION_REASON, type AttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { dueEnforcement } from "../../../src/attestation/client/attestation-holds.js";
 import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { decodeBatchAnswer, encodeBatchProposal } from "../../../src/attestation/core/attestation-batches.js";

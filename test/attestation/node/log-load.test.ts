@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { getBytes, sha256 } from "ethers";
 
-import { ATTESTATION_REASON } from "../../../src/attestation/core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { ENFORCED_AT_ONCE } from "../../../src/attestation/ledger/attestation-holds.js";
 import { CHAINS } from "../../../src/committee/client/mesh/chains.js";
 import {

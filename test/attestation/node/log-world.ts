@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import { type AttestationRecord, decodeAttestationPayload } from "../../../src/attestation/core/attestation-record.js";
+import { type AttestationRecord, decodeAttestationPayload } from "../../../src/ca/core/attestation-record.js";
 import { commit, encodeScalar, g1 } from "../../../src/base/crypto/group.js";
 import { evaluate } from "../../../src/base/crypto/lagrange.js";
 import { Endpoint } from "../../../src/base/ledger/endpoint.js";

@@ -1,5 +1,5 @@
 /** Payloads of attestation records, each with its own nonce. */
-import { type AttestationRecord, attestationPayload } from "../../../src/attestation/core/attestation-record.js";
+import { type AttestationRecord, attestationPayload } from "../../../src/ca/core/attestation-record.js";
 import { toBytes } from "../../../src/base/crypto/bytes.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 

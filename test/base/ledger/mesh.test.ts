@@ -12,7 +12,7 @@ import { MeshReader } from "../../../src/base/ledger/mesh-reader.js";
 import { provenAddresses } from "../../../src/base/ledger/proven-places.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
 import { TransactionSender } from "../../../src/base/ledger/sender.js";
-import type { MapVersion } from "../../../src/base/ledger/shard-book.js";
+import type { MapVersion } from "../../../src/shards/ledger/shard-book.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
 import { FAR, PARAMETERS, SCOPES, openMesh, registrationOf, secretOf, word, type Mesh } from "../../contracts/mesh.js";
 import { HOLDERS, mapOf } from "../../contracts/shard-map-fixture.js";

@@ -6,7 +6,7 @@ import {
   decodeAttestationPayload,
   decodeAttestationRecord,
   encodeAttestationRecord,
-} from "../../../src/attestation/core/attestation-record.js";
+} from "../../../src/ca/core/attestation-record.js";
 import {
   decodeAttestationClaim,
   decodeAttestationRequest,

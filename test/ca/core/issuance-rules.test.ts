@@ -7,7 +7,7 @@ import {
   attestationPayload,
   attestationToSign,
   encodeAttestationRecord,
-} from "../../../src/attestation/core/attestation-record.js";
+} from "../../../src/ca/core/attestation-record.js";
 import { signRequest } from "../../../src/ca/core/request.js";
 import { judgeIssuance } from "../../../src/ca/core/issuance.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../src/base/statements/cose.js";

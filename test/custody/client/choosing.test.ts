@@ -8,7 +8,7 @@ import {
   attestationPayload,
   attestationToSign,
   encodeAttestationRecord,
-} from "../../../src/attestation/core/attestation-record.js";
+} from "../../../src/ca/core/attestation-record.js";
 import { decodeBeacon } from "../../../src/custody/core/beacon.js";
 import { type Choice, type ChoiceInputs, chooseCustodians } from "../../../src/custody/core/choice.js";
 import { isAccepted, parseCandidates } from "../../../src/custody/client/candidates.js";

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { type HDNodeWallet, Wallet, getBytes } from "ethers";
 
 import type { Projection } from "../../../src/base/ledger/projection.js";
-import { ShardBook, type ShardEvent } from "../../../src/base/ledger/shard-book.js";
+import { ShardBook, type ShardEvent } from "../../../src/shards/ledger/shard-book.js";
 import {
   contentHash,
   deliveryContent,

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { hexlify } from "ethers";
 
 import { encodeHolders } from "../../../src/shards/core/shard-map.js";
-import { type MapVersion, ShardBook, type ShardEvent } from "../../../src/base/ledger/shard-book.js";
+import { type MapVersion, ShardBook, type ShardEvent } from "../../../src/shards/ledger/shard-book.js";
 import type { Projection } from "../../../src/base/ledger/projection.js";
 import { type MapProofOptions, currentMap, signMap } from "../../../src/shards/node/map-signing.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";

@@ -11,7 +11,7 @@ import {
   presentToContract,
   presentToVerifier,
 } from "../../core/anonymous/anonymous-presentation.js";
-import { ATTESTATION_REASON, decodeAttestationRecord } from "../../core/attestation-record.js";
+import { ATTESTATION_REASON, decodeAttestationRecord } from "../../../ca/core/attestation-record.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { MAXIMUM_PERIOD_LENGTH, leadOf, timesOf } from "../../core/anonymous/credential-period.js";
 import { bytes, list, tuple } from "../../../base/encoding/reader.js";

@@ -5,7 +5,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { HeldCredential } from "../../core/anonymous/anonymous-presentation.js";
-import { decodeAttestationRecord } from "../../core/attestation-record.js";
+import { decodeAttestationRecord } from "../../../ca/core/attestation-record.js";
 import type { CommitteeMember } from "../../../ca/core/committee-list.js";
 import {
   type CredentialPeriod,

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
 import { evidenceKind } from "../../evidence/kinds.js";
 import { verifyActivation } from "../../evidence/tpm/activation.js";
-import { decodeAttestationRecord } from "../../core/attestation-record.js";
+import { decodeAttestationRecord } from "../../../ca/core/attestation-record.js";
 import {
   type Measurement,
   commitmentsPayload,

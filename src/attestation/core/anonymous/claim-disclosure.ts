@@ -9,7 +9,7 @@ import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { when } from "../../../base/statements/time.js";
-import type { AttestationRecord } from "../attestation-record.js";
+import type { AttestationRecord } from "../../../ca/core/attestation-record.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { CertificateTrust } from "../../../ca/core/certificate.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../../base/encoding/cose.js";

@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
-import { MAXIMUM_RECORD_LENGTH } from "../attestation-record.js";
+import { MAXIMUM_RECORD_LENGTH } from "../../../ca/core/attestation-record.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { MAXIMUM_MEASUREMENTS, MEASUREMENT_FIELDS, type Measurement, type Opening } from "./claim-disclosure.js";
 import { bytes, expectAscending, list, tuple } from "../../../base/encoding/reader.js";

@@ -1,7 +1,7 @@
 /** Bodies of the HTTP interface for anonymous credentials (docs/protocol.md, sections 26.2 and 26.3). */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
-import { MAXIMUM_RECORD_LENGTH } from "../attestation-record.js";
+import { MAXIMUM_RECORD_LENGTH } from "../../../ca/core/attestation-record.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { MAXIMUM_PERIOD_LENGTH } from "./credential-period.js";
 import { bytes, expectAscending, list, nullable, tuple, uint } from "../../../base/encoding/reader.js";

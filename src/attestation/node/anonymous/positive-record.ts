@@ -1,5 +1,9 @@
 /** Verifies an attestation record that a machine shows to this member. */
-import { ATTESTATION_REASON, type AttestationRecord, verifyAttestationRecord } from "../../core/attestation-record.js";
+import {
+  ATTESTATION_REASON,
+  type AttestationRecord,
+  verifyAttestationRecord,
+} from "../../../ca/core/attestation-record.js";
 import { refused } from "../../../base/statements/errors.js";
 import { formerKeys } from "../../../committee/node/published.js";
 import type { IssuingOptions } from "../../../ca/node/published.js";

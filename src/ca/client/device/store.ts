@@ -29,7 +29,7 @@ import { join } from "node:path";
 
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { decodeAttestationRecord } from "../../../attestation/core/attestation-record.js";
+import { decodeAttestationRecord } from "../../core/attestation-record.js";
 import { decodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList } from "../../core/committee-list.js";
 import { decodeCertificate } from "../../core/certificate.js";

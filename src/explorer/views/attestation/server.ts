@@ -1,6 +1,6 @@
 /** Lists devices by their newest attestation record, fleets' appraisal policies, and batches of the log. */
 import { kindName, verdictInWords } from "../../../attestation/evidence/words.js";
-import { ATTESTATION_REASON } from "../../../attestation/core/attestation-record.js";
+import { ATTESTATION_REASON } from "../../../ca/core/attestation-record.js";
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { readPage } from "../../lists.js";

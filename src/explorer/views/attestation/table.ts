@@ -1,7 +1,7 @@
 /** Batches and policies from the events of the attestation log, and records from the members that keep the batches. */
 import { decodePolicy } from "../../../attestation/evidence/policy.js";
 import { kindName } from "../../../attestation/evidence/words.js";
-import { type AttestationReason, decodeAttestationPayload } from "../../../attestation/core/attestation-record.js";
+import { type AttestationReason, decodeAttestationPayload } from "../../../ca/core/attestation-record.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";

@@ -1,7 +1,7 @@
 /** Components for shard maps: current version, next rotation, limits. */
 import type { ComponentChildren, JSX } from "preact";
 
-import type { MapStatus } from "../../../base/ledger/shard-book.js";
+import type { MapStatus } from "../../../shards/ledger/shard-book.js";
 import { presentViews, useData } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";

@@ -1,5 +1,5 @@
 /** Determines the current version of a subject's shards by the rules of `IShardMap`, and the time of the next one. */
-import { type MapStatus, SERVED, limitConcerns, mapStatus } from "../../../base/ledger/shard-book.js";
+import { type MapStatus, SERVED, limitConcerns, mapStatus } from "../../../shards/ledger/shard-book.js";
 import { SCHEME } from "../../../shards/keys/splitting.js";
 import type { Database } from "../../database.js";
 import { sourceOf } from "../../records.js";

@@ -1,6 +1,6 @@
 /** Shard maps: current versions, their validity, holders and limits. */
 import type { ShardMapTerms } from "../../../shards/core/shard-map.js";
-import type { MapStatus } from "../../../base/ledger/shard-book.js";
+import type { MapStatus } from "../../../shards/ledger/shard-book.js";
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 

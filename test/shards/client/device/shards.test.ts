@@ -20,7 +20,7 @@ import { tlsTransport } from "../../../../src/device/open.js";
 import type { DeviceShards } from "../../../../src/shards/client/device/shards.js";
 import { RevocationBitmap, type RevocationWord } from "../../../../src/base/ledger/bitmap.js";
 import type { Projection } from "../../../../src/base/ledger/projection.js";
-import { ShardBook, type ShardEvent } from "../../../../src/base/ledger/shard-book.js";
+import { ShardBook, type ShardEvent } from "../../../../src/shards/ledger/shard-book.js";
 import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import {
   contentHash,

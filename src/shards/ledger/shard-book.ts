@@ -2,7 +2,7 @@
  * Shard maps on the ledger, computed from events: versions with their holders and current validity, and the limits of
  * devices and scopes. The times are those of `IShardMap`.
  */
-import type { LedgerEvent, LedgerEventNamed } from "./events.js";
+import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
 
 export type MapFields = LedgerEventNamed<"MapRotated">["args"]["terms"];
 

@@ -4,7 +4,7 @@
  */
 import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
-import type { CertificateTrust } from "../../ca/core/certificate.js";
+import type { CertificateTrust } from "./certificate.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
 import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";

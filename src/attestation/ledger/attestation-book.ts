@@ -2,8 +2,8 @@
  * The log of attestation records from its events: its newest batches, fleets' appraisal policies, and whether validators have to be
  * attested (docs/protocol.md, section 22.4). Holds are in the revocation bitmap.
  */
-import type { LedgerEvent, LedgerEventNamed } from "./events.js";
-import { History } from "./history.js";
+import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
+import { History } from "../../base/ledger/history.js";
 
 export type LoggedBatch = LedgerEventNamed<"RecordsAppended">["args"] & { readonly blockNumber: number };
 export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];
