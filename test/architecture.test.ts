@@ -12,19 +12,6 @@ const PARTS = [...REQUIRED_PARTS, ...OPTIONAL_PARTS];
 const PROGRAMS = ["daemon", "device", "local", "explorer", "cli", "demo", "api"];
 const PURE_BASE = ["statements", "crypto", "encoding", "collections"];
 
-/** Files of the required parts that still use an optional one, other than commands. The list may only shrink. */
-const USE_OPTIONAL_PARTS = [
-  "ca/client/device/store.ts",
-  "ca/client/registrar/factory.ts",
-  "ca/client/registrar/registrar-folder.ts",
-  "ca/core/issuance-rules.ts",
-  "ca/core/issuance.ts",
-  "ca/core/request.ts",
-  "committee/node/measuring/measuring.ts",
-  "ca/node/candidacy.ts",
-  "committee/node/office/ceremony.ts",
-];
-
 interface Source {
   /** Below `src`. */
   readonly path: string;
@@ -113,22 +100,16 @@ describe("architecture", () => {
     expect(violations((from, to) => inDaemon.includes(from) && to.top === "ca")).to.deep.equal([]);
   });
 
-  it("has no daemon side that uses the client of another optional part", () => {
-    const isForeign = (from: Source, to: Source): boolean => from.top !== to.top && OPTIONAL_PARTS.includes(to.top);
-    const found = violations((from, to) => isSide(from, "node") && isSide(to, "client") && isForeign(from, to));
-    expect(found).to.deep.equal([]);
-  });
-
   it("lets only the commands of a part use commands and programs", () => {
     const isAbove = (to: Source): boolean => PROGRAMS.includes(to.top) || isSide(to, "cli");
     expect(violations((from, to) => isPart(from) && from.side !== "cli" && isAbove(to))).to.deep.equal([]);
   });
 
-  it("lets the committee and the CA use optional parts only in the listed files", () => {
-    const found = violations(
-      (from, to) => REQUIRED_PARTS.includes(from.top) && from.side !== "cli" && OPTIONAL_PARTS.includes(to.top),
-    );
-    expect([...new Set(found.map((line) => line.split(" ")[0]))]).to.have.members(USE_OPTIONAL_PARTS);
+  it("lets only commands use an optional part from another part, except that shards and sealing go together", () => {
+    const unitOf = ({ top }: Source): string => (top === "sealing" ? "shards" : top);
+    const isForeign = (from: Source, to: Source): boolean =>
+      OPTIONAL_PARTS.includes(to.top) && unitOf(from) !== unitOf(to);
+    expect(violations((from, to) => isPart(from) && from.side !== "cli" && isForeign(from, to))).to.deep.equal([]);
   });
 
   it("keeps the demonstration and the package's exports out of what operators run", () => {
@@ -139,8 +120,12 @@ describe("architecture", () => {
     expect([...loadedWith("cli/program.ts")].filter((path) => path.startsWith("demo/"))).to.deep.equal([]);
   });
 
-  it("loads the custodian and the attestation log only in daemons that have them", () => {
-    const optional = ["custody/node/custodian.ts", "attestation/node/log-keeper.ts"];
+  it("loads the custodian, the attestation log and the issuer of anonymous credentials only in daemons that have them", () => {
+    const optional = [
+      "custody/node/custodian.ts",
+      "attestation/node/log-keeper.ts",
+      "attestation/node/anonymous/key-keeper.ts",
+    ];
     expect([...sources.keys()]).to.include.members(optional);
     for (const daemon of ["daemon/daemon.ts", "daemon/holder.ts"]) {
       const loaded = loadedWith(daemon);

@@ -25,6 +25,7 @@ import { DEVICE_SCOPE, FLEET_POLICY, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, type Running, until } from "../local/local-mesh.js";
 import { ORDER } from "./shard-story.js";
 import type { Workspace } from "../local/workspace.js";
+import { deviceRoot } from "../shards/keys/derivation.js";
 
 const NAME = "kiosk";
 
@@ -126,7 +127,7 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
       sealer,
       deviceCost: LIGHT_KDF,
       deliveries: 1,
-      master,
+      shardRoot: (meshId, device) => deviceRoot(master, meshId, device),
     });
     await withSender(ledger.endpoint, wallet, async (sender) => {
       const { batch, fleetId } = await registerFleet(ledger, sender, made, { policy: FLEET_POLICY });

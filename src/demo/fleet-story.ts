@@ -27,6 +27,7 @@ import type { Progress } from "../cli/shared/progress.js";
 import { type CertificateRequest, makeKeyAndRequest } from "./certificate-request.js";
 import { type LocalMesh, patiently, together } from "../local/local-mesh.js";
 import { grantRegistrar } from "../local/registrar.js";
+import { deviceRoot } from "../shards/keys/derivation.js";
 
 const DAY = 86_400;
 /** Lifetime of certificates, within the limit for revocation lists with this quota. */
@@ -125,7 +126,7 @@ async function registerBatch(
           sealer: registrar.sealer,
           deviceCost: LIGHT_KDF,
           deliveries: DEVICES.length,
-          master,
+          shardRoot: (meshId, device) => deviceRoot(master, meshId, device),
         });
     await master.close();
     if (made.facts.registered !== undefined) {

@@ -11,6 +11,7 @@ import type { Logger } from "../../base/runtime/log.js";
 import { type FinalisedBlock, type SigningStatus, Turns } from "../../committee/node/published.js";
 import { dueConfirmation } from "./confirmations.js";
 import { inFairOrder } from "./fair-order.js";
+import { AttestationBook } from "../ledger/attestation-book.js";
 
 export interface EnforcerOptions {
   /** The AttestationLog. */
@@ -41,7 +42,7 @@ export class Enforcer {
   async advance(table: DeadlineTable, finalised: FinalisedBlock, interval: number, signal: AbortSignal): Promise<void> {
     const { committee, signer, projection } = this.#options.signingStatus;
     const { attestation, bitmap } = projection;
-    const name = `${interval}/${attestation.newest?.number}`;
+    const name = `${interval}/${projection.stateOf(AttestationBook).newest?.number}`;
     if (committee === undefined || signer === undefined || name === this.#done) return;
     if (!this.#turns.hasCome(name, placeInTurn(signer.seat, interval, committee.quorum.n), finalised.timestamp)) return;
     this.#done = name;

@@ -3,6 +3,7 @@ import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import type { Heartbeat } from "../core/attestation-deadlines.js";
 import { summaryOf } from "./record-summary.js";
+import { AttestationBook } from "../ledger/attestation-book.js";
 
 /** Intervals of batches from the end of a record to the deadline, in which the next record gets to the ledger. */
 const GRACE_INTERVALS = 2;
@@ -15,7 +16,7 @@ export function heartbeatOf(projection: Projection, payload: Uint8Array, block: 
   const { index, policy, reason, issued, expires } = summaryOf(payload);
   const batch = projection.batchOf(BigInt(index));
   if (batch === undefined || batch.blockNumber > block) return undefined;
-  const term = Number(projection.attestation.termFor(batch.fleetId, policy, issued, block));
+  const term = Number(projection.stateOf(AttestationBook).termFor(batch.fleetId, policy, issued, block));
   if (term === 0) return undefined;
   const grace = GRACE_INTERVALS * Number(projection.genesis?.parameters.headSeconds ?? 0n);
   const deadline = reason === ATTESTATION_REASON.accepted ? expires + grace : issued;

@@ -1,16 +1,19 @@
 /** Attestation in a validator: verdicts on evidence, and their log if the mesh has one. */
 import { TURN_SECONDS } from "../../committee/core/turns.js";
 import type { CommitteeTerm, DaemonHost, DaemonModule, ValidatorModule } from "../../committee/node/published.js";
-import { openCredentials } from "./anonymous/open-credentials.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
 import type { IssuingHost } from "../../ca/node/published.js";
+import { AttestationBook } from "../ledger/attestation-book.js";
+import { ROUTES_WITHOUT_CREDENTIALS } from "./anonymous/switched-off.js";
+import { claimRoute } from "./anonymous/claim-signing.js";
 
 export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<ValidatorModule> {
   const member = await host.connect();
   const { issuing, signingStatus, nowSeconds, term, withCaller } = member;
   const { projection, log } = host;
+  projection.register(AttestationBook);
   const office = (): CommitteeTerm["speaking"] => term().speaking;
   const verdictChecks = new VerdictChecks({
     office,
@@ -41,14 +44,19 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
 
 export async function openAnonymousCredentials(host: DaemonHost<IssuingHost>): Promise<DaemonModule> {
   const member = await host.connect();
+  const claims = claimRoute(member.issuing);
+  const address = host.mesh.anonymousCredentials;
+  if (address === undefined) return { routes: member.withCaller([claims, ...ROUTES_WITHOUT_CREDENTIALS]) };
+
+  const { openCredentials } = await import("./anonymous/open-credentials.js");
   const { keeper, routes } = await openCredentials({
     ...host,
     ...member,
     ...member.issuing,
-    address: host.mesh.anonymousCredentials,
+    address,
     secret: member.keys.blsSecret,
     peers: () => member.term().speaking?.peers,
   });
   // Not awaited: it asks other members.
-  return { routes: member.withCaller(routes), onFinalised: (finalised) => void keeper?.advance(finalised) };
+  return { routes: member.withCaller([claims, ...routes]), onFinalised: (finalised) => void keeper.advance(finalised) };
 }

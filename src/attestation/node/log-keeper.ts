@@ -12,7 +12,7 @@ import { expectAscending } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Bls } from "../../base/crypto/bls.js";
-import type { LoggedBatch } from "../ledger/attestation-book.js";
+import { AttestationBook, type LoggedBatch } from "../ledger/attestation-book.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { signatureStruct } from "../../base/ledger/points.js";
 import type { Office } from "../../base/ledger/projection.js";
@@ -135,7 +135,7 @@ export class LogKeeper {
         details: { number },
       });
     }
-    const [batch] = signingStatus.projection.attestation.batchesAfter(BigInt(number) - 1n);
+    const [batch] = signingStatus.projection.stateOf(AttestationBook).batchesAfter(BigInt(number) - 1n);
     const found =
       Number(batch?.number) === number ? await files.read(number, fromHex0x(batch?.root ?? "0x")) : undefined;
     if (found !== undefined) return found;
@@ -234,7 +234,7 @@ export class LogKeeper {
   async #newestDeadlines(finalised: FinalisedBlock): Promise<DeadlineTable | undefined> {
     const { signingStatus, deadlines, files, log } = this.#options;
     const { projection } = signingStatus;
-    const { newest } = projection.attestation;
+    const { newest } = projection.stateOf(AttestationBook);
     if (newest === undefined || equalBytes(deadlines.table.root, fromHex0x(newest.deadlines))) return deadlines.table;
     const root = fromHex0x(newest.deadlines);
     const stored = await files.read(Number(newest.number), fromHex0x(newest.root));
@@ -256,7 +256,7 @@ export class LogKeeper {
   async #settle({ timestamp }: FinalisedBlock): Promise<boolean> {
     const { signingStatus, pending, files, log } = this.#options;
     let isLarge = false;
-    for (const batch of signingStatus.projection.attestation.batchesAfter(BigInt(pending.logged))) {
+    for (const batch of signingStatus.projection.stateOf(AttestationBook).batchesAfter(BigInt(pending.logged))) {
       const number = Number(batch.number);
       const payloads = await this.#contentOf(batch);
       if (payloads === undefined) {
@@ -275,7 +275,10 @@ export class LogKeeper {
   /** Reads the leaves of recent batches from their files, after a start. */
   async #recall({ timestamp }: FinalisedBlock): Promise<void> {
     const { signingStatus, pending, files } = this.#options;
-    const settled = signingStatus.projection.attestation.batchesAfter(0n).filter((one) => one.number <= pending.logged);
+    const settled = signingStatus.projection
+      .stateOf(AttestationBook)
+      .batchesAfter(0n)
+      .filter((one) => one.number <= pending.logged);
     for (const { number, root } of settled.toReversed()) {
       const stored = await files.read(Number(number), fromHex0x(root));
       const payloads = (stored && contentWith(stored, fromHex0x(root))) ?? [];
@@ -370,7 +373,7 @@ export class LogKeeper {
       number = 0n,
       head = ZeroHash,
       deadlines = ZeroHash,
-    } = this.#options.signingStatus.projection.attestation.newest ?? {};
+    } = this.#options.signingStatus.projection.stateOf(AttestationBook).newest ?? {};
     return { number: Number(number), digest: fromHex0x(head), deadlines: fromHex0x(deadlines) };
   }
 

@@ -14,6 +14,7 @@ import { ACTIVATION_QUOTA, tpmActivation } from "./activating.js";
 import { ATTESTATION_QUOTA, coSignAttestation } from "./attesting.js";
 import type { PendingRecords } from "./pending-records.js";
 import { type VerdictChecks, verdictCheckRoute } from "./verdict-checks.js";
+import { AttestationBook } from "../ledger/attestation-book.js";
 
 export interface VerdictRouteOptions {
   readonly issuing: IssuingOptions;
@@ -41,7 +42,7 @@ export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteO
       method: "GET",
       path: `${ATTESTATION_PATH.appraisalPolicy}/:digest`,
       handle({ parameters: { digest = "" } }) {
-        const found = signingStatus.projection.attestation.policyWith(`0x${digest.toLowerCase()}`);
+        const found = signingStatus.projection.stateOf(AttestationBook).policyWith(`0x${digest.toLowerCase()}`);
         if (found !== undefined) return { body: fromHex0x(found.policy), maximumAge: 60 };
         const advice = "Request a certificate: the answer names the current policy.";
         throw refused("unknown-policy", "no fleet has this appraisal policy now", advice);

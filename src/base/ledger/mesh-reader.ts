@@ -2,17 +2,16 @@
  * Reads the contract state that members sign about. Every word is proven under the state root of a finalised block, so
  * a dishonest endpoint cannot make a member certify a revoked or unregistered device.
  */
-import { concat, keccak256, toBeHex } from "ethers";
+import { concat, toBeHex } from "ethers";
 
 import type { RevocationWord } from "./bitmap.js";
 import type { ContractName } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import type { Places } from "./places.js";
 import { batchHash, type Batch, type Fleet, type Projection } from "./projection.js";
-import type { MapFields, MapVersion } from "../../shards/ledger/shard-book.js";
 import type { LedgerSource } from "./source.js";
 import { wordHex, type VerifiedHeader } from "./state-proof.js";
-import { FLEET_SLOTS, OFFICE_SLOTS, REVOCATION_SLOTS, SHARD_SLOTS, bitsOf } from "./storage-layout.js";
+import { FLEET_SLOTS, OFFICE_SLOTS, REVOCATION_SLOTS, bitsOf } from "./storage-layout.js";
 
 export interface ProvenKeys {
   readonly generation: bigint;
@@ -53,25 +52,25 @@ export class MeshReader {
   /** Both bitmaps of some words of the revocation list. */
   async revocationWords(words: readonly number[], block: VerifiedHeader): Promise<readonly RevocationWord[]> {
     const slots = words.flatMap((word) => [REVOCATION_SLOTS.revoked(word), REVOCATION_SLOTS.held(word)]);
-    const values = await this.#storage("revocations", slots, block);
+    const values = await this.storage("revocations", slots, block);
     return words.map((_, index) => ({ revoked: values[2 * index] ?? 0n, held: values[2 * index + 1] ?? 0n }));
   }
 
   /** Hash of a batch; zero if it does not exist. */
   async batchHash(fleetId: bigint, batch: bigint, block: VerifiedHeader): Promise<string> {
-    const [word = 0n] = await this.#storage("fleets", [FLEET_SLOTS.batchHash(fleetId, batch)], block);
+    const [word = 0n] = await this.storage("fleets", [FLEET_SLOTS.batchHash(fleetId, batch)], block);
     return wordHex(word);
   }
 
   /** Hash of a fleet's policy, 24 bytes; zero if the fleet does not exist. */
   async policyHash(fleetId: bigint, block: VerifiedHeader): Promise<string> {
-    const [word = 0n] = await this.#storage("fleets", [FLEET_SLOTS.fleet(fleetId)], block);
+    const [word = 0n] = await this.storage("fleets", [FLEET_SLOTS.fleet(fleetId)], block);
     return policyHashOf(word);
   }
 
   /** Number of allocated device indexes. */
   async nextIndex(block: VerifiedHeader): Promise<bigint> {
-    const [word = 0n] = await this.#storage("fleets", [FLEET_SLOTS.nextIndex], block);
+    const [word = 0n] = await this.storage("fleets", [FLEET_SLOTS.nextIndex], block);
     return bitsOf(word, 0n, 64n);
   }
 
@@ -79,7 +78,7 @@ export class MeshReader {
   async groupKeys(block: VerifiedHeader): Promise<ProvenKeys> {
     const { terms, current, blsKey, edKey } = OFFICE_SLOTS;
     const slots = [current, edKey, ...blsKey, ...terms.flat()];
-    const words = await this.#storage("groupKeys", slots, block);
+    const words = await this.storage("groupKeys", slots, block);
     const [which = 0n, ed25519 = 0n] = words;
     const term = 6 + 2 * Number(bitsOf(which, 0n, 8n));
     const [numbers = 0n, verificationRoot = 0n] = words.slice(term, term + 2);
@@ -110,33 +109,8 @@ export class MeshReader {
     return { fleet, batch, revoked: bitsOf(word.revoked, bit, 1n) === 1n, held: bitsOf(word.held, bit, 1n) === 1n };
   }
 
-  /**
-   * Proves that the newest two versions of a shard map match the events, including changes of their validity, and that
-   * no later version exists.
-   * @param versions of one subject, the newest last
-   * @throws LedgerError `bad-proof`
-   */
-  async proveShardMaps(versions: readonly MapVersion[], block: VerifiedHeader): Promise<void> {
-    const recent = versions.slice(-2);
-    const [{ fleetId, subject } = { fleetId: 0n, subject: 0n }] = recent;
-    const slots = recent.flatMap(({ map: { version } }) => [
-      ...SHARD_SLOTS.record(fleetId, subject, version),
-      SHARD_SLOTS.invalidated(fleetId, subject, version),
-    ]);
-    const words = await this.#storage("shards", [SHARD_SLOTS.latest(fleetId, subject), ...slots], block);
-    const expected = recent.flatMap(({ map, holders, invalidated, isLeft = false }) =>
-      isLeft
-        ? [0n, 0n, 0n, 0n]
-        : [shardMapWord(map), BigInt(map.root), BigInt(keccak256(holders)), invalidated ? 1n : 0n],
-    );
-    const latest = recent.at(-1)?.isLeft === true ? 0n : BigInt(versions.length);
-    const isSame = [latest, ...expected].every((word, i) => word === words[i]);
-    if (isSame) return;
-    const message = `the logs and the state of the shard map of fleet ${fleetId}, subject ${subject} differ`;
-    throw new LedgerError("bad-proof", message, { fleetId, subject, blockNumber: block.number });
-  }
-
-  #storage(contract: ContractName, slots: readonly bigint[], block: VerifiedHeader): Promise<readonly bigint[]> {
+  /** Words of the contract that was current at the block. */
+  storage(contract: ContractName, slots: readonly bigint[], block: VerifiedHeader): Promise<readonly bigint[]> {
     return this.#source.storage(this.#places.at(block.number).addresses[contract], slots, block);
   }
 
@@ -144,7 +118,7 @@ export class MeshReader {
     const key = `${batch.fleetId}/${batch.batch}`;
     if (this.#provenBatches.has(key)) return;
     const slots = [FLEET_SLOTS.batchHash(batch.fleetId, batch.batch), FLEET_SLOTS.fleet(batch.fleetId)];
-    const [batchWord = 0n, fleetWord = 0n] = await this.#storage("fleets", slots, block);
+    const [batchWord = 0n, fleetWord = 0n] = await this.storage("fleets", slots, block);
     if (wordHex(batchWord) !== batchHash(batch) || policyHashOf(fleetWord) !== fleet.policyHash) {
       throw new LedgerError(
         "bad-proof",
@@ -158,21 +132,4 @@ export class MeshReader {
     }
     this.#provenBatches.add(key);
   }
-}
-
-/** The first word of a version's record. */
-function shardMapWord(map: MapFields): bigint {
-  const { version, scheme, threshold, shards, replicas, validFrom, validUntil, graceSeconds, rotationSeconds } = map;
-  const fields = [
-    [version, 32n],
-    [scheme, 8n],
-    [threshold, 8n],
-    [shards, 8n],
-    [replicas, 8n],
-    [validFrom, 48n],
-    [validUntil, 48n],
-    [graceSeconds, 32n],
-    [rotationSeconds, 32n],
-  ] as const;
-  return fields.reduceRight((word, [value, bits]) => (word << bits) | value, 0n);
 }

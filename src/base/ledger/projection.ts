@@ -9,15 +9,15 @@ import { AbiCoder, dataSlice, keccak256, toBeHex } from "ethers";
 
 import type { WeightInputs } from "../statements/weight.js";
 import { deviceOfOperator } from "../statements/device-operator.js";
-import { AttestationProjection } from "../../attestation/ledger/attestation-book.js";
 import { RevocationBitmap } from "./bitmap.js";
 import { INTERFACES } from "./contracts.js";
-import type { LedgerEvent, LedgerEventNamed, Plain } from "./events.js";
+import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
 import { MeasurementProjection } from "./measurement-projection.js";
 import { RewardProjection } from "./reward-projection.js";
 import { RotationProjection } from "./rotation-projection.js";
-import { ShardBook } from "../../shards/ledger/shard-book.js";
+import { AttestationRules } from "./attestation-rules.js";
+import { type Member, memberAfter, newMember } from "./members.js";
 
 export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
 export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
@@ -38,31 +38,6 @@ export interface Takeover {
   readonly before: Office | undefined;
   readonly blockNumber: number;
   readonly probationHead: bigint | undefined;
-}
-
-export type MemberState = "admitted" | "active" | "exiting" | "exited";
-
-/** A candidate. Immutable: each event creates a new object. */
-export interface Member {
-  readonly account: string;
-  readonly operator: string;
-  readonly state: MemberState;
-  /** Missing until it registers. */
-  readonly contact: Contact | undefined;
-  /** Wei. */
-  readonly stake: bigint;
-  /** Seconds since 1970 from which the stake can be withdrawn; 0 before exit. */
-  readonly withdrawable: bigint;
-  /** Seconds since 1970 from which it may leave jail; 0 if it is not jailed. */
-  readonly jailedUntil: bigint;
-}
-
-/** Contact data of a member, as in the committee list. */
-export interface Contact {
-  readonly tlsPin: string;
-  readonly endpoint: string;
-  readonly scope: string;
-  readonly blsKey: Plain<LedgerEventNamed<"ValidatorRegistered">["args"]["blsKey"]>;
 }
 
 export interface Grant {
@@ -104,6 +79,14 @@ export interface Slash {
   readonly blockNumber: number;
 }
 
+/** State that a part computes from the events of its contracts (`Projection.register`). */
+export interface PartState {
+  /** Called with each event of the mesh, after the projection has applied it. */
+  apply(event: LedgerEvent): void;
+  /** Called when the mesh moves to other contracts, before their genesis is applied. */
+  leavePlace?(): void;
+}
+
 /** Mask of an entry that names only a word. */
 const ZERO_MASK = "0".repeat(64);
 
@@ -120,10 +103,7 @@ export class Projection {
   readonly measurement = new MeasurementProjection();
   readonly rewards = new RewardProjection();
   readonly rotation = new RotationProjection((rank, account) => this.weightInputsOf(rank, this.member(account)));
-  /** Batches of attestation records, and fleets' appraisal policies. */
-  readonly attestation = new AttestationProjection();
-  /** Shard maps and their limits. */
-  readonly shards = new ShardBook();
+  readonly attestation = new AttestationRules();
   /** All events of each ceremony in order, from which its state machine is replayed. */
   readonly ceremonies = new Map<bigint, CeremonyEvent[]>();
   readonly slashes: Slash[] = [];
@@ -146,13 +126,36 @@ export class Projection {
   readonly #nextIndex = new History<bigint>();
   /** Fleets at the time when the mesh left its previous place. */
   #formerFleets: ReadonlyMap<bigint, Fleet> = new Map();
+  /** By class. */
+  readonly #parts = new Map<new () => PartState, PartState>();
+  #isBegun = false;
 
   constructor() {
     this.#registries.set(0, new Map());
   }
 
+  /** Adds the state of a part. @throws RangeError after the first event, which the state would have missed */
+  register(State: new () => PartState): this {
+    if (this.#isBegun) throw new RangeError(`${State.name} has to be registered before the first event`);
+    if (!this.#parts.has(State)) this.#parts.set(State, new State());
+    return this;
+  }
+
+  /** Returns the state of a part. @throws RangeError if it was not registered */
+  stateOf<T extends PartState>(State: new () => T): T {
+    const state = this.#parts.get(State);
+    if (state instanceof State) return state;
+    throw new RangeError(`${State.name} is not registered with this projection`);
+  }
+
   /** Applies the next event. */
   apply(event: LedgerEvent): void {
+    this.#isBegun = true;
+    this.#applyOwn(event);
+    for (const state of this.#parts.values()) state.apply(event);
+  }
+
+  #applyOwn(event: LedgerEvent): void {
     const block = event.blockNumber;
     switch (event.name) {
       case "GenesisAccepted": {
@@ -234,9 +237,8 @@ export class Projection {
         else if (event.contract === "rotation") this.rotation.apply(event);
         else if (event.contract === "measurement" || event.contract === "reputation") this.measurement.apply(event);
         else if (event.contract === "rewards") this.rewards.apply(event);
-        else if (event.contract === "shards") this.shards.apply(event);
         else if (event.contract === "attestations") this.attestation.apply(event);
-        else this.#applyCeremony(event);
+        else if (event.contract !== "shards") this.#applyCeremony(event);
     }
   }
 
@@ -362,7 +364,7 @@ export class Projection {
     this.#batches = [];
     const words = this.bitmap.touchedWords().map((word) => toBeHex(word, 4).slice(2) + ZERO_MASK);
     this.bitmap.change(block, `0x${words.join("")}`, () => ({ revoked: 0n, held: 0n }));
-    this.shards.leavePlace();
+    for (const state of this.#parts.values()) state.leavePlace?.();
     this.rotation.leavePlace(this.office?.epoch ?? 0n);
     this.measurement.leavePlace();
     this.rewards.leavePlace();
@@ -429,40 +431,6 @@ export class Projection {
       if (event.name === "Revoked") return { revoked: revoked | mask, held };
       return { revoked, held: event.name === "Held" ? held | mask : held & ~mask };
     });
-  }
-}
-
-function newMember(account: string): Member {
-  return { account, operator: "", state: "admitted", contact: undefined, stake: 0n, withdrawable: 0n, jailedUntil: 0n };
-}
-
-function memberAfter(before: Member, event: Extract<LedgerEvent, { contract: "registry" }>): Member {
-  switch (event.name) {
-    case "ValidatorAdmitted":
-      return { ...before, operator: event.args.operator };
-    case "ValidatorRegistered": {
-      const { blsKey, tlsPin, endpoint, scope, stake } = event.args;
-      return { ...before, state: "active", contact: { blsKey, tlsPin, endpoint, scope }, stake };
-    }
-    case "ValidatorUpdated": {
-      const { tlsPin, endpoint, scope } = event.args;
-      if (before.contact === undefined) return before;
-      return { ...before, contact: { ...before.contact, tlsPin, endpoint, scope } };
-    }
-    case "StakeAdded":
-      return { ...before, stake: event.args.stake };
-    case "ExitStarted":
-      return { ...before, state: "exiting", withdrawable: event.args.withdrawable };
-    case "StakeWithdrawn":
-      return { ...before, state: "exited", stake: 0n };
-    case "Slashed":
-      return { ...before, stake: event.args.stake };
-    case "Jailed":
-      return { ...before, jailedUntil: event.args.until };
-    case "Unjailed":
-      return { ...before, jailedUntil: 0n };
-    default:
-      return before;
   }
 }
 

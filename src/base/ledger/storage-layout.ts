@@ -14,7 +14,7 @@ export function bitsOf(word: bigint, from: bigint, bits: bigint): bigint {
   return (word >> from) & ((1n << bits) - 1n);
 }
 
-// Slot 0 of these four contracts is the mapping of used statements.
+// Slot 0 of these contracts is the mapping of used statements.
 
 export const ANCHOR_SLOTS = {
   /** Six addresses in the order of `Contracts`, each in its own slot from bit 0. */
@@ -36,21 +36,6 @@ export const REVOCATION_SLOTS = {
   held: (word: number): bigint => mappingSlot(BigInt(word), 2n),
 } as const;
 
-export const SHARD_SLOTS = {
-  /** uint32 from bit 0: the newest version of a subject's map. */
-  latest: (fleetId: bigint, subject: bigint): bigint => mappingSlot(subject, mappingSlot(fleetId, 1n)),
-  /**
-   * A version: the fields of `IShardMap.Map` before its root, in order from bit 0; the root; the hash of its holders.
-   */
-  record: (fleetId: bigint, subject: bigint, version: bigint): readonly [bigint, bigint, bigint] => {
-    const first = mappingSlot(version, mappingSlot(subject, mappingSlot(fleetId, 4n)));
-    return [first, first + 1n, first + 2n];
-  },
-  /** bool from bit 0. */
-  invalidated: (fleetId: bigint, subject: bigint, version: bigint): bigint =>
-    mappingSlot(version, mappingSlot(subject, mappingSlot(fleetId, 5n))),
-} as const;
-
 /** The keys of the generation, and two terms: the committee in office and the previous one. */
 export const OFFICE_SLOTS = {
   /** For each term: uint64 epoch and ceremony from bit 0; and verificationRoot. */
@@ -68,15 +53,4 @@ export const OFFICE_SLOTS = {
    * 2 on.
    */
   move: 13n,
-} as const;
-
-/** Slot 0 of the log is the mapping of used statements too. */
-export const ATTESTATION_SLOTS = {
-  /** uint64 number, blockNumber and records from bit 0; and the digest. */
-  head: [1n, 2n],
-  /** uint64 version, blockNumber and term from bit 0; and the digest. */
-  policy: (fleetId: bigint): readonly [bigint, bigint] => {
-    const first = mappingSlot(fleetId, 3n);
-    return [first, first + 1n];
-  },
 } as const;

@@ -19,7 +19,7 @@ import {
   trusted,
 } from "../core/x509/x509-leaf.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import type { Member } from "../../base/ledger/projection.js";
+import type { Member } from "../../base/ledger/members.js";
 import type { Peer, Route } from "../../base/net/server.js";
 import { deviceOnHold } from "../core/issuance-rules.js";
 import { indexOfIdentity } from "../core/pre-shared-key.js";

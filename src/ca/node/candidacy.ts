@@ -12,7 +12,6 @@ import type { PartialAnswer } from "../../committee/core/api.js";
 import { deviceOfOperator, deviceOperator } from "../../base/statements/device-operator.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
-import { expectValidatorFleet } from "../../attestation/ledger/attested-validators.js";
 import { formerKeys, notInOffice } from "../../committee/node/published.js";
 import { type IssuingOptions, isRevoked } from "./issuing/issuing.js";
 import { expectExpiry, expectSameChannel } from "./revocation/revoking.js";
@@ -99,4 +98,17 @@ function expectAllowed(projection: Projection, index: number, account: string, t
 function grantOf(projection: Projection, index: number): bigint | undefined {
   const batch = projection.batchOf(BigInt(index));
   return batch && projection.fleets.get(batch.fleetId)?.grantId;
+}
+
+/** Checks a gateway that asks to become a candidate. Its certificate shows that it is attested. @throws SwarmkeepError `other-fleet` */
+export function expectValidatorFleet(projection: Pick<Projection, "attestation" | "batchOf">, index: number): void {
+  const { validatorFleet } = projection.attestation;
+  if (projection.attestation.policyOf(validatorFleet) === undefined) return;
+  if (projection.batchOf(BigInt(index))?.fleetId === validatorFleet) return;
+  throw refused(
+    "other-fleet",
+    `validators of this mesh have to be attested devices of fleet ${validatorFleet}, which device ${index} is not in`,
+    "Ask the registrar of that fleet to provision this machine.",
+    { index, fleetId: Number(validatorFleet) },
+  );
 }

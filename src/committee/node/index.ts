@@ -16,12 +16,12 @@ import { CommitteeTerm } from "./office/term.js";
 import type { TermHooks } from "./office/office.js";
 import { LeaseBook } from "./signing/lease-book.js";
 import { openJournal } from "../../base/runtime/journal.js";
+import type { IsEligible } from "../core/eligibility.js";
 
 /** The other modules of the daemon, which may be opened later. */
 export interface CommitteeParts {
   readonly hooks: () => readonly TermHooks[];
-  /** Returns whether all parts let a candidate take a seat. */
-  readonly isEligible: (account: string) => boolean;
+  readonly isEligible: IsEligible;
 }
 
 export interface CommitteeModule extends DaemonModule {
@@ -61,7 +61,7 @@ export async function openCommittee(
     folder: ceremonies,
     record,
     officeVoting: voting,
-    isAttested: isEligible,
+    isEligible,
     onOffice: (committee, signer, office) => term.change(committee, signer, office),
   });
   const { calls } = ceremony;
@@ -104,7 +104,7 @@ export function openMeasuring(
     path: folder.file("report.sealed"),
     channel,
     office: () => member.term().office,
-    isAttested: isEligible,
+    isEligible,
     turnSeconds: TURN_SECONDS,
     metrics: probeMetrics(member.metrics),
     clock,

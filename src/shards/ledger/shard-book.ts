@@ -3,6 +3,7 @@
  * devices and scopes. The times are those of `IShardMap`.
  */
 import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
+import type { PartState } from "../../base/ledger/projection.js";
 
 export type MapFields = LedgerEventNamed<"MapRotated">["args"]["terms"];
 
@@ -65,15 +66,15 @@ export function withLimit(limits: readonly number[] | undefined, until: number):
   return [...((before.at(-1) ?? 0) >= until ? before.slice(0, -1) : before), until];
 }
 
-export class ShardBook {
+export class ShardBook implements PartState {
   /** Versions in ascending order, by fleet and subject. */
   readonly #versions = new Map<string, MapVersion[]>();
   readonly #scopes = new Map<bigint, Map<string, readonly number[]>>();
   readonly #devices = new Map<bigint, Map<bigint, readonly number[]>>();
   readonly #holders = new Map<bigint, Map<bigint, OfferedHolder>>();
 
-  apply(event: ShardEvent): void {
-    if (event.name === "EIP712DomainChanged") return;
+  apply(event: LedgerEvent): void {
+    if (event.contract !== "shards" || event.name === "EIP712DomainChanged") return;
     const { fleetId } = event.args;
     switch (event.name) {
       case "MapRotated": {

@@ -3,7 +3,7 @@
  * fleet's registrar, returns each only to its device while the map is active and the device is not revoked, returns
  * samples to the registrar, and deletes ended versions.
  */
-import { type MapStatus, type MapVersion, SERVED } from "../ledger/shard-book.js";
+import { type MapStatus, type MapVersion, SERVED, ShardBook } from "../ledger/shard-book.js";
 import {
   type MapName,
   type ShardAnswer,
@@ -135,7 +135,7 @@ export class Holding {
    */
   #expectNext({ fleetId, subject, version, shards }: ShardDelivery): void {
     const { ledger } = this.#options;
-    const newest = ledger.projection.shards.versions(BigInt(fleetId), BigInt(subject)).length;
+    const newest = ledger.projection.stateOf(ShardBook).versions(BigInt(fleetId), BigInt(subject)).length;
     if (subject !== 0 && shards.some(({ device }) => device + 1 !== subject)) {
       throw new SwarmkeepError(`subject ${subject} is not the device of all these shards`, {
         kind: "refused",
@@ -200,12 +200,12 @@ export class Holding {
   }
 
   #version({ fleetId, subject, version }: MapName): MapVersion | undefined {
-    return this.#options.ledger.projection.shards.version(BigInt(fleetId), BigInt(subject), version);
+    return this.#options.ledger.projection.stateOf(ShardBook).version(BigInt(fleetId), BigInt(subject), version);
   }
 
   #statusOf(version: MapVersion): MapStatus {
     const { ledger, nowSeconds } = this.#options;
-    return ledger.projection.shards.statusAt(version, nowSeconds());
+    return ledger.projection.stateOf(ShardBook).statusAt(version, nowSeconds());
   }
 
   #expectServed(name: MapName, index: number, scope: string): void {
@@ -214,7 +214,7 @@ export class Holding {
     const status = version === undefined ? "pending" : this.#statusOf(version);
     if (version === undefined || !SERVED.has(status)) throw notServed(name, status);
     const covers = (limited: string): boolean => scopesOverlap(limited, scope);
-    if (!ledger.projection.shards.isLimited(version, BigInt(index), covers, nowSeconds())) return;
+    if (!ledger.projection.stateOf(ShardBook).isLimited(version, BigInt(index), covers, nowSeconds())) return;
     throw new SwarmkeepError(`device ${index} is excluded from version ${name.version} of its shards`, {
       kind: "refused",
       code: "map-limited",

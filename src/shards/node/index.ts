@@ -11,6 +11,8 @@ import { Holding, type HoldingOptions } from "./holding.js";
 import { MapProver } from "./map-prover.js";
 import { askingDevice, mapForSubject, signMap } from "./map-signing.js";
 import { type IpfsSettings, type ShardStoreOptions, openIpfsKeys, openShardStore } from "./shard-store.js";
+import { proveShardMaps } from "../ledger/map-proof.js";
+import { ShardBook } from "../ledger/shard-book.js";
 
 /** Default maximum of shards in bytes that a validator stores for devices. */
 const VALIDATOR_QUOTA_BYTES = 2 ** 30;
@@ -25,7 +27,8 @@ export async function openValidatorShards(
   const { shardQuotaBytes: quota = VALIDATOR_QUOTA_BYTES } = settings;
   const ipfs = settings.ipfs && { settings: settings.ipfs, keys: await openIpfsKeys(host.folder, keys.sealer) };
   const holding = await openHolding(host, { quota, ipfs }, { quota });
-  const maps = new MapProver(new MeshReader(source, context.places));
+  const reader = new MeshReader(source, context.places);
+  const maps = new MapProver((versions, header) => proveShardMaps(reader, versions, header));
   const routes = withCaller([
     {
       method: "GET",
@@ -55,16 +58,20 @@ export function openHolderShards(
   const pin = toHex0x(host.identity.pin);
   const isOffered = (fleetId: number): boolean => {
     if (!hasCaughtUp()) throw catchingUp();
-    return host.projection.shards.offered(BigInt(fleetId)).some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
+    return host.projection
+      .stateOf(ShardBook)
+      .offered(BigInt(fleetId))
+      .some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
   };
   return openHolding(host, store, { isOffered });
 }
 
 async function openHolding(
-  { folder, log, atEnd, connect }: DaemonHost,
+  { folder, projection, log, atEnd, connect }: DaemonHost,
   settings: Pick<ShardStoreOptions, "quota" | "ipfs">,
   rules: Pick<HoldingOptions, "quota" | "isOffered">,
 ): Promise<DaemonModule> {
+  projection.register(ShardBook);
   const { context, calling, nowSeconds, withCaller } = await connect();
   const store = await openShardStore({ ...settings, folder, meshId: context.meshId, log });
   atEnd(() => store.close());

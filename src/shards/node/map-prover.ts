@@ -4,7 +4,6 @@
  * (docs/protocol.md, sections 10 and 20.5).
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
-import type { MeshReader } from "../../base/ledger/mesh-reader.js";
 import type { MapVersion } from "../ledger/shard-book.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
 
@@ -20,12 +19,15 @@ interface Known {
   readonly proof: Promise<void>;
 }
 
+/** `proveShardMaps` with its reader. */
+type Prove = (versions: readonly MapVersion[], header: VerifiedHeader) => Promise<void>;
+
 export class MapProver {
-  readonly #reader: Pick<MeshReader, "proveShardMaps">;
+  readonly #prove: Prove;
   readonly #known = new BoundedMap<string, Known>(CAPACITY);
 
-  constructor(reader: Pick<MeshReader, "proveShardMaps">) {
-    this.#reader = reader;
+  constructor(prove: Prove) {
+    this.#prove = prove;
   }
 
   /**
@@ -39,7 +41,7 @@ export class MapProver {
     if (known !== undefined && header.number - known.block < FRESH_BLOCKS && isSame(known.versions, versions)) {
       return known.proof;
     }
-    const proof = this.#reader.proveShardMaps(versions, header);
+    const proof = this.#prove(versions, header);
     const made: Known = { block: header.number, versions: [...versions], proof };
     this.#known.set(name, made);
     proof.catch(() => {

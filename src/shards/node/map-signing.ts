@@ -11,7 +11,7 @@ import {
   shardMapToSign,
 } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { type MapVersion, SERVED } from "../ledger/shard-book.js";
+import { type MapVersion, SERVED, ShardBook } from "../ledger/shard-book.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { excluded } from "../core/exclusion.js";
@@ -35,7 +35,8 @@ export function currentMap(
   fleetId: number,
   subject: number,
 ): Uint8Array {
-  const { shards, office } = signingStatus.projection;
+  const { office } = signingStatus.projection;
+  const shards = signingStatus.projection.stateOf(ShardBook);
   const newest = (of: bigint): MapVersion | undefined =>
     shards.versions(BigInt(fleetId), of).findLast((version) => SERVED.has(shards.statusAt(version, nowSeconds())));
   const current = newest(BigInt(subject)) ?? newest(0n);
@@ -79,7 +80,7 @@ export function askingDevice(query: ReadonlyMap<string, string>): AskingDevice |
 /** @throws SwarmkeepError `revoked`, `on-hold`, `map-limited` */
 function expectIncluded(options: MapSigningOptions, terms: ShardMapTerms, { index, scope }: AskingDevice): void {
   expectNotListed(options, index);
-  const { shards } = options.signingStatus.projection;
+  const shards = options.signingStatus.projection.stateOf(ShardBook);
   const version = shards.version(BigInt(terms.fleetId), BigInt(terms.subject), terms.version);
   const covers = (limited: string): boolean => scopesOverlap(limited, scope);
   if (version !== undefined && shards.isLimited(version, BigInt(index), covers, options.nowSeconds())) {
@@ -105,7 +106,9 @@ export async function signMap(
   const { context, signingStatus, maps } = options;
   const { fleetId, subject } = decodeShardMapPayload(payload);
   const { projection } = signingStatus.inOffice();
-  const read = (): readonly MapVersion[] => [...projection.shards.versions(BigInt(fleetId), BigInt(subject))];
+  const read = (): readonly MapVersion[] => [
+    ...projection.stateOf(ShardBook).versions(BigInt(fleetId), BigInt(subject)),
+  ];
   let proven: readonly MapVersion[] = [];
   // Events that arrive during a proof count, and are proven as well.
   for (let versions = read(); !isSame(versions, proven); versions = read()) {
@@ -133,7 +136,7 @@ function isSame(some: readonly MapVersion[], others: readonly MapVersion[]): boo
 
 function payloadOf({ projection }: SigningStatus, version: MapVersion, generation: number): Uint8Array {
   const { fleetId, subject, map, holders } = version;
-  const next = projection.shards.version(fleetId, subject, Number(map.version) + 1);
+  const next = projection.stateOf(ShardBook).version(fleetId, subject, Number(map.version) + 1);
   return shardMapPayload({
     generation,
     fleetId: Number(fleetId),

@@ -24,7 +24,7 @@ import {
   encodePeriodOffer,
   requestToSign,
 } from "../../../src/attestation/core/anonymous/messages.js";
-import { ROUTES_WITHOUT_CREDENTIALS } from "../../../src/attestation/node/anonymous/routes.js";
+import { ROUTES_WITHOUT_CREDENTIALS } from "../../../src/attestation/node/anonymous/switched-off.js";
 import { letMembersAttest } from "../evidence/attesting-members.js";
 import { NOW, ed25519Holder, seed } from "../../ca/core/fixtures.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../../device/device-fixture.js";

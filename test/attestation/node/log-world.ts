@@ -35,6 +35,7 @@ import { BATCH, POLICY } from "../../contracts/shard-map-fixture.js";
 import { type Served, serve } from "../../base/ledger/support/serve.js";
 import { scratchFolder, scratchJournal } from "../../base/runtime/scratch.js";
 import { payloadAt } from "./payloads.js";
+import { AttestationBook } from "../../../src/attestation/ledger/attestation-book.js";
 
 const SEATS = [1, 2, 3, 4] as const;
 const QUORUM = quorumOf(SEATS.length);
@@ -55,7 +56,7 @@ export type Answer = (path: string, body?: Uint8Array) => Promise<Uint8Array>;
 
 export class LogMember {
   readonly seat: number;
-  readonly projection = new Projection();
+  readonly projection = new Projection().register(AttestationBook);
   readonly status = new SigningStatus(this.projection);
   pending!: PendingRecords;
   files!: BatchFiles;

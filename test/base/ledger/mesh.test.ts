@@ -12,7 +12,7 @@ import { MeshReader } from "../../../src/base/ledger/mesh-reader.js";
 import { provenAddresses } from "../../../src/base/ledger/proven-places.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
 import { TransactionSender } from "../../../src/base/ledger/sender.js";
-import type { MapVersion } from "../../../src/shards/ledger/shard-book.js";
+import { type MapVersion, ShardBook } from "../../../src/shards/ledger/shard-book.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
 import { FAR, PARAMETERS, SCOPES, openMesh, registrationOf, secretOf, word, type Mesh } from "../../contracts/mesh.js";
 import { HOLDERS, mapOf } from "../../contracts/shard-map-fixture.js";
@@ -20,6 +20,7 @@ import { endpointOf } from "./support/chain.js";
 import { failure } from "./support/failure.js";
 import { Proxy } from "./support/proxy.js";
 import { serve, type Served } from "./support/serve.js";
+import { proveShardMaps } from "../../../src/shards/ledger/map-proof.js";
 
 const POLICY = { scopes: ["grp:city/lamps"], maximumLifetime: 3600, quota: 4, joinMethods: 3, graceSeconds: 60 };
 
@@ -80,7 +81,7 @@ describe("ledger layer on a mesh", () => {
   }
 
   async function project(): Promise<Projection> {
-    const projection = new Projection();
+    const projection = new Projection().register(ShardBook);
     for (const event of await events()) projection.apply(event);
     return projection;
   }
@@ -198,10 +199,10 @@ describe("ledger layer on a mesh", () => {
     await shards.rotate(1, { ...map, version: 2n, validFrom: now + 60n }, HOLDERS);
     await shards.shorten(1, 0, 2, now + 1_800n, 30);
     await shards.invalidate(1, 0, 1);
-    const versions = (await project()).shards.versions(1n, 0n);
+    const versions = (await project()).stateOf(ShardBook).versions(1n, 0n);
     const [first, second] = versions as [MapVersion, MapVersion];
     const block = await source.finalised();
-    await reader.proveShardMaps(versions, block);
+    await proveShardMaps(reader, versions, block);
 
     const told = (change: Partial<MapVersion["map"]>): MapVersion => ({ ...second, map: { ...second.map, ...change } });
     const lies: Record<string, readonly MapVersion[]> = {
@@ -214,12 +215,12 @@ describe("ledger layer on a mesh", () => {
       "a version that never was": [first, second, told({ version: 3n })],
     };
     for (const [what, lie] of Object.entries(lies)) {
-      expect((await failure(reader.proveShardMaps(lie, block))).code, what).to.equal("bad-proof");
+      expect((await failure(proveShardMaps(reader, lie, block))).code, what).to.equal("bad-proof");
     }
   });
 
   it("detects a node that invents a batch, from the state", async () => {
-    const invented = new Projection();
+    const invented = new Projection().register(ShardBook);
     for (const event of await events()) {
       const forged =
         event.name === "BatchAppended" ? { ...event, args: { ...event.args, manifestRoot: word(666) } } : event;

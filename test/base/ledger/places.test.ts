@@ -21,6 +21,8 @@ import { move, prepare, register, revoke, use } from "../../contracts/move-fixtu
 import { release1 } from "../../contracts/releases.js";
 import { endpointOf } from "./support/chain.js";
 import { type Served, serve } from "./support/serve.js";
+import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { proveShardMaps } from "../../../src/shards/ledger/map-proof.js";
 
 describe("the ledger of a mesh that moves", () => {
   let from: Mesh;
@@ -31,7 +33,7 @@ describe("the ledger of a mesh that moves", () => {
   let source: LedgerSource;
   /** The history of a validator that ran all the time. */
   let history: MeshHistory;
-  const projection = new Projection();
+  const projection = new Projection().register(ShardBook);
   let read = 0;
 
   /** Reads the history like a new validator. */
@@ -125,22 +127,22 @@ describe("the ledger of a mesh that moves", () => {
       [false, true],
       [false, false],
     ]);
-    const versions = projection.shards.versions(1n, 0n);
+    const versions = projection.stateOf(ShardBook).versions(1n, 0n);
     const time = now.timestamp;
-    expect(versions.map((version) => projection.shards.statusAt(version, time))).to.deep.equal([
+    expect(versions.map((version) => projection.stateOf(ShardBook).statusAt(version, time))).to.deep.equal([
       "invalidated",
       "invalidated",
       "active",
     ]);
-    await reader.proveShardMaps(versions, now);
-    await reader.proveShardMaps(versions, await source.block((history.places.current.move?.blockNumber ?? 0) - 1));
+    await proveShardMaps(reader, versions, now);
+    await proveShardMaps(reader, versions, await source.block((history.places.current.move?.blockNumber ?? 0) - 1));
   });
 
   it("is the same for a validator that was stopped during the move", async () => {
     await register(next, 3);
     await takeNew();
     history = await open();
-    const late = new Projection();
+    const late = new Projection().register(ShardBook);
     for (const log of await history.logs(0, read)) late.apply(history.decode(log));
     expect(late.members()).to.deep.equal(projection.members());
     expect(late.office).to.deep.equal(projection.office);

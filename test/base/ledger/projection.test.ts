@@ -5,7 +5,8 @@ import fc from "fast-check";
 import { RevocationBitmap } from "../../../src/base/ledger/bitmap.js";
 import type { LedgerEvent } from "../../../src/base/ledger/events.js";
 import { History } from "../../../src/base/ledger/history.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { type PartState, Projection } from "../../../src/base/ledger/projection.js";
+import { ledgerEvent } from "./support/events.js";
 
 const WORDS = 4;
 const account = (n: number): string => zeroPadValue(toBeHex(n + 1), 20);
@@ -81,6 +82,35 @@ function projected(events: readonly LedgerEvent[], into = new Projection()): Pro
 }
 
 describe("projection", () => {
+  describe("with the state of a part", () => {
+    class Recorded implements PartState {
+      readonly seen: string[] = [];
+      apply({ name }: LedgerEvent): void {
+        this.seen.push(name);
+      }
+      leavePlace(): void {
+        this.seen.push("left");
+      }
+    }
+    const genesis = ledgerEvent("anchor", "GenesisAccepted", {});
+
+    it("passes it each event once, and reports a move before the genesis of the new contracts", () => {
+      const events = [genesis, ledgerEvent("shards", "HolderRemoved", {}), genesis];
+      const projection = projected(events, new Projection().register(Recorded).register(Recorded));
+      expect(projection.stateOf(Recorded).seen).to.deep.equal([
+        "GenesisAccepted",
+        "HolderRemoved",
+        "left",
+        "GenesisAccepted",
+      ]);
+    });
+
+    it("refuses a state that would miss events", () => {
+      expect(() => projected([genesis]).register(Recorded)).to.throw(RangeError, "before the first event");
+      expect(() => new Projection().stateOf(Recorded)).to.throw(RangeError, "Recorded is not registered");
+    });
+  });
+
   it("keeps the state at a block, however many events follow", () => {
     fc.assert(
       fc.property(stream, fc.nat(), (events, cut) => {

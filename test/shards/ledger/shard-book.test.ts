@@ -13,6 +13,7 @@ import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import type { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { type Mesh, connection } from "../../contracts/mesh.js";
 import { BATCH, type MapStruct, mapOf, withFleet } from "../../contracts/shard-map-fixture.js";
+import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
 
 const { time, loadFixture } = connection.networkHelpers;
 const STATUS = ["none", "pending", "active", "grace", "ended", "invalidated"];
@@ -45,14 +46,14 @@ describe("shard maps on the ledger", () => {
     await shards.limitScope(1, "grp:city/lamps", now + 700n);
     await shards.limitDevice(BATCH, 9, now + 700n);
 
-    const projection = new Projection();
+    const projection = new Projection().register(ShardBook);
     const decode = eventDecoder(addresses);
     for (const log of await connection.ethers.provider.getLogs({ address: addresses.shards, fromBlock: 0 })) {
       const { address, topics, data, blockNumber, blockHash, transactionHash, index: logIndex } = log;
       const found = { address: address.toLowerCase(), topics: [...topics], data, blockNumber, blockHash };
       projection.apply(decode({ ...found, transactionHash, logIndex } as LedgerLog));
     }
-    const book = projection.shards;
+    const book = projection.stateOf(ShardBook);
     for (const version of book.all()) {
       const { fleetId, subject, map } = version;
       const { terms } = await mesh.shards.mapOf(fleetId, subject, map.version);

@@ -37,7 +37,7 @@ describe("shards accepted by a holder", () => {
     book = new ShardBook();
     const fleets = new Map(Object.entries(registrars).map(([id, { address }]) => [BigInt(id), { registrar: address }]));
     const projection = {
-      shards: book,
+      stateOf: () => book,
       fleets,
       grants: fleets,
       batchOf: (index: bigint) => ({ fleetId: index < 256n ? 1n : 2n }),

@@ -15,7 +15,7 @@ const at = (number: number): VerifiedHeader => ({ number }) as VerifiedHeader;
 describe("proofs of shard maps", () => {
   it("are reused for some blocks, and created again for another or changed map, or later", async () => {
     let proofs = 0;
-    const prover = new MapProver({ proveShardMaps: async () => void proofs++ });
+    const prover = new MapProver(async () => void proofs++);
     const versions = [version()];
     await Promise.all([1, 2, 3].map(() => prover.prove(versions, at(10))));
     await prover.prove([...versions], at(13));
@@ -30,9 +30,7 @@ describe("proofs of shard maps", () => {
 
   it("are not stored if they failed", async () => {
     let isLying = true;
-    const prover = new MapProver({
-      proveShardMaps: () => (isLying ? Promise.reject(new Error("lie")) : Promise.resolve()),
-    });
+    const prover = new MapProver(() => (isLying ? Promise.reject(new Error("lie")) : Promise.resolve()));
     const versions = [version()];
     const failed = await prover.prove(versions, at(10)).catch((error: Error) => error.message);
     expect(failed).to.equal("lie");

@@ -20,7 +20,7 @@ describe("a member's part of a shard map's signature", () => {
       const args = { fleetId: 1n, subject: 0n, terms, holders };
       book.apply({ contract: "shards", name: "MapRotated", args } as unknown as ShardEvent);
     };
-    const projection = { shards: book, office: { generation: 1n } } as unknown as Projection;
+    const projection = { stateOf: () => book, office: { generation: 1n } } as unknown as Projection;
     const signingStatus = Object.assign(new SigningStatus(projection), {
       finalised: { number: 1, timestamp: NOW },
       committee: {},

@@ -12,6 +12,7 @@ import { holderRoutes } from "../../../src/shards/node/holder-routes.js";
 import type { Holding } from "../../../src/shards/node/holding.js";
 import { NOW, certificateFields, meshId, p256Holder, seed, signX509, trust } from "../../ca/core/fixtures.js";
 import { context } from "../../ca/node/est/est-world.js";
+import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
 
 const INDEX = 700;
 const device = p256Holder();
@@ -35,7 +36,11 @@ async function askAs(
       return { shards: [], count: 0, bytes: 0 };
     },
   } as unknown as Holding;
-  const ledger = { projection: new Projection(), finalised: undefined, committee: { generation: 1, keys: trust.keys } };
+  const ledger = {
+    projection: new Projection().register(ShardBook),
+    finalised: undefined,
+    committee: { generation: 1, keys: trust.keys },
+  };
   const calling = { context, ledger, signatures: nativeSignatures, nowSeconds: () => NOW };
   const route = holderRoutes(holding, calling).find(({ path }) => path === SHARD_PATH.signed);
   const body = encodeSignedShardRequest({ request, certificate, signature: await signature });

@@ -15,16 +15,15 @@ import {
   type SigningStatus,
   notInOffice,
 } from "../../../committee/node/published.js";
-import { claimRoute } from "./claim-signing.js";
 import { DealingFiles } from "./dealing-files.js";
 import { CredentialIssuer, type CredentialIssuerOptions } from "./issuing.js";
 import { KeyKeeper, type KeyKeeperOptions, type KeyLedger } from "./key-keeper.js";
-import { ROUTES_WITHOUT_CREDENTIALS, credentialRoutes } from "./routes.js";
+import { credentialRoutes } from "./routes.js";
 
 export interface OpenCredentialsOptions
   extends Omit<CredentialIssuerOptions, "keeper">, Pick<KeyKeeperOptions, "secret" | "peers" | "bls" | "log"> {
-  /** Of the contract AnonymousCredentials; undefined if the mesh has none. */
-  readonly address: string | undefined;
+  /** Of the contract AnonymousCredentials. */
+  readonly address: string;
   readonly source: LedgerSource;
   readonly sender: TransactionSender;
   readonly folder: DataFolder;
@@ -37,10 +36,8 @@ const TURN_SECONDS = 5;
 
 export async function openCredentials(
   options: OpenCredentialsOptions,
-): Promise<{ readonly keeper: KeyKeeper | undefined; readonly routes: readonly CalledRoute[] }> {
+): Promise<{ readonly keeper: KeyKeeper; readonly routes: readonly CalledRoute[] }> {
   const { address, signingStatus, folder, atEnd } = options;
-  const claims = claimRoute(options);
-  if (address === undefined) return { keeper: undefined, routes: [claims, ...ROUTES_WITHOUT_CREDENTIALS] };
   const keeper = new KeyKeeper({
     ...options,
     ledger: keyLedger(address, options),
@@ -50,7 +47,7 @@ export async function openCredentials(
   });
   atEnd(() => keeper.close());
   const issuer = new CredentialIssuer({ ...options, keeper });
-  return { keeper, routes: [claims, ...credentialRoutes(keeper, issuer, signingStatus)] };
+  return { keeper, routes: credentialRoutes(keeper, issuer, signingStatus) };
 }
 
 function keyLedger(address: string, { context, source, sender, log }: OpenCredentialsOptions): KeyLedger {

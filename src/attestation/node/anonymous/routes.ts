@@ -6,7 +6,6 @@ import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { ATTESTATION_PATH } from "../../core/paths.js";
 import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
-import { refused } from "../../../base/statements/errors.js";
 import {
   type CalledRoute,
   type Caller,
@@ -21,21 +20,6 @@ import type { KeyKeeper } from "./key-keeper.js";
 
 /** Proposals of each member: a correct one repeats its proposal once for each dishonest dealer. */
 const PROPOSALS = { perSecond: 1 / 30, burst: 12 } as const;
-
-/** Tells devices why a mesh without the option issues nothing. */
-export const ROUTES_WITHOUT_CREDENTIALS: readonly CalledRoute[] = [
-  {
-    method: "GET",
-    path: ATTESTATION_PATH.credentialPeriod,
-    handle() {
-      throw refused(
-        "credentials-off",
-        "this validator's mesh file has no contract for anonymous credentials",
-        "Ask the mesh's operator to run `swarmkeep mesh anonymous-credentials`, and to give validators the new mesh file.",
-      );
-    },
-  },
-];
 
 export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, status: SigningStatus): CalledRoute[] {
   const proposals = new TokenBuckets(PROPOSALS);

@@ -36,6 +36,7 @@ import { registerRegistration } from "./register.js";
 import { registerHostNames } from "./host-names.js";
 import { registerIssuer } from "./issuer.js";
 import { registerPay } from "./pay.js";
+import { deviceRoot } from "../../../shards/keys/derivation.js";
 
 const KEY_TYPES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
 
@@ -201,7 +202,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
         accounts: await ledger.contracts.registry.candidates(),
         devicePassphrase,
         sealer: registrar.sealer,
-        master,
+        shardRoot: master && ((meshId, device) => deviceRoot(master, meshId, device)),
       });
     }).finally(() => master?.close());
     const { base, count, manifestRoot } = batch.facts;

@@ -23,7 +23,6 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type FolderContent, replaceTogether } from "../../../base/runtime/file-group.js";
 import type { MeshFile } from "../../../base/runtime/mesh-file.js";
 import { type KdfCost, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
-import { type KeySource, deviceRoot } from "../../../shards/keys/derivation.js";
 import type { KeyType } from "../../../base/statements/cose.js";
 import {
   type BatchFacts,
@@ -70,8 +69,8 @@ export interface BatchOrder {
   readonly devicePassphrase: string;
   /** Seals the registrar's own files. */
   readonly sealer: Sealer;
-  /** Master for the roots of the devices' shards; without it they get none. */
-  readonly master?: KeySource | undefined;
+  /** Returns the root of a device's shards; without it, devices get none. */
+  readonly shardRoot?: ((meshId: Uint8Array, device: number) => Promise<Uint8Array>) | undefined;
   readonly deviceCost?: KdfCost;
   /** Number of devices, from the first, that get a folder; by default all, up to the maximum. */
   readonly deliveries?: number;
@@ -201,8 +200,8 @@ interface Listed {
 
 /** Uses one sealing key for all devices of the batch: each folder gets a copy of its header. */
 async function* deliveries(file: FileOf, order: BatchOrder, made: Made, listed: Listed): AsyncGenerator<FolderContent> {
-  const { master } = order;
-  const hasSecrets = made.privateKeys.size + made.preSharedKeys.size > 0 || master !== undefined;
+  const { shardRoot } = order;
+  const hasSecrets = made.privateKeys.size + made.preSharedKeys.size > 0 || shardRoot !== undefined;
   const header = file(DEVICE_SEAL_FILE);
   const sealer = hasSecrets
     ? await openSealer(header, order.devicePassphrase, order.deviceCost ?? DEVICE_KDF)
@@ -214,8 +213,8 @@ async function* deliveries(file: FileOf, order: BatchOrder, made: Made, listed: 
       const sealed: SealedFile[] = [];
       const secret = secretOf(made, position);
       if (sealer !== undefined && secret !== undefined) sealed.push(deliveryFile(sealer, secret));
-      if (sealer !== undefined && master !== undefined && isDelivered) {
-        const root = await deviceRoot(master, order.mesh.meshId, order.base + position);
+      if (sealer !== undefined && shardRoot !== undefined && isDelivered) {
+        const root = await shardRoot(order.mesh.meshId, order.base + position);
         sealed.push(shardRootFile(sealer, root));
         root.fill(0);
       }

@@ -25,7 +25,6 @@ import { readPin } from "../../../base/runtime/passphrase.js";
 import { type TokenPlace, createTokenSigner } from "../../../base/runtime/pkcs11.js";
 import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
 import { type TokenAccount, openTokenAccount } from "../../../base/runtime/token-account.js";
-import { fleetOfFile } from "../../../shards/client/registrar/fleet-lock.js";
 import { type TokenFile, formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";
 import { removeUnfinishedBatches } from "./batch-folder.js";
 
@@ -130,6 +129,12 @@ export async function openSharedRegistrar(
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
   if (first !== "shards") return first !== "locks";
   return second !== "locks" && fleetOfFile(second) === undefined;
+}
+
+/** Returns the fleet of a name in the folder `shards`, such as `7-0-3` or `chain-7-0.sealed`, also of its temporary file. */
+export function fleetOfFile(name: string): number | undefined {
+  const fleet = /^\.?(?:[a-z]+-)*(\d+)[-.]/.exec(name)?.[1];
+  return fleet === undefined ? undefined : Number(fleet);
 }
 
 async function hasAccount(folder: DataFolder): Promise<boolean> {

@@ -34,7 +34,7 @@ import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { packClasses } from "../../../base/statements/classes.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { IsAttested } from "../../../attestation/ledger/attested-validators.js";
+import type { IsEligible } from "../../core/eligibility.js";
 import { countCeremony } from "./duties.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { InOfficeParts } from "../office/office.js";
@@ -59,7 +59,7 @@ export interface MeasuringOptions {
   /** Parts that run while this member is in office. */
   readonly office: () => Pick<InOfficeParts, "participation"> | undefined;
   /** Candidates that are not attested get the lowest classes. */
-  readonly isAttested: IsAttested;
+  readonly isEligible: IsEligible;
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
   readonly metrics: ProbeMetrics;
@@ -233,7 +233,7 @@ export class MeasuringRunner {
    * early, or new candidates changed the sample: then it probes once before it commits.
    */
   async #makeReport({ office, seat, probing, participation }: Term): Promise<Report | undefined> {
-    const { signingStatus, isAttested, sealer, path, log } = this.#options;
+    const { signingStatus, isEligible, sealer, path, log } = this.#options;
     const sample = this.#sample(office);
     if (!probing.hasProbed(sample)) {
       probing.hurry(sample);
@@ -246,10 +246,10 @@ export class MeasuringRunner {
       sample,
       // Reports on oneself do not count: this member's own class stays 0.
       qualities: ranksOf(sample).map((rank) =>
-        isAttested(members[rank]?.account ?? "") ? (qualities.get(rank) ?? 0) : 0,
+        isEligible(members[rank]?.account ?? "") ? (qualities.get(rank) ?? 0) : 0,
       ),
       participation: office.committee.map((one, i) =>
-        i + 1 === seat || !isAttested(one) ? 0 : participation.classOf(i + 1),
+        i + 1 === seat || !isEligible(one) ? 0 : participation.classOf(i + 1),
       ),
       salt: Uint8Array.from(randomBytes(32)),
     };

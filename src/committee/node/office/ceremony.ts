@@ -20,7 +20,7 @@ import type { Logger } from "../../../base/runtime/log.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
-import { type IsAttested, mayTakeStep } from "../../../attestation/ledger/attested-validators.js";
+import { type IsEligible, mayTakeStep } from "../../core/eligibility.js";
 import { Activating, type ActivationCall, type ActivationEffect, type SuccessionVote } from "./activation.js";
 import { CeremonyArchive, type Replayed } from "./ceremony-archive.js";
 import { callOf } from "./ceremony-calls.js";
@@ -50,7 +50,7 @@ export interface CeremonyOptions {
   readonly record: VoteRecord;
   /** Votes of the committee in office, if this member is in it. */
   readonly officeVoting: () => Voting | undefined;
-  readonly isAttested: IsAttested;
+  readonly isEligible: IsEligible;
   readonly bls: Bls;
   readonly clock: Clock;
   readonly log: Logger;
@@ -127,7 +127,7 @@ export class CeremonyRunner {
     const wasRequired = projection.attestation.requirementAt(began?.blockNumber) !== undefined;
     for (const effect of due) {
       const isExempt = view.kind !== "resharing" || (effect.name === "deal" && !wasRequired);
-      const isPermitted = isExempt || mayTakeStep(effect.name, this.calls.address, view, this.#options.isAttested);
+      const isPermitted = isExempt || mayTakeStep(effect.name, this.calls.address, view, this.#options.isEligible);
       if (isPermitted) this.#carryOut(effect, running, finalised);
     }
   }

@@ -6,15 +6,10 @@ import { join } from "node:path";
 
 import { makeFolder, sweepTemporaries } from "../../../base/runtime/atomic-file.js";
 import { waitForLock } from "../../../base/runtime/lock.js";
+import { fleetOfFile } from "../../../ca/client/registrar/registrar-folder.js";
 
 /** Longer than a round of challenges; a version of a large fleet can take hours. */
 const PATIENCE_MILLISECONDS = 60_000;
-
-/** Returns the fleet of a name in the folder `shards`, such as `7-0-3` or `chain-7-0.sealed`, also of its temporary file. */
-export function fleetOfFile(name: string): number | undefined {
-  const fleet = /^\.?(?:[a-z]+-)*(\d+)[-.]/.exec(name)?.[1];
-  return fleet === undefined ? undefined : Number(fleet);
-}
 
 /**
  * Runs `work` while no other process changes the fleet's files.

@@ -90,7 +90,7 @@ describe("a member's part in a round of measurements", () => {
       path,
       channel,
       office: () => ({ participation }),
-      isAttested: (account) => account !== unattested,
+      isEligible: (account) => account !== unattested,
       turnSeconds: 3,
       metrics: probeMetrics(createMetrics(false)),
       clock,

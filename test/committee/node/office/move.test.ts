@@ -37,6 +37,8 @@ import { type Deployer, release1, release2 } from "../../../contracts/releases.j
 import { HOLDERS, mapOf } from "../../../contracts/shard-map-fixture.js";
 import { endpointOf } from "../../../base/ledger/support/chain.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../../base/ledger/support/moving-mesh.js";
+import { ShardBook } from "../../../../src/shards/ledger/shard-book.js";
+import { proveShardMaps } from "../../../../src/shards/ledger/map-proof.js";
 
 /** The members with the first and the second turn in epoch 1, and the one with the first in epoch 2. */
 const [FIRST, SECOND, FIRST_AFTER] = [1, 2, 2];
@@ -69,7 +71,7 @@ function withMove(former: Deployer, successor?: Deployer): void {
     const places = Places.of((await placesOf(file.anchor, endpoint.provider)).first.addresses);
     history = new MeshHistory({ source, places, mesh: { meshId: file.meshId, chainId: file.chainId } });
     context = meshContext(getBytes(from.meshId), from.chainId, places.first.addresses, places);
-    [projection, read, senders, warnings] = [new Projection(), 0, [], []];
+    [projection, read, senders, warnings] = [new Projection().register(ShardBook), 0, [], []];
   });
   afterEach(() => {
     for (const sender of senders) sender.close();
@@ -120,9 +122,9 @@ describe("a validator of a mesh that moves", () => {
     await follow();
     expect([4, 5, 256].map((index) => projection.bitmap.isBarred(index))).to.deep.equal([true, true, true]);
     expect(projection.member(walletOf(5).address)?.jailedUntil).not.to.equal(0n);
-    const versions = projection.shards.versions(1n, 0n);
+    const versions = projection.stateOf(ShardBook).versions(1n, 0n);
     expect(versions.at(-1)?.invalidated).to.equal(true);
-    await new MeshReader(source, history.places).proveShardMaps(versions, await source.finalised());
+    await proveShardMaps(new MeshReader(source, history.places), versions, await source.finalised());
   });
 
   it("copies when its turn has come, and nothing once no jail term from before the move can follow", async () => {
@@ -194,15 +196,17 @@ describe("a validator of a mesh that moves", () => {
     await takeOver();
     await next.shards.connect(next.registrar).rotate(1, { ...terms, root: word(77) }, HOLDERS);
     await follow();
-    expect(projection.shards.version(1n, 0n, 4)?.map.root).to.equal(word(77));
-    const versions = projection.shards.versions(1n, 0n);
-    await new MeshReader(source, history.places).proveShardMaps(versions, await source.finalised());
+    expect(projection.stateOf(ShardBook).version(1n, 0n, 4)?.map.root).to.equal(word(77));
+    const versions = projection.stateOf(ShardBook).versions(1n, 0n);
+    await proveShardMaps(new MeshReader(source, history.places), versions, await source.finalised());
   });
 
   describe("pauses", () => {
     /** Returns whether a member sends its acceptance when the engine of a ceremony asks for it. */
     async function accepts(kind: CeremonyKind, block: FinalisedBlock): Promise<boolean> {
-      const invited = Object.assign(new Projection(), { successorNamedIn: projection.successorNamedIn });
+      const invited = Object.assign(new Projection().register(ShardBook), {
+        successorNamedIn: projection.successorNamedIn,
+      });
       invited.ceremonies.set(9n, []);
       const runner = new CeremonyRunner({
         ...(await optionsOf(FIRST)),
@@ -210,7 +214,7 @@ describe("a validator of a mesh that moves", () => {
         source,
         clock: systemClock,
         log: silentLogger,
-        isAttested: () => true,
+        isEligible: () => true,
       } as unknown as CeremonyOptions);
       const effects = [{ name: "accept", ceremony: 9n, attempt: 1, seat: 1, key: new Uint8Array(128) }];
       const member = { view: { kind, attempt: 1, deadline: block.timestamp + 60 }, step: () => ({ effects }) };

@@ -95,7 +95,7 @@ describe("a device and the holders of its shards", () => {
   const signingStatus = (): SigningStatus =>
     ({
       projection: {
-        shards: book,
+        stateOf: () => book,
         bitmap,
         office: { generation: 1n },
         fleets: new Map([[BigInt(FLEET), { registrar: registrar.address }]]),

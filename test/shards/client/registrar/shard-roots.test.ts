@@ -15,12 +15,13 @@ import type { MeshLedger } from "../../../../src/committee/client/ledger.js";
 import { rootRecipients } from "../../../../src/shards/client/registrar/shard-roots.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { hmac } from "../../../../src/shards/keys/bytes.js";
-import type { KeySource } from "../../../../src/shards/keys/derivation.js";
+import { type KeySource, deviceRoot } from "../../../../src/shards/keys/derivation.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";
 
 const master: KeySource = { mac: (message) => hmac(new Uint8Array(32), message), close: () => undefined };
+const shardRoot = (meshId: Uint8Array, device: number): Promise<Uint8Array> => deviceRoot(master, meshId, device);
 const FLEET = 3;
 
 describe("devices with sealed roots", () => {
@@ -68,8 +69,8 @@ describe("devices with sealed roots", () => {
 
   it("are those without one from the factory, in all batches of the fleet", async () => {
     await batch("without", 256);
-    await batch("with", 512, { master });
-    await batch("in-part", 768, { master, deliveries: 1 });
+    await batch("with", 512, { shardRoot });
+    await batch("in-part", 768, { shardRoot, deliveries: 1 });
     const recipient = await rootRecipients(folder, ledger, FLEET);
     for (const [i, { key }] of keys.entries()) {
       expect(recipient(256 + i)).to.deep.equal(key);

@@ -1,0 +1,58 @@
+/**
+ * Requirements of attestation that the contracts impose on everybody (docs/protocol.md, sections 22.4 and 22.8). They
+ * are in every projection, since a program without them would compute other weights than `Rotation`, and would certify
+ * devices that have to be attested.
+ */
+import type { LedgerEvent, LedgerEventNamed } from "./events.js";
+import { History } from "./history.js";
+
+/** An appraisal policy without its content. */
+export type PolicyTerm = Pick<LedgerEventNamed<"PolicyChanged">["args"], "term" | "digest">;
+
+export class AttestationRules {
+  readonly #validatorFleet = new History<bigint>();
+  /** By account in lower case. */
+  readonly #confirmations = new Map<string, History<LedgerEventNamed<"CandidateConfirmed">["args"]>>();
+  /** By fleet; `isLifted` if its machines need not attest from then on. */
+  readonly #changes = new Map<bigint, History<PolicyTerm & { readonly isLifted: boolean }>>();
+
+  apply(event: Extract<LedgerEvent, { contract: "attestations" }>): void {
+    if (event.name === "PolicyChanged") {
+      const { fleetId, term, digest, policy } = event.args;
+      const changes = this.#changes.get(fleetId) ?? new History();
+      this.#changes.set(fleetId, changes);
+      changes.set(event.blockNumber, { term, digest, isLifted: policy === "0x" });
+    } else if (event.name === "CandidateConfirmed") {
+      const key = event.args.account.toLowerCase();
+      const history = this.#confirmations.get(key) ?? new History();
+      this.#confirmations.set(key, history);
+      history.set(event.blockNumber, event.args);
+    } else if (event.name === "ValidatorFleetChanged") this.#validatorFleet.set(event.blockNumber, event.args.fleetId);
+  }
+
+  /** The fleet whose attested devices validators have to be; 0 if they need not be attested. */
+  get validatorFleet(): bigint {
+    return this.#validatorFleet.latest ?? 0n;
+  }
+
+  /** Fleet and term in which validators have to be attested at the end of `block`; undefined if they need not be. */
+  requirementAt(block = Infinity): { readonly fleetId: bigint; readonly term: bigint } | undefined {
+    const fleetId = this.#validatorFleet.at(block) ?? 0n;
+    const term = this.#changes.get(fleetId)?.at(block)?.term ?? 0n;
+    return term === 0n ? undefined : { fleetId, term };
+  }
+
+  /** Whether the log has confirmed that the candidate's device had a record as required at the end of `block`. */
+  isConfirmed(account: string, device: number, block = Infinity): boolean {
+    const required = this.requirementAt(block);
+    const known = this.#confirmations.get(account.toLowerCase())?.at(block);
+    if (required === undefined || known === undefined) return false;
+    return known.index === BigInt(device) && known.fleetId === required.fleetId && known.term === required.term;
+  }
+
+  /** The policy that machines of a fleet have to satisfy; undefined if they need not attest. */
+  policyOf(fleetId: bigint): PolicyTerm | undefined {
+    const policy = this.#changes.get(fleetId)?.latest;
+    return policy?.isLifted === true ? undefined : policy;
+  }
+}

@@ -1,0 +1,71 @@
+/** Proves shard maps under the state root of a finalised block. */
+import { keccak256 } from "ethers";
+
+import { LedgerError } from "../../base/ledger/errors.js";
+import type { MeshReader } from "../../base/ledger/mesh-reader.js";
+import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
+import { mappingSlot } from "../../base/ledger/storage-layout.js";
+import type { MapFields, MapVersion } from "./shard-book.js";
+
+/** Slot 0 of `ShardMap` is the mapping of used statements. */
+const SHARD_SLOTS = {
+  /** uint32 from bit 0: the newest version of a subject's map. */
+  latest: (fleetId: bigint, subject: bigint): bigint => mappingSlot(subject, mappingSlot(fleetId, 1n)),
+  /**
+   * A version: the fields of `IShardMap.Map` before its root, in order from bit 0; the root; the hash of its holders.
+   */
+  record: (fleetId: bigint, subject: bigint, version: bigint): readonly [bigint, bigint, bigint] => {
+    const first = mappingSlot(version, mappingSlot(subject, mappingSlot(fleetId, 4n)));
+    return [first, first + 1n, first + 2n];
+  },
+  /** bool from bit 0. */
+  invalidated: (fleetId: bigint, subject: bigint, version: bigint): bigint =>
+    mappingSlot(version, mappingSlot(subject, mappingSlot(fleetId, 5n))),
+} as const;
+
+/**
+ * Proves that the newest two versions of a shard map match the events, including changes of their validity, and that
+ * no later version exists.
+ * @param versions of one subject, the newest last
+ * @throws LedgerError `bad-proof`
+ */
+export async function proveShardMaps(
+  reader: MeshReader,
+  versions: readonly MapVersion[],
+  block: VerifiedHeader,
+): Promise<void> {
+  const recent = versions.slice(-2);
+  const [{ fleetId, subject } = { fleetId: 0n, subject: 0n }] = recent;
+  const slots = recent.flatMap(({ map: { version } }) => [
+    ...SHARD_SLOTS.record(fleetId, subject, version),
+    SHARD_SLOTS.invalidated(fleetId, subject, version),
+  ]);
+  const words = await reader.storage("shards", [SHARD_SLOTS.latest(fleetId, subject), ...slots], block);
+  const expected = recent.flatMap(({ map, holders, invalidated, isLeft = false }) =>
+    isLeft
+      ? [0n, 0n, 0n, 0n]
+      : [shardMapWord(map), BigInt(map.root), BigInt(keccak256(holders)), invalidated ? 1n : 0n],
+  );
+  const latest = recent.at(-1)?.isLeft === true ? 0n : BigInt(versions.length);
+  const isSame = [latest, ...expected].every((word, i) => word === words[i]);
+  if (isSame) return;
+  const message = `the logs and the state of the shard map of fleet ${fleetId}, subject ${subject} differ`;
+  throw new LedgerError("bad-proof", message, { fleetId, subject, blockNumber: block.number });
+}
+
+/** The first word of a version's record. */
+function shardMapWord(map: MapFields): bigint {
+  const { version, scheme, threshold, shards, replicas, validFrom, validUntil, graceSeconds, rotationSeconds } = map;
+  const fields = [
+    [version, 32n],
+    [scheme, 8n],
+    [threshold, 8n],
+    [shards, 8n],
+    [replicas, 8n],
+    [validFrom, 48n],
+    [validUntil, 48n],
+    [graceSeconds, 32n],
+    [rotationSeconds, 32n],
+  ] as const;
+  return fields.reduceRight((word, [value, bits]) => (word << bits) | value, 0n);
+}
