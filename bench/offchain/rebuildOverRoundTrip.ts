@@ -15,7 +15,7 @@ import {
   encodeShardRequest,
 } from "../../src/shards/core/messages.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
-import { hmac } from "../../src/shards/keys/bytes.js";
+import { hmac } from "../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot, nextChain } from "../../src/shards/keys/derivation.js";
 import { EntryTree, encodePlacedEntry, entryLeaf } from "../../src/shards/keys/entry.js";
 import { generateDevice } from "../../src/shards/keys/generate.js";

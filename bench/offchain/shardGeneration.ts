@@ -4,7 +4,7 @@
  */
 import { createCipheriv, createHash, createHmac, randomBytes } from "node:crypto";
 
-import { hmac } from "../../src/shards/keys/bytes.js";
+import { hmac } from "../../src/base/runtime/kdf.js";
 import { type KeySource, nextChain } from "../../src/shards/keys/derivation.js";
 import { EntryTree, entryLeaf } from "../../src/shards/keys/entry.js";
 import { generateDevice } from "../../src/shards/keys/generate.js";

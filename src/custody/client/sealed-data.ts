@@ -2,7 +2,7 @@
 import { x25519PublicKey } from "../core/age-format.js";
 import { expectKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
-import { encapsulatedKey, hpkeOpenAgreed, hpkeSeal } from "../../shards/keys/hpke.js";
+import { encapsulatedKey, hpkeOpenAgreed, hpkeSeal } from "../../base/runtime/hpke.js";
 import { KEY_TYPE } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
 import type { CustodianClient } from "./custodian-client.js";

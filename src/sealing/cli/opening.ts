@@ -6,7 +6,7 @@ import type { RetentionEnding } from "../client/shard-retention.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
-import { wipe } from "../../shards/keys/bytes.js";
+import { wipe } from "../../base/runtime/kdf.js";
 import { type FleetKey, MAXIMUM_KEY_BYTES, decodeFleetKey, openWithFleetKey, wipeFleetKey } from "../keys/fleet-key.js";
 import { MAXIMUM_RETAIN_SECONDS, WHILE_IN_FORCE } from "../../shards/keys/retention.js";
 import type { Origin } from "../keys/sealed-data.js";

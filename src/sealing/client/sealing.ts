@@ -4,7 +4,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { GatherError } from "../../committee/core/gather.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { wipe } from "../../shards/keys/bytes.js";
+import { wipe } from "../../base/runtime/kdf.js";
 import { type ShardContext, deviceShardKeys, shardId } from "../../shards/keys/derivation.js";
 import { type MessageBudget, type Source, messageKeys } from "../keys/deterministic-aead.js";
 import { type VersionKeys, isSameVersion, openDeviceKeys, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";

@@ -1,7 +1,7 @@
 /** Opens devices' sealed data with a registrar's master, and delegates that (docs/sealing.md). Needs no connection. */
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { wipe } from "../../shards/keys/bytes.js";
+import { wipe } from "../../base/runtime/kdf.js";
 import { deviceRoot } from "../../shards/keys/derivation.js";
 import { type VersionKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
 import {

@@ -13,7 +13,7 @@ import { join } from "node:path";
 
 import { readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
-import { u64, wipe } from "../../shards/keys/bytes.js";
+import { u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, keyStream, nextChain } from "../../shards/keys/derivation.js";
 import { messageKeys } from "../keys/deterministic-aead.js";
 import { decodeEntry } from "../../shards/keys/entry.js";

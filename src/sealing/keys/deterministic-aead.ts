@@ -17,7 +17,7 @@
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 
 import { TAG } from "../../base/statements/tags.js";
-import { hkdf, hmac, sha256, u64, wipe } from "../../shards/keys/bytes.js";
+import { hkdf, hmac, sha256, u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH } from "../../shards/keys/derivation.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { takeBytes } from "./pieces.js";

@@ -6,7 +6,7 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { TAG } from "../../base/statements/tags.js";
-import { hmac, plainView, wipe } from "../../shards/keys/bytes.js";
+import { hmac, plainView, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH } from "../../shards/keys/derivation.js";
 import { type MessageKeys, memoryBudget, messageKeys, open, seal } from "./deterministic-aead.js";
 import { MAXIMUM_KEY_BYTES, MAXIMUM_RETAINED } from "./fleet-key.js";

@@ -9,7 +9,7 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, oneOf, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { TAG } from "../../base/statements/tags.js";
-import { hmac, plainView, u64, wipe } from "../../shards/keys/bytes.js";
+import { hmac, plainView, u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource } from "../../shards/keys/derivation.js";
 import type { Pieces } from "./pieces.js";
 import {

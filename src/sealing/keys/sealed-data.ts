@@ -7,7 +7,7 @@
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 
-import { u64, wipe } from "../../shards/keys/bytes.js";
+import { u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH } from "../../shards/keys/derivation.js";
 import {
   HEADER_LENGTH,

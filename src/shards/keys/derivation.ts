@@ -8,7 +8,7 @@
  *   one. An attacker who steals master and chain cannot derive the streams of past versions.
  */
 import { TAG } from "../../base/statements/tags.js";
-import { hkdf, hkdfExpand, hkdfExtract, hmac, u16, u64, wipe } from "./bytes.js";
+import { hkdf, hkdfExpand, hkdfExtract, hmac, u16, u64, wipe } from "../../base/runtime/kdf.js";
 
 /** Bytes of a master, chain, root, seed or key. */
 export const KEY_LENGTH = 32;

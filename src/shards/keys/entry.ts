@@ -13,7 +13,7 @@ import { rootFromPath } from "../../base/crypto/merkle.js";
 import { PackedTree } from "../../base/crypto/packed-tree.js";
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { MERKLE, TAG } from "../../base/statements/tags.js";
-import { sha256, u64 } from "./bytes.js";
+import { sha256, u64 } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type ShardContext } from "./derivation.js";
 import { ShardError } from "../core/errors.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "./one-time-keys.js";

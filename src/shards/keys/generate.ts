@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
-import { sha256, wipe } from "./bytes.js";
+import { sha256, wipe } from "../../base/runtime/kdf.js";
 import {
   ENTRY_INDEX,
   KEY_LENGTH,

@@ -16,7 +16,7 @@ import { bytesToNumberBE, equalBytes } from "../../base/crypto/bytes.js";
 import { merkleLeaf, merklePath, merkleRoot, rootFromPath } from "../../base/crypto/merkle.js";
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
-import { hkdf, sha256, u16, wipe } from "./bytes.js";
+import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
 import { ShardError } from "../core/errors.js";
 
 /** Default number of keys for each device. */

@@ -5,7 +5,7 @@
  */
 import type { Holder } from "../core/shard-map.js";
 import { TAG } from "../../base/statements/tags.js";
-import { sha256 } from "./bytes.js";
+import { sha256 } from "../../base/runtime/kdf.js";
 
 /**
  * The `replicas` holders of a shard, highest score first.

@@ -7,7 +7,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { GatherError, gather } from "../../committee/core/gather.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
-import { sha256, wipe } from "./bytes.js";
+import { sha256, wipe } from "../../base/runtime/kdf.js";
 import { ENTRY_INDEX, type ShardContext, deviceShardKeys, shardId } from "./derivation.js";
 import { type ShardEntry, checkEntry, decodePlacedEntry } from "./entry.js";
 import { ShardError } from "../core/errors.js";

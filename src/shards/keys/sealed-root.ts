@@ -7,9 +7,9 @@ import type { KeyObject } from "node:crypto";
 
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { TAG } from "../../base/statements/tags.js";
-import { sha256, u64, wipe } from "./bytes.js";
+import { sha256, u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, type ShardContext, deviceRoot } from "./derivation.js";
-import { type HpkeContext, hpkeOpen, hpkeSeal } from "./hpke.js";
+import { type HpkeContext, hpkeOpen, hpkeSeal } from "../../base/runtime/hpke.js";
 
 /** Id under which holders store it, 32 bytes. Anybody can compute it; holders return the root only to its device. */
 export function sealedRootId({ meshId, device, version }: ShardContext): Uint8Array {

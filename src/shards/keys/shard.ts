@@ -5,7 +5,7 @@
 import { createCipheriv, createDecipheriv } from "node:crypto";
 
 import { TAG } from "../../base/statements/tags.js";
-import { u16, u64, wipe } from "./bytes.js";
+import { u16, u64, wipe } from "../../base/runtime/kdf.js";
 import { type ShardContext, sealingKey, sealingKeys } from "./derivation.js";
 import { ShardError } from "../core/errors.js";
 

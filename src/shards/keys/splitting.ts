@@ -9,7 +9,7 @@ import { randomBytes } from "node:crypto";
 import { combine, split } from "shamir-secret-sharing";
 
 import { TAG } from "../../base/statements/tags.js";
-import { hkdf, u64, wipe } from "./bytes.js";
+import { hkdf, u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type ShardContext } from "./derivation.js";
 import { ShardError } from "../core/errors.js";
 

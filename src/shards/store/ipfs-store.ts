@@ -7,7 +7,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Logger } from "../../base/runtime/log.js";
-import { sha256 } from "../keys/bytes.js";
+import { sha256 } from "../../base/runtime/kdf.js";
 import { TAG } from "../../base/statements/tags.js";
 import { type IpfsNodeOptions, startIpfsNode } from "./ipfs-node.js";
 import { type PackStoreOptions, openPackStore } from "./pack-store.js";

@@ -10,7 +10,7 @@ import { type FileHandle, open, readdir, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
 import { WorkQueue } from "../../base/runtime/work-queue.js";
-import { sha256 } from "../keys/bytes.js";
+import { sha256 } from "../../base/runtime/kdf.js";
 import { syncFolder } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";

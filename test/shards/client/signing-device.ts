@@ -1,7 +1,7 @@
 /** A version with one device on the ledger, and that device's one-time signature. */
 import { getBytes, hexlify } from "ethers";
 
-import { hmac } from "../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot } from "../../../src/shards/keys/derivation.js";
 import { EntryTree, decodeEntry, encodePlacedEntry, entryLeaf } from "../../../src/shards/keys/entry.js";
 import { generateDevice } from "../../../src/shards/keys/generate.js";

@@ -9,7 +9,7 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { expect } from "chai";
 
-import { hmac } from "../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot, nextChain } from "../../../src/shards/keys/derivation.js";
 import {
   EntryTree,

@@ -2,7 +2,7 @@
 import { expect } from "chai";
 
 import type { Holder, ShardMapTerms } from "../../../src/shards/core/shard-map.js";
-import { hmac } from "../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../src/base/runtime/kdf.js";
 import {
   ENTRY_INDEX,
   type KeySource,

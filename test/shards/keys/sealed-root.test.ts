@@ -4,9 +4,9 @@ import { type KeyObject, createPrivateKey, createPublicKey } from "node:crypto";
 import { expect } from "chai";
 
 import { deviceKeyOf, generateDeviceKey } from "../../../src/ca/client/device/identity.js";
-import { hmac } from "../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot } from "../../../src/shards/keys/derivation.js";
-import { hpkeOpen, hpkeSeal } from "../../../src/shards/keys/hpke.js";
+import { hpkeOpen, hpkeSeal } from "../../../src/base/runtime/hpke.js";
 import { openRoot, sealRoot, sealedRootId } from "../../../src/shards/keys/sealed-root.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 

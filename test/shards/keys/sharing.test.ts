@@ -4,7 +4,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { combine } from "shamir-secret-sharing";
 
-import { hkdf, hmac } from "../../../src/shards/keys/bytes.js";
+import { hkdf, hmac } from "../../../src/base/runtime/kdf.js";
 import { cidOf, hashOfCid } from "../../../src/shards/keys/cid.js";
 import {
   type KeySource,

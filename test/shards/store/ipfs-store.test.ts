@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { silentLogger } from "../../../src/base/runtime/log.js";
-import { sha256 } from "../../../src/shards/keys/bytes.js";
+import { sha256 } from "../../../src/base/runtime/kdf.js";
 import {
   IPFS_PACKAGES,
   type IpfsNode,

@@ -5,7 +5,7 @@
  */
 import type { Holder, ShardMapTerms } from "../../core/shard-map.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { wipe } from "../../keys/bytes.js";
+import { wipe } from "../../../base/runtime/kdf.js";
 import type { ShardContext } from "../../keys/derivation.js";
 import { holdersOf } from "../../keys/placement.js";
 import { type FetchShard, type FetchedShards, refusalOfAll } from "../../keys/reconstruct.js";

@@ -44,7 +44,7 @@ import {
 import { readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type Clock, seconds } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { wipe } from "../../keys/bytes.js";
+import { wipe } from "../../../base/runtime/kdf.js";
 import type { ShardContext } from "../../keys/derivation.js";
 import { type MessageBudget, type MessageKeys, messageKeys } from "../../../sealing/keys/deterministic-aead.js";
 import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";

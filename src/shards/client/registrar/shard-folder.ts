@@ -18,7 +18,7 @@ import { makeFolder, readIfPresent, replaceErasing, writeAtomically } from "../.
 import { SwarmkeepError, fileError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { collectionName, mapOfCollection, type MapName } from "../../core/messages.js";
-import { hmac, u64, wipe } from "../../keys/bytes.js";
+import { hmac, u64, wipe } from "../../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, nextChain } from "../../keys/derivation.js";
 import type { Scheme } from "../../keys/splitting.js";
 import { KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";

@@ -9,7 +9,7 @@ import { type Holder, decodeHolders, encodeHolders } from "../../core/shard-map.
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { MAXIMUM_IDS } from "../../core/messages.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { sha256, wipe } from "../../keys/bytes.js";
+import { sha256, wipe } from "../../../base/runtime/kdf.js";
 import { deviceRoot, deviceShardKeys, shardId } from "../../keys/derivation.js";
 import { type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { holdersOf } from "../../keys/placement.js";

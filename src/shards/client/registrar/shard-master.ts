@@ -15,7 +15,7 @@ import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-fil
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { type TokenPlace, createTokenKey, openTokenKey } from "../../../base/runtime/pkcs11.js";
-import { hmac, wipe } from "../../keys/bytes.js";
+import { hmac, wipe } from "../../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, masterName } from "../../keys/derivation.js";
 import type { RegistrarFolder } from "../../../ca/client/registrar/registrar-folder.js";
 import { formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";

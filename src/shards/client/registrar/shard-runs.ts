@@ -11,7 +11,7 @@ import { decodeHolders, encodeHolders } from "../../core/shard-map.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
-import { wipe } from "../../keys/bytes.js";
+import { wipe } from "../../../base/runtime/kdf.js";
 import {
   ENTRY_INDEX,
   type KeySource,

@@ -33,7 +33,7 @@ import {
 } from "../../../../src/shards/core/messages.js";
 import { excluded } from "../../../../src/shards/core/exclusion.js";
 import { deviceRevoked } from "../../../../src/base/statements/errors.js";
-import { hmac } from "../../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot, nextChain } from "../../../../src/shards/keys/derivation.js";
 import { memoryBudget, open, seal } from "../../../../src/sealing/keys/deterministic-aead.js";
 import {

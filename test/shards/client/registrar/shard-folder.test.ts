@@ -17,7 +17,7 @@ import {
 } from "../../../../src/shards/client/registrar/shard-folder.js";
 import { isDue } from "../../../../src/shards/client/registrar/shard-service.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
-import { hmac } from "../../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../../src/base/runtime/kdf.js";
 import { type KeySource, nextChain } from "../../../../src/shards/keys/derivation.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";

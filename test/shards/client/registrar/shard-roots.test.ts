@@ -14,7 +14,7 @@ import { provisionBatch } from "../../../../src/ca/client/registrar/factory.js";
 import type { MeshLedger } from "../../../../src/committee/client/ledger.js";
 import { rootRecipients } from "../../../../src/shards/client/registrar/shard-roots.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
-import { hmac } from "../../../../src/shards/keys/bytes.js";
+import { hmac } from "../../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot } from "../../../../src/shards/keys/derivation.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";

@@ -10,9 +10,9 @@ import { ECDH, type KeyObject } from "node:crypto";
 import { Aes128Gcm, Aes256Gcm, CipherSuite, DhkemP256HkdfSha256, DhkemX25519HkdfSha256, HkdfSha256 } from "@hpke/core";
 import { ed25519 } from "@noble/curves/ed25519.js";
 
-import type { DeviceKey } from "../../base/encoding/cose-key.js";
-import { KEY_TYPE } from "../../base/statements/cose.js";
-import { hkdf, u16, wipe } from "./bytes.js";
+import type { DeviceKey } from "../encoding/cose-key.js";
+import { KEY_TYPE } from "../statements/cose.js";
+import { hkdf, u16, wipe } from "./kdf.js";
 
 /** Ciphers; the shorter one is used by the vectors of RFC 9180. */
 const AEADS = { aes128gcm: Aes128Gcm, aes256gcm: Aes256Gcm };
