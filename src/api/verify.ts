@@ -74,6 +74,7 @@ export {
 } from "../ca/core/x509/x509-crl.js";
 export * from "../ca/core/bundle.js";
 export * from "../shards/core/shard-map.js";
+export { compareBytes } from "../base/crypto/bytes.js";
 export * from "../ca/core/attestation-record.js";
 export * from "../attestation/core/attestation-request.js";
 export { type DisclosedClaims, verifyClaimDisclosure } from "../attestation/core/anonymous/claim-disclosure.js";

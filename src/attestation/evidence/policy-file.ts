@@ -5,7 +5,7 @@
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
-import { compareBytes } from "../../shards/core/shard-map.js";
+import { compareBytes } from "../../base/crypto/bytes.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { parseJsonObject } from "../../base/statements/json.js";

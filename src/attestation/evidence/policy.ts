@@ -9,7 +9,7 @@ import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { boolean, bytes, expectAscending, list, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import { compareBytes } from "../../shards/core/shard-map.js";
+import { compareBytes } from "../../base/crypto/bytes.js";
 
 /** Limits of a record's validity in seconds. It starts at the time of a revocation head, which may be half an hour old. */
 export const RECORD_AGE = { minimum: 3_600, maximum: 30 * 86_400 } as const;

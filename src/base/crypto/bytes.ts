@@ -35,6 +35,21 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return difference === 0;
 }
 
+/**
+ * Bytewise lexicographic order, as in RFC 8949, section 4.2.1. Its time depends on the content.
+ * @example
+ * ```ts
+ * [Uint8Array.of(2), Uint8Array.of(1)].sort(compareBytes)[0]; // => Uint8Array.of(1)
+ * ```
+ */
+export function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  for (let i = 0; i < Math.min(a.length, b.length); i++) {
+    const difference = (a[i] as number) - (b[i] as number);
+    if (difference !== 0) return difference;
+  }
+  return a.length - b.length;
+}
+
 /** Splits `bytes` into pieces of `size` bytes. The length must be a multiple of `size`. */
 export function chunks(bytes: Uint8Array, size: number): Uint8Array[] {
   if (bytes.length % size !== 0) {

@@ -6,6 +6,7 @@
 import { type Token, Tokenizer, Type, decode, encode, rfc8949EncodeOptions } from "cborg";
 
 import { malformed } from "./refusal.js";
+import { compareBytes } from "../crypto/bytes.js";
 
 export type CborKey = number | bigint | string;
 export type CborValue =
@@ -133,14 +134,4 @@ function textOf(bytes: Uint8Array): string {
   } catch (cause) {
     throw new Error("a text is not UTF-8", { cause });
   }
-}
-
-/** Bytewise lexicographic order: RFC 8949, section 4.2.1. */
-function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const shared = Math.min(a.length, b.length);
-  for (let i = 0; i < shared; i++) {
-    const difference = (a[i] as number) - (b[i] as number);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
 }

@@ -1,4 +1,4 @@
-/** Fixed-width integers, HMAC and hashes with node:crypto, for this folder. */
+/** Key derivation with node:crypto: HKDF, HMAC and hashes, and the fixed-width integers of their inputs. */
 import { type Hmac, createHash, createHmac, hkdfSync } from "node:crypto";
 
 const HASH = 32;

@@ -14,6 +14,7 @@ import { bytes, entry, expectAscending, list, map, oneOf, text, tuple, uint } fr
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
+import { compareBytes } from "../../base/crypto/bytes.js";
 
 /** A holder of shards. */
 export interface Holder {
@@ -66,20 +67,6 @@ function expectSorted(holders: readonly Holder[], field: string): readonly Holde
     field,
   );
   return holders;
-}
-
-/**
- * @example
- * ```ts
- * [Uint8Array.of(2), Uint8Array.of(1)].sort(compareBytes)[0]; // => Uint8Array.of(1)
- * ```
- */
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  for (let i = 0; i < Math.min(a.length, b.length); i++) {
-    const difference = (a[i] as number) - (b[i] as number);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
 }
 
 /**
