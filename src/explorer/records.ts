@@ -1,4 +1,5 @@
 /** Rows of the index that several views use. */
+import { isJsonObject } from "../base/statements/json.js";
 import type { Args, Json } from "./json.js";
 import type { Database } from "./database.js";
 import type { EventLine, Seen, Source, TransactionLine } from "./lines.js";
@@ -120,7 +121,7 @@ export function eventsAbout(database: Database, kind: string, key: string, limit
 export function field(args: Args, ...path: string[]): Json | undefined {
   let value: Json | undefined = args;
   for (const name of path) {
-    if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
+    if (!isJsonObject(value)) return undefined;
     value = (value as Args)[name];
   }
   return value;

@@ -2,6 +2,7 @@
  * Descriptions of calls and events, one sentence for each. Unknown ones are described by their names and arguments, so
  * that nothing is hidden.
  */
+import { isJsonObject } from "../base/statements/json.js";
 import type { Args, Json } from "./json.js";
 import { type Entry, bitsOf, entriesOf, runsOf } from "./entries.js";
 import { words } from "./purposes.js";
@@ -325,7 +326,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
 };
 
 function number(value: Json | undefined): string {
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? text((value as Args)["number"]) : "";
+  return isJsonObject(value) ? text((value as Args)["number"]) : "";
 }
 
 function generic(name: string, args: Args): Part[] {

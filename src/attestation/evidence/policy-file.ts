@@ -8,7 +8,7 @@ import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
 import { compareBytes } from "../../base/crypto/bytes.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { parseJsonObject } from "../../base/statements/json.js";
+import { isJsonObject, parseJsonObject } from "../../base/statements/json.js";
 import { decodeText, wholeNumber } from "../../base/statements/text.js";
 import type { Claims, EvidenceKind } from "./evidence.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
@@ -24,7 +24,7 @@ type Fields = Readonly<Record<string, unknown>>;
 type Refuse = (place: string, problem: string) => SwarmkeepError;
 
 function objectAt(value: unknown, place: string, refuse: Refuse): Fields {
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Fields;
+  if (isJsonObject(value)) return value as Fields;
   throw refuse(place, `must be an object in braces, not ${JSON.stringify(value) ?? "nothing"}`);
 }
 

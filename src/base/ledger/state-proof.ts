@@ -6,6 +6,7 @@
 import { decodeRlp, toBeHex, type RlpStructuredData } from "ethers";
 
 import { fromHex0x, toHex0x } from "../encoding/hex.js";
+import { isJsonObject } from "../statements/json.js";
 import { badHeader, hashHeader, isHex } from "./block-header.js";
 import { LedgerError } from "./errors.js";
 import { EMPTY_TRIE_ROOT, badProof, verifyTrieProof } from "./trie-proof.js";
@@ -32,16 +33,12 @@ export interface ProvenAccount {
   readonly codeHash: string;
 }
 
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /**
  * Computes a block's hash from the fields of JSON-RPC (`eth_getBlockBy...`).
  * @throws LedgerError `bad-header` if the result is not `block.hash`, or not `expectedHash` if given
  */
 export function verifyHeader(block: unknown, expectedHash?: string): VerifiedHeader {
-  if (!isRecord(block)) throw badHeader("the endpoint's block is not an object");
+  if (!isJsonObject(block)) throw badHeader("the endpoint's block is not an object");
   const wanted = String(expectedHash ?? block["hash"]).toLowerCase();
   const hash = hashHeader(block, wanted);
   if (hash !== wanted) {
@@ -90,7 +87,7 @@ function claimedInteger(value: unknown): bigint | undefined {
  * @throws LedgerError `bad-proof`, also if the fields beside the proof contradict it
  */
 export function verifyAccount(stateRoot: string, address: string, result: unknown): ProvenAccount {
-  if (!isRecord(result)) throw badProof("the endpoint's proof is not an object");
+  if (!isJsonObject(result)) throw badProof("the endpoint's proof is not an object");
   const rlp = verifyTrieProof(stateRoot.toLowerCase(), address, nodesOf(result["accountProof"]));
   const account = rlp === undefined ? EMPTY_ACCOUNT : decodeAccount(rlp);
   const claims: readonly [string, boolean][] = [
@@ -140,7 +137,7 @@ function decodeAccount(rlp: string): ProvenAccount {
  * @throws LedgerError `bad-proof`, also if `key` or `value` beside the proof contradict it
  */
 export function verifyStorage(storageRoot: string, slot: bigint, entry: unknown): bigint {
-  if (!isRecord(entry)) throw badProof("the endpoint's storage proof is not an object");
+  if (!isJsonObject(entry)) throw badProof("the endpoint's storage proof is not an object");
   if (claimedInteger(entry["key"]) !== slot) throw badProof(`the endpoint did not prove slot ${toBeHex(slot)}`);
   const rlp = verifyTrieProof(storageRoot.toLowerCase(), toBeHex(slot, 32), nodesOf(entry["proof"]));
   let word = 0n;

@@ -4,14 +4,15 @@
  */
 import { createHash } from "node:crypto";
 
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { getAddress } from "ethers";
 
-import { toHex0x } from "../encoding/hex.js";
+import { readHex, toHex0x } from "../encoding/hex.js";
+import { JsonFields } from "../encoding/json-fields.js";
 import { parseSinglePem, pem } from "../encoding/pem.js";
 import { Refusal } from "../encoding/refusal.js";
 import { parseJsonObject } from "../statements/json.js";
-import { decodeText, wholeNumber } from "../statements/text.js";
+import { decodeText } from "../statements/text.js";
 import { PUBLIC_FILE, readLimited, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError } from "./errors.js";
 
@@ -85,55 +86,56 @@ export function formatMeshFile(mesh: MeshFile): string {
 
 /** @throws SwarmkeepError `mesh-file-damaged` with the place or the field */
 export function parseMeshFile(text: string, path: string): MeshFile {
-  const { fields, lineOf } = parseJsonObject(text, (problem) => damaged(path, problem));
-  const fail = (field: string, wanted: string): never => {
-    const found = JSON.stringify(fields[field])?.slice(0, 80) ?? "nothing";
-    throw damaged(path, `${lineOf(field)}its field ${field} must be ${wanted}, not ${found}`, field);
-  };
-  const matching = (field: string, pattern: RegExp, wanted: string): string => {
-    const value = fields[field];
-    return typeof value === "string" && pattern.test(value.trim()) ? value.trim() : fail(field, wanted);
-  };
-  const counted = (field: string, least: bigint, greatest: bigint, wanted: string): bigint => {
-    const value = wholeNumber(fields[field]);
-    return value !== undefined && value >= least && value <= greatest ? value : fail(field, wanted);
-  };
-  const bytesOf = (field: string, wanted: string): Uint8Array =>
-    hexToBytes(matching(field, /^(0x)?[0-9a-fA-F]{64}$/, wanted).replace(/^0x/, ""));
-  counted("format", BigInt(FORMAT), BigInt(FORMAT), String(FORMAT));
-  const rpc = fields["rpc"];
-  const ownNode = fields["ownNode"];
-  if (!Array.isArray(rpc) || rpc.length === 0 || rpc.length > MAXIMUM_ENDPOINTS || !rpc.every(isEndpoint)) {
-    fail("rpc", `1 to ${MAXIMUM_ENDPOINTS} http, https, ws or wss addresses`);
-  }
-  if (typeof ownNode !== "boolean") fail("ownNode", "true or false");
-  const rootCertificate = certificateOf(fields["rootCertificate"], (wanted) => fail("rootCertificate", wanted));
+  const fields = new JsonFields(
+    parseJsonObject(text, (problem) => damaged(path, problem)),
+    ({ name, wanted, found = "nothing", line }) =>
+      damaged(path, `${line}its field ${name} must be ${wanted}, not ${found.slice(0, 80)}`, name),
+  );
+  const digest = (name: string, wanted: string): Uint8Array =>
+    fields.read(name, wanted, (value) => readHex(typeof value === "string" ? value.trim() : value, 32));
+  fields.bigint("format", String(FORMAT), FORMAT, FORMAT);
+  const rpc = fields.read("rpc", `1 to ${MAXIMUM_ENDPOINTS} http, https, ws or wss addresses`, (list) =>
+    Array.isArray(list) && list.length > 0 && list.length <= MAXIMUM_ENDPOINTS && list.every(isEndpoint)
+      ? (list as string[])
+      : undefined,
+  );
+  const ownNode = fields.oneOf("ownNode", [true, false]);
+  const rootCertificate = certificateOf(fields, "rootCertificate");
   const rootFingerprint = fingerprintOf(rootCertificate);
-  if (bytesToHex(bytesOf("rootFingerprint", "64 hexadecimal digits")) !== bytesToHex(rootFingerprint)) {
-    fail("rootFingerprint", `the SHA-256 of the root certificate beside it, ${bytesToHex(rootFingerprint)}`);
+  if (bytesToHex(digest("rootFingerprint", "64 hexadecimal digits")) !== bytesToHex(rootFingerprint)) {
+    throw fields.invalid(
+      "rootFingerprint",
+      `the SHA-256 of the root certificate beside it, ${bytesToHex(rootFingerprint)}`,
+    );
   }
-  const address = (field: string): string =>
-    addressOf(matching(field, /^0x[0-9a-fA-F]{40}$/, "an address")) ?? fail(field, "a valid checksum");
+  const address = (name: string): string => {
+    const written = fields.text(name, "an address", /^\s*0x[0-9a-fA-F]{40}\s*$/).trim();
+    return fields.read(name, "a valid checksum", () => addressOf(written));
+  };
   return {
-    meshId: bytesOf("meshId", "0x and 64 hexadecimal digits"),
-    chainId: counted("chainId", 1n, MAXIMUM_CHAIN_ID, "a decimal number"),
+    meshId: digest("meshId", "0x and 64 hexadecimal digits"),
+    chainId: fields.bigint("chainId", "a decimal number", MAXIMUM_CHAIN_ID, 1),
     anchor: address("anchor"),
-    deployedBlock: Number(counted("deployedBlock", 0n, BigInt(Number.MAX_SAFE_INTEGER), "a block number")),
-    rpc: rpc as string[],
-    ownNode: ownNode as boolean,
+    deployedBlock: Number(fields.bigint("deployedBlock", "a block number", Number.MAX_SAFE_INTEGER)),
+    rpc,
+    ownNode,
     rootCertificate,
     rootFingerprint,
-    ...Object.fromEntries(COMPANIONS.filter((name) => fields[name] !== undefined).map((name) => [name, address(name)])),
-    ...(fields["anonymousCredentials"] !== undefined && { anonymousCredentials: address("anonymousCredentials") }),
+    ...Object.fromEntries(
+      COMPANIONS.filter((name) => fields.value(name) !== undefined).map((name) => [name, address(name)]),
+    ),
+    ...(fields.value("anonymousCredentials") !== undefined && {
+      anonymousCredentials: address("anonymousCredentials"),
+    }),
   };
 }
 
-function certificateOf(value: unknown, fail: (wanted: string) => never): Uint8Array {
-  if (typeof value !== "string") return fail("a certificate in PEM");
+function certificateOf(fields: JsonFields, name: string): Uint8Array {
+  const value = fields.text(name, "a certificate in PEM", () => true);
   try {
     return parseSinglePem(value, "CERTIFICATE");
   } catch (error) {
-    if (error instanceof Refusal) return fail(`a certificate in PEM (${error.message})`);
+    if (error instanceof Refusal) throw fields.invalid(name, `a certificate in PEM (${error.message})`);
     throw error;
   }
 }

@@ -31,6 +31,11 @@ export function parseJsonObject(text: string, refuse: (problem: string) => Error
   };
 }
 
+/** Whether a parsed value is an object, and neither null nor a list. */
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
 /** Returns the fields, with those of `names` converted to numbers if they are whole numbers written as text. */
 export function withNumbers(fields: JsonObject["fields"], ...names: readonly string[]): Record<string, unknown> {
   const written = names.map((name) => [name, wholeNumber(fields[name])] as const);

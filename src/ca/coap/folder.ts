@@ -10,8 +10,10 @@
  */
 import { readdir } from "node:fs/promises";
 
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { readHex } from "../../base/encoding/hex.js";
+import { JsonFields } from "../../base/encoding/json-fields.js";
 import { MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509.js";
 import { KEY_LENGTH } from "./dtls/engine.js";
 import { readIfPresent, readLimited, sweepTemporaries, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -153,16 +155,13 @@ async function readFacts(folder: DataFolder): Promise<GatewayFacts | undefined> 
       code: "settings-damaged",
       advice: "Copy the file from the registrar again.",
     });
-  const { fields } = parseJsonObject(decodeText(content), damaged);
-  const field = (name: string, form: RegExp): string => {
-    const value = fields[name];
-    if (typeof value === "string" && form.test(value)) return value;
-    throw damaged(`its field ${name} is ${JSON.stringify(value)?.slice(0, 80) ?? "missing"}`);
-  };
+  const fields = new JsonFields(parseJsonObject(decodeText(content), damaged), ({ name, found = "missing" }) =>
+    damaged(`its field ${name} is ${found.slice(0, 80)}`),
+  );
   return {
-    name: field("name", /^\S+$/),
-    meshId: hexToBytes(field("meshId", /^[0-9a-f]{64}$/)),
-    rootCertificate: hexToBytes(field("rootCertificate", /^([0-9a-f]{2})+$/)),
+    name: fields.text("name", "a name", /^\S+$/),
+    meshId: fields.bytes("meshId", 32),
+    rootCertificate: fields.read("rootCertificate", "hexadecimal", readHex),
   };
 }
 

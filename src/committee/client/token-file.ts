@@ -1,4 +1,5 @@
 /** File with the token that contains a key, and the key's name, which detects another key in its place. */
+import { JsonFields } from "../../base/encoding/json-fields.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { TokenPlace } from "../../base/runtime/pkcs11.js";
 import { parseJsonObject } from "../../base/statements/json.js";
@@ -19,13 +20,10 @@ export function formatTokenFile({ place, name }: TokenFile): string {
 /** @throws SwarmkeepError `folder-damaged`, naming the path */
 export function parseTokenFile(content: Uint8Array, path: string): TokenFile {
   // Operators edit `module` after the vendor's library has moved.
-  const { fields, lineOf } = parseJsonObject(decodeText(content), (problem) => damaged(path, problem));
-  const textOf = (name: string): string => {
-    const value = fields[name];
-    if (typeof value === "string" && value !== "" && value.length < 4_096) return value;
-    throw damaged(path, `${lineOf(name)}${name} must be a text`);
-  };
-  if (fields["format"] !== FORMAT) throw damaged(path, `${lineOf("format")}format must be ${JSON.stringify(FORMAT)}`);
+  const object = parseJsonObject(decodeText(content), (problem) => damaged(path, problem));
+  const fields = new JsonFields(object, ({ name, wanted, line }) => damaged(path, `${line}${name} must be ${wanted}`));
+  const textOf = (name: string): string => fields.text(name, "a text", (text) => text !== "" && text.length < 4_096);
+  if (fields.value("format") !== FORMAT) throw fields.invalid("format", JSON.stringify(FORMAT));
   return { place: { module: textOf("module"), token: textOf("token"), key: textOf("key") }, name: textOf("name") };
 }
 

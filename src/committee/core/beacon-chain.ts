@@ -10,6 +10,7 @@ import type { Bls } from "../../base/crypto/bls.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { g2ForLedger } from "../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
+import { JsonFields } from "../../base/encoding/json-fields.js";
 import { domainSeparator, statementDigest } from "../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { parseJsonObject } from "../../base/statements/json.js";
@@ -138,55 +139,38 @@ export function formatBeaconChain({ chainId, meshId, rotation, keys, links }: Be
 
 /** @throws SwarmkeepError `beacon-file-damaged`, naming the field */
 export function parseBeaconChain(text: string): BeaconChain {
-  const { fields: file } = parseJsonObject(text, damaged);
-  if (file["format"] !== 1) throw damaged("its field format must be 1");
+  const file = new JsonFields(parseJsonObject(text, damaged), ({ name, wanted }) =>
+    damaged(`its field ${name} must be ${wanted}`),
+  );
+  file.oneOf("format", [1]);
   return {
-    chainId: integer(file["chainId"], "chainId"),
-    meshId: bytes(file["meshId"], 32, "meshId"),
-    rotation: bytes(file["rotation"], 20, "rotation"),
-    keys: list(file["keys"], "keys").map((entry, i) => {
-      const key = object(entry, `keys[${i}]`);
-      return {
-        fromEpoch: integer(key["fromEpoch"], `keys[${i}].fromEpoch`),
-        blsKey: bytes(key["blsKey"], 48, `keys[${i}].blsKey`),
-      };
-    }),
-    links: list(file["beacons"], "beacons").map((entry, i) => {
-      const link = object(entry, `beacons[${i}]`);
-      return {
-        epoch: integer(link["epoch"], `beacons[${i}].epoch`),
-        previous: bytes(link["previous"], 32, `beacons[${i}].previous`),
-        blockNumber: integer(link["blockNumber"], `beacons[${i}].blockNumber`),
-        prevrandao: bytes(link["prevrandao"], 32, `beacons[${i}].prevrandao`),
-        signature: bytes(link["signature"], 96, `beacons[${i}].signature`),
-        value: bytes(link["value"], 32, `beacons[${i}].value`),
-        ...(link["rotation"] === undefined ? {} : { rotation: bytes(link["rotation"], 20, `beacons[${i}].rotation`) }),
-      };
-    }),
+    chainId: integer(file, "chainId"),
+    meshId: bytes(file, "meshId", 32),
+    rotation: bytes(file, "rotation", 20),
+    keys: file.objects("keys", MAXIMUM_LINKS).map((key) => ({
+      fromEpoch: integer(key, "fromEpoch"),
+      blsKey: bytes(key, "blsKey", 48),
+    })),
+    links: file.objects("beacons", MAXIMUM_LINKS).map((link) => ({
+      epoch: integer(link, "epoch"),
+      previous: bytes(link, "previous", 32),
+      blockNumber: integer(link, "blockNumber"),
+      prevrandao: bytes(link, "prevrandao", 32),
+      signature: bytes(link, "signature", 96),
+      value: bytes(link, "value", 32),
+      ...(link.value("rotation") === undefined ? {} : { rotation: bytes(link, "rotation", 20) }),
+    })),
   };
 }
 
-function object(value: unknown, field: string): Record<string, unknown> {
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
-  throw damaged(`${field} is not an object`);
+function integer(fields: JsonFields, name: string): bigint {
+  const fits = (text: string): boolean => /^[0-9]{1,20}$/.test(text) && BigInt(text) < 1n << 64n;
+  return BigInt(fields.text(name, "an integer of 64 bits in decimal text", fits));
 }
 
-function list(value: unknown, field: string): readonly unknown[] {
-  if (Array.isArray(value) && value.length <= MAXIMUM_LINKS) return value as readonly unknown[];
-  throw damaged(`its field ${field} must be a list of at most ${MAXIMUM_LINKS}`);
-}
-
-function integer(value: unknown, field: string): bigint {
-  const fits = typeof value === "string" && /^[0-9]{1,20}$/.test(value) && BigInt(value) < 1n << 64n;
-  if (!fits) throw damaged(`its field ${field} must be an integer of 64 bits in decimal text`);
-  return BigInt(value);
-}
-
-function bytes(value: unknown, length: number, field: string): Uint8Array {
-  if (typeof value !== "string" || !/^0x([0-9a-f]{2})*$/.test(value) || value.length !== 2 + 2 * length) {
-    throw damaged(`its field ${field} must be 0x and ${2 * length} hexadecimal digits in lower case`);
-  }
-  return fromHex0x(value);
+function bytes(fields: JsonFields, name: string, length: number): Uint8Array {
+  const wanted = `0x and ${2 * length} hexadecimal digits in lower case`;
+  return fromHex0x(fields.text(name, wanted, new RegExp(`^0x[0-9a-f]{${2 * length}}$`)));
 }
 
 function damaged(problem: string, cause?: unknown): SwarmkeepError {

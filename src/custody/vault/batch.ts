@@ -3,8 +3,9 @@ import { statusOf } from "../../base/net/error-body.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
+import { isJsonObject } from "../../base/statements/json.js";
 import type { Operation, Perform } from "./operations.js";
-import { type Fields, TransitError, integerOf, isFields, textOf } from "./values.js";
+import { type Fields, TransitError, integerOf, textOf } from "./values.js";
 
 export const MAXIMUM_BATCH = 1_024;
 /** Of all requests together: custodians serve 64 shares of one client at a time. */
@@ -36,7 +37,7 @@ export async function performAll(
 ): Promise<Answer> {
   const items = fields["batch_input"] ?? undefined;
   if (items === undefined) return { status: 200, data: await queue.run(() => perform(operation, fields)) };
-  if (!Array.isArray(items) || !items.every(isFields)) {
+  if (!Array.isArray(items) || !items.every(isJsonObject)) {
     throw new TransitError("failed to parse batch input: it must be a list of objects");
   }
   if (items.length === 0) throw new TransitError("missing batch input to process");

@@ -9,11 +9,12 @@ import type { Duplex } from "node:stream";
 import { type HttpListener, listen } from "../../base/net/http-listener.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { WorkQueue } from "../../base/runtime/work-queue.js";
+import { isJsonObject } from "../../base/statements/json.js";
 import { type Answer, describeFailure, operationQueue, performAll } from "./batch.js";
 import { DEFAULT_TYPE, type TransitKey, type TransitKeys } from "./keys.js";
 import { OPERATIONS, SIGNING } from "./operations.js";
 import { type Grant, grantOf, prepareTokens } from "./tokens.js";
-import { type Fields, TransitError, isFields, isSet, textOf } from "./values.js";
+import { type Fields, TransitError, isSet, textOf } from "./values.js";
 
 export interface TransitServerOptions {
   readonly port: number;
@@ -128,7 +129,7 @@ async function bodyOf(message: IncomingMessage): Promise<Fields> {
     // The parser's message has a part of the text, which may be secret.
     throw new TransitError("failed to parse JSON input: it is malformed");
   }
-  if (isFields(body)) return body;
+  if (isJsonObject(body)) return body;
   throw new TransitError("failed to parse JSON input: it must be an object");
 }
 

@@ -14,10 +14,6 @@ export class TransitError extends Error {
 /** The fields of a request, or of one item of a batch. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** Returns undefined if the field is missing or null. @throws TransitError */
 export function textOf(fields: Fields, name: string): string | undefined {
   const value = fields[name] ?? undefined;

@@ -4,7 +4,7 @@ import { parseEther } from "ethers";
 import { withoutCredentials } from "../../base/ledger/endpoint.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseJsonObject } from "../../base/statements/json.js";
+import { isJsonObject, parseJsonObject } from "../../base/statements/json.js";
 import { decodeText, wholeNumber } from "../../base/statements/text.js";
 import { type Limits, RULES, type RuleName } from "./rules.js";
 
@@ -72,7 +72,7 @@ function addressOf(name: string, value: unknown, invalid: Invalid): string {
 function ruleOf(name: RuleName, value: unknown, invalid: Invalid): ConfiguredRule {
   const { limits: known, patience, needsLimit } = RULES[name];
   const names = Object.keys(known);
-  if (value !== true && (typeof value !== "object" || value === null || Array.isArray(value)))
+  if (value !== true && !isJsonObject(value))
     throw invalid(`${name} must be true, or an object with ${[PATIENCE, ...names].join(" or ")}`);
   const given = Object.entries(value === true ? {} : value) as [string, unknown][];
   const limits: Record<string, bigint> = {};

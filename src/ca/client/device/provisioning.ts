@@ -21,10 +21,11 @@
  *
  * Bytes are hexadecimal, with or without `0x`.
  */
-import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
+import { JsonFields } from "../../../base/encoding/json-fields.js";
 import { checkManifest } from "../../core/manifest.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { Enrolment } from "../../core/request.js";
@@ -123,7 +124,9 @@ export function keyTypeName(key: DeviceKey): KeyTypeName {
  * ```
  */
 export function decodeProvisioning(content: Uint8Array | string, file: string): Provisioning {
-  const fields = new FieldReader(file, parse(content, file));
+  const fields = new JsonFields({ fields: parse(content, file) }, ({ name, wanted, found }) =>
+    badProvisioning(file, name, `must be ${wanted}, not ${found}`),
+  );
   const keyType = fields.oneOf("keyType", Object.keys(KEY_TYPE_NAMES) as KeyTypeName[]);
   const enrolment: Enrolment = {
     fleetId: fields.integer("fleetId"),
@@ -138,7 +141,7 @@ export function decodeProvisioning(content: Uint8Array | string, file: string): 
   };
   const provisioning: Provisioning = {
     meshId: fields.bytes("meshId", 32),
-    chainId: fields.chainId(),
+    chainId: fields.read("chainId", "a number in decimal digits", wholeNumber),
     anchor: fields.bytes("anchor", 20),
     rootFingerprint: fields.bytes("rootFingerprint", 32),
     validators: fields.texts("validators", 64),
@@ -175,65 +178,4 @@ function badProvisioning(file: string, field: string, problem: string): Swarmkee
     advice: "Use the unmodified file from `fleet provision`.",
     details: { file, field },
   });
-}
-
-/** Reads fields of the file by name (`path.3` is an item of a list); errors contain the name. */
-class FieldReader {
-  readonly #file: string;
-  readonly #fields: Readonly<Record<string, unknown>>;
-
-  constructor(file: string, fields: Readonly<Record<string, unknown>>) {
-    this.#file = file;
-    this.#fields = fields;
-  }
-
-  #get(name: string): unknown {
-    const [field = "", item] = name.split(".");
-    const value = this.#fields[field];
-    return item === undefined ? value : (value as readonly unknown[])[Number(item)];
-  }
-
-  text(name: string, what: string, accept: (text: string) => boolean): string {
-    const value = this.#get(name);
-    if (typeof value === "string" && accept(value)) return value;
-    throw badProvisioning(this.#file, name, `must be ${what}, not ${JSON.stringify(value)}`);
-  }
-
-  bytes(name: string, length: number): Uint8Array {
-    const isHex = (text: string): boolean => new RegExp(`^(0x)?[0-9a-fA-F]{${2 * length}}$`).test(text);
-    return hexToBytes(this.text(name, `${length} bytes in hexadecimal digits`, isHex).replace(/^0x/, ""));
-  }
-
-  integer(name: string, maximum = Number.MAX_SAFE_INTEGER, minimum = 0): number {
-    const value = this.#get(name);
-    const number = Number(wholeNumber(value) ?? Number.NaN);
-    if (number >= minimum && number <= maximum) return number;
-    throw badProvisioning(
-      this.#file,
-      name,
-      `must be a whole number from ${minimum} to ${maximum}, not ${JSON.stringify(value)}`,
-    );
-  }
-
-  chainId(): bigint {
-    const value = this.#get("chainId");
-    const number = wholeNumber(value);
-    if (number !== undefined) return number;
-    throw badProvisioning(this.#file, "chainId", `must be a number in decimal digits, not ${JSON.stringify(value)}`);
-  }
-
-  oneOf<const T extends string>(name: string, allowed: readonly T[]): T {
-    const value = this.#get(name);
-    const found = allowed.find((text) => text === value);
-    if (found !== undefined) return found;
-    throw badProvisioning(this.#file, name, `must be ${allowed.join(" or ")}, not ${JSON.stringify(value)}`);
-  }
-
-  texts(name: string, maximum: number): string[] {
-    const value = this.#get(name);
-    if (Array.isArray(value) && value.length <= maximum && value.every((item) => typeof item === "string")) {
-      return value as string[];
-    }
-    throw badProvisioning(this.#file, name, `must be a list of at most ${maximum} texts`);
-  }
 }

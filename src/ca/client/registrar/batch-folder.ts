@@ -14,9 +14,10 @@
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { JsonFields } from "../../../base/encoding/json-fields.js";
 import { ManifestTree, manifestLeaf } from "../../core/manifest.js";
 import {
   PRIVATE_FOLDER,
@@ -213,32 +214,26 @@ function formatFacts(facts: BatchFacts): string {
 }
 
 function parseFacts(content: Uint8Array): BatchFacts {
-  let fields: Record<string, unknown>;
+  let parsed: Record<string, unknown>;
   try {
-    fields = JSON.parse(Buffer.from(content).toString("utf8")) as Record<string, unknown>;
+    parsed = JSON.parse(Buffer.from(content).toString("utf8")) as Record<string, unknown>;
   } catch (cause) {
     throw damaged(FILE.facts, "it is not JSON", cause);
   }
-  const integer = (name: string, maximum: number): number => {
-    const value = fields[name];
-    if (Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= maximum) return value as number;
-    throw damaged(FILE.facts, `its field ${name} is ${JSON.stringify(value)}`);
-  };
-  const { format, manifestRoot, scope, registered } = fields;
+  const fields = new JsonFields({ fields: parsed }, ({ name, found }) =>
+    damaged(FILE.facts, `its field ${name} is ${found}`),
+  );
+  const format = fields.value("format");
   if (format !== FORMAT) throw damaged(FILE.facts, `its format is ${JSON.stringify(format)}`);
-  if (typeof manifestRoot !== "string" || !/^[0-9a-f]{64}$/.test(manifestRoot)) {
-    throw damaged(FILE.facts, `its field manifestRoot is ${JSON.stringify(manifestRoot)}`);
-  }
-  if (typeof scope !== "string" || !isScope(scope)) throw damaged(FILE.facts, `its scope is ${JSON.stringify(scope)}`);
   return {
-    count: integer("count", MAXIMUM_BATCH),
-    base: integer("base", 2 ** 40),
-    manifestRoot: hexToBytes(manifestRoot),
-    deviceClass: integer("deviceClass", 0xff),
-    scope,
-    lifetimeSeconds: integer("lifetimeSeconds", 0xffff_ffff),
-    deliveries: integer("deliveries", MAXIMUM_BATCH),
-    registered: parseRegistered(registered),
+    count: fields.integer("count", MAXIMUM_BATCH),
+    base: fields.integer("base", 2 ** 40),
+    manifestRoot: fields.bytes("manifestRoot", 32),
+    deviceClass: fields.integer("deviceClass", 0xff),
+    scope: fields.text("scope", "a scope", isScope),
+    lifetimeSeconds: fields.integer("lifetimeSeconds", 0xffff_ffff),
+    deliveries: fields.integer("deliveries", MAXIMUM_BATCH),
+    registered: parseRegistered(fields.value("registered")),
   };
 }
 

@@ -2,6 +2,7 @@
 import { type JsonWebKey, createHash, createHmac, createPublicKey, timingSafeEqual, verify } from "node:crypto";
 
 import { HttpError } from "../../../base/net/error-body.js";
+import { isJsonObject } from "../../../base/statements/json.js";
 
 /** Algorithm of a signature for each supported kind of key: type and curve. */
 const ALGORITHMS: Readonly<Record<string, { readonly name: string; readonly hash: string | undefined }>> = {
@@ -51,7 +52,7 @@ function badKey(): HttpError {
 export function parseJson(text: string, what: string): JsonObject {
   try {
     const value: unknown = JSON.parse(text);
-    if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as JsonObject;
+    if (isJsonObject(value)) return value as JsonObject;
   } catch {
     // Reported below.
   }

@@ -2,6 +2,7 @@
 import { AbiCoder, getAddress, keccak256 } from "ethers";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
+import { JsonFields } from "../../../base/encoding/json-fields.js";
 import { INTERFACES, type NamedAddresses } from "../../../base/ledger/contracts.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { domainSeparator, statementDigest } from "../../../base/statements/eip712.js";
@@ -70,32 +71,28 @@ export function genesisDigest(document: GenesisDocument, chainId: bigint, anchor
 
 /** @throws SwarmkeepError `bad-member` */
 export function parseMember(text: string, path: string): GenesisMember {
-  const { fields, fail } = fieldsOf(text, path, "bad-member");
-  const { account, operator } = fields;
+  const fields = fieldsOf(text, path, "bad-member");
+  const operator = fields.value("operator");
   if (typeof operator !== "string" || !/^0x[0-9a-f]{64}$/i.test(operator) || /^0x0{64}$/.test(operator)) {
-    throw fail("operator", "0x and 64 hexadecimal digits, not all zero");
+    throw fields.invalid("operator", "0x and 64 hexadecimal digits, not all zero");
   }
-  return { account: accountOf(account) ?? refuseAccount(account, fail), operator: operator.toLowerCase() };
+  return { account: accountOf(fields), operator: operator.toLowerCase() };
 }
 
 /** @throws SwarmkeepError `bad-registrar` */
 export function parseRegistrar(text: string, path: string): GenesisRegistrar {
-  const { fields, fail } = fieldsOf(text, path, "bad-registrar");
-  const { account, scopes, candidates = 0 } = fields;
-  const address = accountOf(account) ?? refuseAccount(account, fail);
+  const fields = fieldsOf(text, path, "bad-registrar");
+  const [scopes, candidates = 0] = [fields.value("scopes"), fields.value("candidates")];
+  const address = accountOf(fields);
   if (!Array.isArray(scopes) || scopes.length === 0 || scopes.length > 8 || !scopes.every(isScopeText)) {
-    throw fail("scopes", "a list of 1 to 8 scopes such as geo:u33d or grp:plant");
+    throw fields.invalid("scopes", "a list of 1 to 8 scopes such as geo:u33d or grp:plant");
   }
-  const indexes = wholeNumber(fields["indexes"]) ?? 0n;
-  if (indexes < 1n || indexes > MAXIMUM_INDEXES) {
-    throw fail("indexes", `a number of devices from 1 to ${MAXIMUM_INDEXES}`);
-  }
+  const indexes = fields.bigint("indexes", `a number of devices from 1 to ${MAXIMUM_INDEXES}`, MAXIMUM_INDEXES, 1);
   const gateways = wholeNumber(candidates);
   if (gateways === undefined || gateways > MAXIMUM_CANDIDATES) {
-    throw fail("candidates", `a number of gateways to ${MAXIMUM_CANDIDATES}`);
+    throw fields.invalid("candidates", `a number of gateways to ${MAXIMUM_CANDIDATES}`);
   }
-  const expiry = secondsOf(fields["expiry"]);
-  if (expiry === undefined) throw fail("expiry", "a date such as 2030-12-31 or seconds since 1970");
+  const expiry = fields.read("expiry", "a date such as 2030-12-31 or seconds since 1970", secondsOf);
   return { account: address, scopes: scopes as string[], indexes, candidates: gateways, expiry: BigInt(expiry) };
 }
 
@@ -134,26 +131,18 @@ function isScopeText(value: unknown): boolean {
   return typeof value === "string" && isScope(value);
 }
 
-function accountOf(value: unknown): string | undefined {
+function accountOf(fields: JsonFields): string {
+  const account = fields.value("account");
   try {
-    return typeof value === "string" ? getAddress(value) : undefined;
+    if (typeof account === "string") return getAddress(account);
   } catch {
-    return undefined;
+    // Reported below.
   }
-}
-
-type Fail = (field: string, wanted: string) => SwarmkeepError;
-
-function refuseAccount(account: unknown, fail: Fail): never {
   const isAddress = typeof account === "string" && /^0x[0-9a-f]{40}$/i.test(account);
-  throw fail("account", isAddress ? "an address whose capital letters are its checksum" : "an address");
+  throw fields.invalid("account", isAddress ? "an address whose capital letters are its checksum" : "an address");
 }
 
-function fieldsOf(
-  text: string,
-  path: string,
-  code: string,
-): { readonly fields: Readonly<Record<string, unknown>>; readonly fail: Fail } {
+function fieldsOf(text: string, path: string, code: string): JsonFields {
   const refused = (problem: string, field: string): SwarmkeepError =>
     new SwarmkeepError(`${path}: ${problem}`, {
       kind: "usage",
@@ -161,10 +150,9 @@ function fieldsOf(
       advice: "Correct this field in a text editor; docs/operating.md explains all fields.",
       details: { path, field },
     });
-  const { fields, lineOf } = parseJsonObject(text, (problem) => refused(problem, "file"));
-  const fail: Fail = (field, wanted) => {
-    const shown = JSON.stringify(fields[field])?.slice(0, 100) ?? "nothing";
-    return refused(`${lineOf(field)}${field} must be ${wanted}, not ${shown}`, field);
-  };
-  return { fields, fail };
+  return new JsonFields(
+    parseJsonObject(text, (problem) => refused(problem, "file")),
+    ({ name, wanted, found = "nothing", line }) =>
+      refused(`${line}${name} must be ${wanted}, not ${found.slice(0, 100)}`, name),
+  );
 }

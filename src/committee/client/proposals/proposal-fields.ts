@@ -1,9 +1,9 @@
 /** Reads proposal files: JSON that people can check. Every error names the field. */
 import { getAddress } from "ethers";
 
+import { JsonFields } from "../../../base/encoding/json-fields.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { parseJsonObject } from "../../../base/statements/json.js";
-import { wholeNumber } from "../../../base/statements/text.js";
 
 /** Fields of every proposal that determine where it is valid. */
 export interface ProposalPlace {
@@ -14,16 +14,15 @@ export interface ProposalPlace {
 
 /** Fields of a proposal's file. All methods throw SwarmkeepError `bad-statement` with the name of the field. */
 export class ProposalFields {
-  readonly #fields: Readonly<Record<string, unknown>>;
+  readonly #fields: JsonFields;
 
   constructor(text: string) {
-    this.#fields = parseJsonObject(text, (problem) =>
-      refused(`the statement cannot be read: ${problem}`, "file"),
-    ).fields;
+    const object = parseJsonObject(text, (problem) => refused(`the statement cannot be read: ${problem}`, "file"));
+    this.#fields = new JsonFields(object, ({ name }) => badStatement(name, object.fields[name]));
   }
 
   get kind(): unknown {
-    return this.#fields["kind"];
+    return this.value("kind");
   }
 
   place(): ProposalPlace {
@@ -31,23 +30,21 @@ export class ProposalFields {
   }
 
   value(name: string): unknown {
-    return this.#fields[name];
+    return this.#fields.value(name);
   }
 
   /** `0x` and 64 digits. */
   word(name: string): string {
-    return this.#text(name, /^0x[0-9a-f]{64}$/);
+    return this.#fields.text(name, "32 bytes", /^0x[0-9a-f]{64}$/);
   }
 
   /** Decimal digits, of a number below 2^63. */
   chainId(name: string): bigint {
-    const value = wholeNumber(this.#fields[name]);
-    if (value !== undefined && value > 0n && value < 10n ** 18n) return value;
-    throw badStatement(name, this.#fields[name]);
+    return this.#fields.bigint(name, "a chain id", 10n ** 18n - 1n, 1);
   }
 
   address(name: string): string {
-    const text = this.#text(name, /^0x[0-9a-fA-F]{40}$/);
+    const text = this.#fields.text(name, "an address", /^0x[0-9a-fA-F]{40}$/);
     try {
       return getAddress(text);
     } catch {
@@ -56,20 +53,12 @@ export class ProposalFields {
   }
 
   count(name: string, maximum: number, minimum = 1): bigint {
-    const value = wholeNumber(this.#fields[name]);
-    if (value !== undefined && value >= minimum && value <= maximum) return value;
-    throw badStatement(name, this.#fields[name]);
+    return this.#fields.bigint(name, "a whole number", maximum, minimum);
   }
 
   /** Seconds since 1970, within the range of dates. */
   time(name: string): bigint {
     return this.count(name, 253_402_300_799);
-  }
-
-  #text(name: string, pattern: RegExp): string {
-    const value = this.#fields[name];
-    if (typeof value === "string" && pattern.test(value)) return value;
-    throw badStatement(name, value);
   }
 }
 

@@ -5,6 +5,7 @@
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import type { SharePair } from "../../../base/crypto/sealing.js";
+import { isJsonObject } from "../../../base/statements/json.js";
 import { CeremonyError } from "./errors.js";
 
 /** Both combined shares and the outcome that they belong to. */
@@ -106,7 +107,7 @@ function unreadable(why: string): CeremonyError {
 }
 
 function asRecord(value: unknown, keys: readonly string[]): Record<string, unknown> {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw unreadable("an object is missing");
+  if (!isJsonObject(value)) throw unreadable("an object is missing");
   const unknown = Object.keys(value).find((key) => !keys.includes(key));
   if (unknown !== undefined) throw unreadable("it has an unknown member");
   return value as Record<string, unknown>;

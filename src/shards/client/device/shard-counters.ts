@@ -5,6 +5,7 @@
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { KeyedQueues } from "../../../base/runtime/work-queue.js";
+import { isJsonObject } from "../../../base/statements/json.js";
 import { MAXIMUM_MESSAGES, type MessageBudget, budgetSpent } from "../../../sealing/keys/deterministic-aead.js";
 
 /** Number of messages reserved at once; at most this many are skipped when a process exits. */
@@ -36,7 +37,7 @@ function parseCounts(path: string, content: Uint8Array): Map<number, number> {
   try {
     const counts: unknown = JSON.parse(new TextDecoder().decode(content));
     const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
-    if (typeof counts === "object" && counts !== null && !Array.isArray(counts)) {
+    if (isJsonObject(counts)) {
       const entries = Object.entries(counts).map(([version, count]) => [Number(version), count as number] as const);
       if (entries.flat().every(isCount)) return new Map(entries);
     }
