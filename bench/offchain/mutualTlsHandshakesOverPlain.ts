@@ -49,7 +49,11 @@ async function meshOfDevices(): Promise<(index: number) => Promise<DeviceTls>> {
     const fields = certificateFields({ index, key, notBefore: now - 60, expires: now + 3_000 });
     const chain = pem("CERTIFICATE", signX509(deviceCertificateToSign(fields, [], authority)));
     const agent = { tlsFiles: async () => ({ certificate: chain, chain, ca }), crl: async () => crl };
-    return DeviceTls.open({ agent: agent as unknown as Agent, keystore: { privateKey: async () => privateKey } });
+    return DeviceTls.open({
+      agent: agent as unknown as Agent,
+      keystore: { privateKey: async () => privateKey },
+      issuer: "ed25519",
+    });
   };
 }
 

@@ -1,0 +1,108 @@
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { Wallet } from "ethers";
+
+import { fromHex0x } from "../../../../src/base/encoding/hex.js";
+import { Projection } from "../../../../src/base/ledger/projection.js";
+import {
+  type FleetIssuer,
+  encodeFleetIssuer,
+  encodeFleetIssuers,
+  fleetIssuerDigest,
+} from "../../../../src/ca/core/issuer/fleet-issuer.js";
+import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
+import { registerFleet } from "../../../base/ledger/support/events.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+
+const NOW = 1_800_000_000;
+const separator = new Uint8Array(32).fill(5);
+const [registrar, stranger] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
+
+function signed(changes: Partial<FleetIssuer> = {}, wallet = registrar): FleetIssuer {
+  const fields = { fleetId: 1, issued: NOW, issuer: "p256", uriName: false, ...changes } as const;
+  return { ...fields, signature: fromHex0x(wallet.signingKey.sign(fleetIssuerDigest(separator, fields)).serialized) };
+}
+
+describe("fleets' choices of issuer in a validator", () => {
+  const projection = new Projection();
+  registerFleet(projection, { fleetId: 1, base: 256, count: 4, registrar: registrar.address });
+  registerFleet(projection, { fleetId: 2, base: 512, count: 4, registrar: stranger.address });
+  let now = NOW;
+  let open: () => Promise<FleetIssuers>;
+  let book: FleetIssuers;
+  const take = (choice: FleetIssuer): Promise<FleetIssuer> => book.take(encodeFleetIssuer(choice));
+
+  beforeEach(async () => {
+    const path = join(await scratchFolder(), "fleet-issuers.cbor");
+    now = NOW;
+    open = () => FleetIssuers.open({ path, separator, projection, nowSeconds: () => now });
+    book = await open();
+  });
+  after(removeScratchFolders);
+
+  it("apply to the fleet's devices alone, survive a restart, and give way only to a later one", async () => {
+    await Promise.all([take(signed()), take(signed({ issued: NOW - 1, issuer: "ed25519" }))]);
+    book = await open();
+    expect([257, 513, 9_999].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal([
+      "p256",
+      undefined,
+      undefined,
+    ]);
+    await take(signed({ issued: NOW + 1, issuer: "ed25519" }));
+    expect((await take(signed())).issuer).to.equal("ed25519");
+  });
+
+  it("are the same in all members if two have the same time", async () => {
+    const [one, other] = [signed(), signed({ uriName: true })];
+    await take(one);
+    expect(await take(other)).to.deep.equal(other);
+    expect(await take(one)).to.deep.equal(other);
+  });
+
+  it("are refused if another account signed them, a field was changed, or their time is ahead", async () => {
+    const changed = [{ uriName: true }, { issuer: "ed25519" }, { issued: NOW + 1 }, { fleetId: 2 }] as const;
+    for (const choice of [
+      signed({}, stranger),
+      signed({ fleetId: 3 }),
+      ...changed.map((one) => ({ ...signed(), ...one })),
+    ]) {
+      expect(await codeOf(take(choice))).to.equal("not-registrar");
+    }
+    expect(await codeOf(take(signed({ issued: NOW + 61 })))).to.equal("clock-skew");
+    expect(book.ofDevice(257)).to.equal(undefined);
+  });
+
+  it("are learned from other members, of which dishonest and silent ones change nothing", async () => {
+    const answers = [
+      encodeFleetIssuers([signed({ issued: NOW + 5, issuer: "ed25519" }, stranger)]),
+      Uint8Array.of(1, 2, 3),
+      encodeFleetIssuers([signed(), signed({ fleetId: 2 }, stranger)]),
+    ];
+    const get = async (seat: number): Promise<Uint8Array> => answers[seat] ?? Promise.reject(new Error("silent"));
+    await book.learn({ seats: [0, 1, 2, 3], get }, new AbortController().signal);
+    book = await open();
+    expect([257, 513].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal(["p256", "p256"]);
+  });
+
+  it("are requested once in each new committee, and then every five minutes", () => {
+    let requests = 0;
+    const committee = () => ({ seats: [1], get: async () => (requests++, encodeFleetIssuers([])) });
+    const [first, second] = [committee(), committee()];
+    const counts = (
+      [
+        [first, 0],
+        [first, 299],
+        [second, 299],
+        [second, 598],
+        [second, 599],
+      ] as const
+    ).map(([peers, later]) => {
+      now = NOW + later;
+      book.keepUp(peers, new AbortController().signal);
+      return requests;
+    });
+    expect(counts).to.deep.equal([1, 1, 2, 2, 3]);
+  });
+});

@@ -1,0 +1,163 @@
+/** Servers and a browser of third parties on loopback, each with the files that `device run` writes into a folder. */
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  chmodSync,
+  chownSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { run } from "../tools.js";
+import { guarded } from "./processes.js";
+import { eventually } from "./waiting.js";
+
+const IS_ROOT = process.getuid?.() === 0;
+/** PostgreSQL refuses to run as root. */
+const UNPRIVILEGED = IS_ROOT ? { uid: 65_534, gid: 65_534 } : undefined;
+const POSTGRESQL = "/usr/lib/postgresql";
+
+/** Returns the path of a program of the PostgreSQL server, which Debian keeps out of PATH. */
+export function postgresProgram(name: string): string {
+  const [version] = existsSync(POSTGRESQL) ? readdirSync(POSTGRESQL).toReversed() : [];
+  return version === undefined ? name : join(POSTGRESQL, version, "bin", name);
+}
+
+export interface Running {
+  /** Resolves when the program has printed a match. */
+  until(printed: RegExp): Promise<string>;
+}
+
+export class Programs {
+  readonly #running: { readonly child: ChildProcess; readonly ended: Promise<unknown> }[] = [];
+  readonly #folders: string[] = [];
+
+  /** Ends all programs, and removes their folders. */
+  async stop(): Promise<void> {
+    for (const { child, ended } of this.#running.splice(0)) {
+      child.kill("SIGINT");
+      await ended;
+    }
+    for (const folder of this.#folders.splice(0)) rmSync(folder, { recursive: true, force: true });
+  }
+
+  #folder(): string {
+    const folder = mkdtempSync(join(tmpdir(), "swarmkeep-test-"));
+    this.#folders.push(folder);
+    return folder;
+  }
+
+  #start(program: string, words: readonly string[], cwd: string, user?: typeof UNPRIVILEGED): Running {
+    const child = spawn(program, words, { cwd, stdio: ["ignore", "pipe", "pipe"], ...user });
+    guarded(child);
+    this.#running.push({ child, ended: once(child, "exit") });
+    let output = "";
+    for (const stream of [child.stdout, child.stderr])
+      stream.setEncoding("utf8").on("data", (text) => (output += text));
+    const printed = async (pattern: RegExp): Promise<string> => {
+      if (pattern.test(output)) return output;
+      throw new Error(output);
+    };
+    return { until: (pattern) => eventually(`${program} prints ${pattern}`, () => printed(pattern)) };
+  }
+
+  /** Starts HAProxy, which demands a certificate under the root, and answers with its common name. @returns its port */
+  async haproxy(files: string, anchors = "root.pem"): Promise<number> {
+    const [port = 0] = await freePorts(1);
+    const config = join(this.#folder(), "haproxy.cfg");
+    const lines = [
+      "global\n  log stdout format raw daemon\n  nbthread 1",
+      "defaults\n  mode http\n  timeout client 30s\n  timeout connect 30s\n  timeout server 30s",
+      `frontend devices\n  bind 127.0.0.1:${port} ssl crt tls.pem ca-file ${anchors} crl-file crl.pem verify required`,
+      '  http-request return status 200 content-type text/plain lf-string "%[ssl_c_s_dn(cn)]"\n',
+    ];
+    writeFileSync(config, lines.join("\n"));
+    await this.#start("haproxy", ["-W", "-db", "-f", config], files).until(/Loading success/);
+    return port;
+  }
+
+  /** Starts mosquitto with examples/mosquitto.conf. */
+  async mosquitto(files: string): Promise<Running & { readonly port: number }> {
+    const [port = 0] = await freePorts(1);
+    const config = join(this.#folder(), "mosquitto.conf");
+    const example = readFileSync(new URL("../../examples/mosquitto.conf", import.meta.url), "utf8");
+    // As its comment says for mbed TLS 2.
+    const adapted = example.replace("8883", String(port)).replace("tls_version tlsv1.3", "tls_version tlsv1.2");
+    writeFileSync(config, `${adapted}${IS_ROOT ? "user root\n" : ""}`);
+    const broker = this.#start("mosquitto", ["-v", "-c", config], files);
+    await broker.until(/mosquitto version \S+ running/);
+    return { ...broker, port };
+  }
+
+  /** Starts PostgreSQL, whose user `postgres` connects by TLS with this password. @returns its port */
+  async postgres(files: string, password: string): Promise<number> {
+    const [port = 0] = await freePorts(1);
+    const cwd = this.#folder();
+    for (const name of ["tls.crt", "tls.key"]) copyFileSync(join(files, name), join(cwd, name));
+    writeFileSync(join(cwd, "password"), password);
+    chmodSync(join(cwd, "tls.key"), 0o600);
+    for (const name of UNPRIVILEGED ? ["", ...readdirSync(cwd)] : []) chownSync(join(cwd, name), 65_534, 65_534);
+    const init = [
+      "-D",
+      "data",
+      "-U",
+      "postgres",
+      "--no-sync",
+      "--no-locale",
+      "--pwfile=password",
+      "-A",
+      "scram-sha-256",
+    ];
+    execFileSync(postgresProgram("initdb"), init, { cwd, stdio: "pipe", ...UNPRIVILEGED });
+    writeFileSync(join(cwd, "data", "pg_hba.conf"), "hostssl all all 127.0.0.1/32 scram-sha-256\n");
+    const tls = ["--ssl=on", `--ssl_cert_file=${cwd}/tls.crt`, `--ssl_key_file=${cwd}/tls.key`];
+    const place = ["-D", "data", "-h", "127.0.0.1", "-p", String(port), "-k", "", "-F"];
+    await this.#start(postgresProgram("postgres"), [...place, ...tls], cwd, UNPRIVILEGED).until(/ready to accept conn/);
+    return port;
+  }
+
+  /** Starts both ends of a tunnel without a network device. Each checks the other's name, key usage and revocation. */
+  async openvpn(server: { files: string; name: string }, client: { files: string; name: string }): Promise<Running[]> {
+    const [first = 0, second = 0] = await freePorts(2);
+    const common = "--dev null --verb 3 --ca root.pem --cert tls.crt --key tls.key --crl-verify crl.pem";
+    const end = (files: string, words: string): Running =>
+      this.#start("openvpn", `${common} --local 127.0.0.1 --remote 127.0.0.1 ${words}`.split(" "), files);
+    const peer = (role: string, name: string): string => `--remote-cert-tls ${role} --verify-x509-name ${name} name`;
+    const listening = end(
+      server.files,
+      `--lport ${first} --rport ${second} --tls-server --dh none ${peer("client", client.name)}`,
+    );
+    await listening.until(/link local/);
+    return [
+      listening,
+      end(client.files, `--lport ${second} --rport ${first} --tls-client ${peer("server", server.name)}`),
+    ];
+  }
+
+  /** Returns the page of a server on loopback in Chromium, with one root added to a new profile. No other name resolves. */
+  async chromium(root: string, name: string, port: number): Promise<string> {
+    const home = this.#folder();
+    const database = join(home, ".pki", "nssdb");
+    mkdirSync(database, { recursive: true });
+    execFileSync("certutil", ["-N", "-d", `sql:${database}`, "--empty-password"]);
+    execFileSync("certutil", ["-A", "-d", `sql:${database}`, "-n", "root", "-t", "C,,", "-i", root]);
+    const quiet =
+      "--headless --no-sandbox --no-first-run --no-proxy-server --disable-gpu --disable-background-networking --disable-component-update";
+    const words = [
+      ...quiet.split(" "),
+      `--user-data-dir=${home}/profile`,
+      `--host-resolver-rules=MAP ${name} 127.0.0.1, MAP * ~NOTFOUND`,
+    ];
+    return (await run("env", [`HOME=${home}`, "chromium", ...words, "--dump-dom", `https://${name}:${port}/`], "", 180))
+      .stdout;
+  }
+}
