@@ -17,7 +17,7 @@ import { type CommitteeModule, type CommitteeParts, openCommittee, openMeasuring
 import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
-import { openIssuer } from "../ca/node/issuer/index.js";
+import { type IssuerModule, openIssuer } from "../ca/node/issuer/index.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
@@ -35,7 +35,6 @@ const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSett
   openAnonymousCredentials,
   openValidatorShards,
   openDirectorySigning,
-  openIssuer,
 ];
 
 /** Rate limit of certificate requests for one device. */
@@ -71,6 +70,7 @@ interface Core extends IssuingHost, Reached {
 
 export interface Parts extends Core {
   readonly modules: readonly ValidatorModule[];
+  readonly issuer: IssuerModule;
 }
 
 /** @throws SwarmkeepError naming the damaged file */
@@ -91,7 +91,9 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
   const core = await host.connect();
   modules.push(core.committee, core.ca, core.measuring);
   for (const open of MODULES) modules.push(await open(host, settings));
-  return { ...core, modules };
+  const issuer = await openIssuer(host);
+  modules.push(issuer);
+  return { ...core, modules, issuer };
 }
 
 async function openCore(

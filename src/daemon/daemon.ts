@@ -153,6 +153,7 @@ class Validator implements RunningValidator {
       psk,
       routes: modules.flatMap(({ routes }) => routes),
       acme: ca.acme,
+      issuer: parts.issuer,
       memberOf: (peer) => validatorAt(calling, peer),
       credentials: parts.own.credentials,
       files,

@@ -1,5 +1,5 @@
 /**
- * The ports of a validator: its API and, if configured, EST, revocation lists over plain HTTP, and health and metrics.
+ * The ports of a validator: its API and, if configured, EST for each issuer, revocation lists over plain HTTP, and health and metrics.
  */
 import { CryptoError } from "../base/crypto/errors.js";
 import { formatEndpoint, parseListen } from "../base/net/endpoint.js";
@@ -20,6 +20,8 @@ import type { Metrics } from "../base/runtime/metrics.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import type { AcmeService } from "../ca/node/acme/service.js";
 import type { EstService } from "../ca/node/est/service.js";
+import type { IssuerModule } from "../ca/node/issuer/index.js";
+import type { TwinSource } from "../ca/node/issuer/twins/twin-source.js";
 import type { PskStore } from "../ca/node/issuing/psk-store.js";
 import type { ValidatorSettings } from "./settings.js";
 import type { X509Files } from "../ca/node/revocation/x509-files.js";
@@ -31,6 +33,7 @@ export interface ListeningOptions {
   readonly psk: PskStore;
   readonly routes: readonly Route[];
   readonly acme: AcmeService;
+  readonly issuer: IssuerModule;
   /** Returns the account of a client that is a validator. */
   readonly memberOf: (peer: Peer) => string | undefined;
   /** Credentials for handshakes from the start; `renew` replaces them. */
@@ -47,6 +50,7 @@ export interface ListeningOptions {
 export class Listening {
   readonly #est: EstService;
   #server: RunningServer | undefined;
+  #estP256: RunningServer | undefined;
   #side: HttpListener | undefined;
   #plain: HttpListener | undefined;
 
@@ -75,6 +79,11 @@ export class Listening {
     return this.#est.server;
   }
 
+  /** Server of EST with the P-256 issuer. */
+  get estP256(): RunningServer | undefined {
+    return this.#estP256;
+  }
+
   /**
    * Opens the ports. After an error, some may be open: `close` closes them. @throws SwarmkeepError `port-in-use`,
    * `port-forbidden`, `address-unknown`
@@ -82,7 +91,7 @@ export class Listening {
   async open(options: ListeningOptions): Promise<void> {
     const { settings, identity, psk, routes, acme, memberOf, credentials, files, health, metrics, log, limits } =
       options;
-    const { attestations } = options;
+    const { attestations, issuer } = options;
     const shared = { identity, log, metrics, explain: explained };
     this.#server = await startServer({
       ...parseListen(settings.listen),
@@ -93,18 +102,33 @@ export class Listening {
       ...(limits && { limits }),
     });
     this.#server.renew(credentials);
-    if (settings.estListen !== undefined) {
+    const openEst = (
+      listen: string,
+      server: () => RunningServer | undefined,
+      twins?: TwinSource,
+    ): Promise<RunningServer> => {
       const { host } = parseListen(settings.endpoint);
-      const base = (): string => `https://${formatEndpoint({ host, port: this.#est.server?.port ?? 0 })}`;
-      const more = acme.routes(base, explained);
-      await this.#est.listen({ ...shared, listen: settings.estListen, limits, routes: more });
+      const base = (): string => `https://${formatEndpoint({ host, port: server()?.port ?? 0 })}`;
+      const more = [...acme.routes(base, explained, twins), ...issuer.openRoutes];
+      return this.#est.listen({ ...shared, listen, limits, routes: more, twins });
+    };
+    if (settings.estListen !== undefined) {
+      await openEst(settings.estListen, () => this.est);
       this.#est.renew(credentials);
+    }
+    if (settings.p256Listen !== undefined) {
+      this.#estP256 = await openEst(settings.p256Listen, () => this.#estP256, issuer.twins.source);
+      issuer.twins.presentOn(this.#estP256);
     }
     if (settings.sidePort !== undefined) {
       this.#side = await startSideServer({ port: settings.sidePort, metrics, health, attestations });
     }
     if (settings.crlListen !== undefined) {
-      this.#plain = await startPlainServer({ ...parseListen(settings.crlListen), routes: fileRoutes(files), log });
+      this.#plain = await startPlainServer({
+        ...parseListen(settings.crlListen),
+        routes: [...fileRoutes(files), ...issuer.files],
+        log,
+      });
     }
   }
 
@@ -114,7 +138,7 @@ export class Listening {
     this.#est.renew(credentials);
   }
 
-  /** Closes all ports except that of EST, which its service closes. */
+  /** Closes all ports except those of EST, which its service closes. */
   async close(): Promise<void> {
     await this.#server?.close();
     await this.#side?.close();

@@ -38,6 +38,8 @@ export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeS
   readonly crlListen?: string;
   /** `host:port` of EST and ACME, a separate port because their clients use TLS 1.2; none by default. */
   readonly estListen?: string;
+  /** `host:port` of EST and ACME with the P-256 issuer, where the server presents its twin; none by default. */
+  readonly p256Listen?: string;
   /** Names or addresses of the interfaces on which it answers multicast DNS; none by default. */
   readonly announce?: readonly string[];
   /** Maximum bytes of shards for devices; 1 GiB by default. */
@@ -192,14 +194,14 @@ export async function readSettings(path: string): Promise<ValidatorSettings> {
 
 /** @throws SwarmkeepError `settings-damaged`, `bad-endpoint`, `bad-scope`, `bad-customer`, and those of IPFS and ACME */
 export function checkSettings(settings: ValidatorSettings): void {
-  const { listen, endpoint, scope, stakeWei, sidePort, crlListen, estListen } = settings;
+  const { listen, endpoint, scope, stakeWei, sidePort, crlListen, estListen, p256Listen } = settings;
   const { postEvery, shardQuotaBytes, maximumFeeGwei } = settings;
   parseEndpoint(String(endpoint));
   if (settings.ipfs !== undefined) checkIpfsSettings(settings.ipfs);
   checkInterfaces(settings.announce ?? []);
   checkCustody(settings);
   parseAcmeSettings(settings);
-  for (const address of [crlListen, estListen]) if (address !== undefined) parseListen(String(address));
+  for (const address of [crlListen, estListen, p256Listen]) if (address !== undefined) parseListen(String(address));
   const { port } = parseListen(String(listen));
   const isNumber = (value: unknown, maximum: number): boolean =>
     value === undefined || (Number.isInteger(value) && (value as number) >= 0 && (value as number) <= maximum);

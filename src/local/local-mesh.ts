@@ -194,7 +194,7 @@ async function initialiseAll(
       try {
         const listen = `127.0.0.1:${port}`;
         // Free ports are chosen when the validator starts, and passed to EST clients and the explorer.
-        const local = { estListen: "127.0.0.1:0", sidePort: 0, announce: ["127.0.0.1"] };
+        const local = { estListen: "127.0.0.1:0", p256Listen: "127.0.0.1:0", sidePort: 0, announce: ["127.0.0.1"] };
         const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...given };
         const initialise = (before?: ValidatorSettings): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, {
@@ -202,10 +202,11 @@ async function initialiseAll(
             cost: LIGHT_KDF,
           });
         const existing = await readIfPresent(folder.file("member.json"));
-        if (existing !== undefined && given.customers !== undefined) {
+        if (existing !== undefined) {
           const before = await readSettings(path);
           // An earlier version created the mesh.
-          if (given.customers.some((pin) => !before.customers?.includes(pin))) await initialise(before);
+          const lacksCustomer = given.customers?.some((pin) => !before.customers?.includes(pin)) === true;
+          if (lacksCustomer || before.p256Listen === undefined) await initialise(before);
         }
         const member =
           existing === undefined

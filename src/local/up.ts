@@ -8,6 +8,8 @@ import { parseCount, checkedScope } from "../base/runtime/option-values.js";
 import { type CommandContext, action } from "../cli/shared/command.js";
 import { progressOf } from "../cli/shared/progress.js";
 import { startExplorerProcess } from "./explorer-process.js";
+import { fromHex0x } from "../base/encoding/hex.js";
+import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
 import { type LocalMesh, bringUp, together } from "./local-mesh.js";
@@ -106,6 +108,11 @@ function reportReady(
   const explorer = running.explorer?.url;
   const validators = running.validators.map(({ ready }) => String(ready["listening"]));
   const est = running.validators.map(({ ready }) => String(ready["est"]));
+  const estP256 = running.validators.map(({ ready }) => String(ready["estP256"]));
+  // For TLS libraries that verify no IP addresses.
+  const estP256Names = running.validators.map(({ ready }) =>
+    memberName(meshLabel(mesh.meshId), fromHex0x(String(ready["account"]))),
+  );
   context.print(
     {
       ready: true,
@@ -116,6 +123,8 @@ function reportReady(
       passphraseFile: workspace.passphraseFile,
       validators,
       est,
+      estP256,
+      estP256Names,
       next,
       custody: { ...custody },
     },
@@ -126,6 +135,7 @@ function reportReady(
       `mesh file    ${meshFile}`,
       `validators   ${validators.join(", ")}`,
       `EST          ${est.join(", ")}`,
+      `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,
       "",
       "A first key in custody, in another terminal:",
       "",

@@ -15,9 +15,10 @@ import type { Answer, Exchange } from "./server.js";
 import { TokenBuckets } from "./token-buckets.js";
 
 /** The part of a request that handlers of files need. */
-export type FileRequest = Pick<Exchange, "conditions">;
+export type FileRequest = Pick<Exchange, "conditions" | "parameters">;
 
 export interface FileRoute {
+  /** May end with one parameter, such as `/crl/list-:name`. A path without one takes precedence. */
   readonly path: string;
   handle(request: FileRequest): Answer;
 }
@@ -37,7 +38,6 @@ const RATE = { perSecond: 5, burst: 60 } as const;
 /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
 export async function startPlainServer({ host, port, routes, log }: PlainServerOptions): Promise<HttpListener> {
   const buckets = new TokenBuckets(RATE);
-  const byPath = new Map(routes.map((route) => [route.path, route]));
 
   function answer(request: IncomingMessage, response: ServerResponse): void {
     const { method = "" } = request;
@@ -45,11 +45,17 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
       return plain(response, 405, "Only GET and HEAD.\n", { allow: "GET, HEAD" });
     const wait = buckets.take(addressKey(request.socket.remoteAddress));
     if (wait > 0) return plain(response, 429, "Too many requests.\n", { "retry-after": String(wait) });
-    const route = byPath.get((request.url ?? "").split("?", 1)[0] ?? "");
-    if (route === undefined) return plain(response, 404, `There are ${[...byPath.keys()].join(", ")}.\n`, {});
+    const { route, parameters = {} } = findRoute(routes, (request.url ?? "").split("?", 1)[0] ?? "");
+    if (route === undefined)
+      return plain(response, 404, `There are ${routes.map(({ path }) => path).join(", ")}.\n`, {});
     try {
       const { "if-none-match": ifNoneMatch, "if-modified-since": ifModifiedSince } = request.headers;
-      const { status = 200, body, type, headers } = route.handle({ conditions: { ifNoneMatch, ifModifiedSince } });
+      const {
+        status = 200,
+        body,
+        type,
+        headers,
+      } = route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters });
       const length = status === 304 ? {} : { "content-type": type, "content-length": body.length };
       response.writeHead(status, { ...length, ...headers });
       response.end(method === "HEAD" || status === 304 ? undefined : body);
@@ -76,6 +82,20 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
   const listener = await listen(server, host, port);
   log.info({ endpoint: formatEndpoint(listener) }, "plain HTTP started");
   return listener;
+}
+
+function findRoute(
+  routes: readonly FileRoute[],
+  asked: string,
+): { route?: FileRoute; parameters?: Record<string, string> } {
+  const exact = routes.find(({ path }) => path === asked);
+  if (exact !== undefined) return { route: exact };
+  for (const route of routes) {
+    const [prefix = "", name] = route.path.split(":");
+    if (name !== undefined && asked.startsWith(prefix))
+      return { route, parameters: { [name]: asked.slice(prefix.length) } };
+  }
+  return {};
 }
 
 function plain(response: ServerResponse, status: number, text: string, headers: Record<string, string>): void {

@@ -8,16 +8,15 @@
  * no longer determine. Tickets also look like pre-shared keys: without them, a handshake without a certificate always
  * means a pre-shared key.
  */
-import { type KeyObject, constants, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { type Server, createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import type { SecureContextOptions, TLSSocket } from "node:tls";
+import { type SecureContext, type TLSSocket, createSecureContext } from "node:tls";
 
 import rateLimit from "@fastify/rate-limit";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 
-import { pem } from "../encoding/pem.js";
 import { systemCode } from "../runtime/errors.js";
 import { failpoint } from "../runtime/failpoint.js";
 import type { Logger } from "../runtime/log.js";
@@ -28,11 +27,14 @@ import { channelBinding } from "./channel-binding.js";
 import { formatEndpoint } from "./endpoint.js";
 import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
 import { LoopDelay } from "./loop-delay.js";
+import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { answerBadRequest, listenError, overloaded, tooManyRequests, typed } from "./server-errors.js";
 import { peerCertificate } from "./peer-certificate.js";
 import { type Place, Places } from "./places.js";
 import type { TlsIdentity } from "./tls-identity.js";
 import { MINIMUM_PSK_LENGTH, TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
+
+export type { ServerCredentials };
 
 const CBOR = "application/cbor";
 const CBOR_ERRORS: ErrorFormat = { type: CBOR, encode: encodeError };
@@ -163,18 +165,6 @@ export interface ServerOptions {
   readonly errors?: ErrorFormat;
 }
 
-/** Certificate chain and key that a server shows in handshakes. */
-export interface ServerCredentials {
-  readonly key: KeyObject;
-  /** DER, the server's own certificate first. */
-  readonly chain: readonly Uint8Array[];
-  /**
-   * DER. Clients are asked for a certificate issued by one of these; they may continue without one. Certificates are
-   * verified with the request, when an error can be sent to the client. No certificate is requested if not given.
-   */
-  readonly clientAuthorities?: readonly Uint8Array[];
-}
-
 /** An encoding of errors for other software. */
 export interface ErrorFormat {
   readonly type: string;
@@ -195,14 +185,16 @@ export interface RunningServer {
 
 /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
-  const { host = "127.0.0.1", port, log } = options;
+  const { host = "127.0.0.1", port, log, profile = TLS_PROFILE } = options;
   const limits = { ...DEFAULT_SERVER_LIMITS, ...options.limits };
   const measures = measuresOf(options.metrics, options.metricsPrefix);
   const pskIdentities = new WeakMap<TLSSocket, string>();
+  let named: SecureContext | undefined;
 
   const server = createServer({
     ...pskOptions(options, pskIdentities),
-    ...contextOptions(options, { key: options.identity.key, chain: [options.identity.certificate] }),
+    ...contextOptions(profile, { key: options.identity.key, chain: [options.identity.certificate] }),
+    SNICallback: (_name, use) => use(null, named),
     // Client certificates are verified with the request: the accepted issuers of a mesh change, which this option
     // cannot.
     requestCert: true,
@@ -292,28 +284,15 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   return {
     host: bound.address,
     port: bound.port,
-    renew: (credentials) => server.setSecureContext(contextOptions(options, credentials)),
+    renew({ namedChain, ...credentials }) {
+      server.setSecureContext(contextOptions(profile, credentials));
+      named = namedChain && createSecureContext(contextOptions(profile, { ...credentials, chain: namedChain }));
+    },
     async close(graceMilliseconds = 2_000) {
       const timer = setTimeout(() => connections.destroyAll(), graceMilliseconds);
       await app.close();
       clearTimeout(timer);
     },
-  };
-}
-
-/** Options that can be replaced while the server is running. */
-function contextOptions(
-  { profile = TLS_PROFILE }: ServerOptions,
-  credentials: ServerCredentials,
-): SecureContextOptions {
-  const { key, chain, clientAuthorities } = credentials;
-  return {
-    ...profile,
-    secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
-    cert: chain.map((certificate) => pem("CERTIFICATE", certificate)).join(""),
-    key: key.export({ format: "pem", type: "pkcs8" }),
-    // Without any, Node would send the names of all public authorities to every client.
-    ca: (clientAuthorities ?? chain.slice(-1)).map((certificate) => pem("CERTIFICATE", certificate)),
   };
 }
 

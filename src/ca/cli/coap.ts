@@ -1,6 +1,7 @@
 /** `coap run | build`: a gateway through which devices without TCP enrol and renew. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
+import { GATEWAY_ISSUERS, type GatewayIssuer } from "../coap/est-coaps.js";
 import { GATEWAY_ROLE, openGatewayFolder } from "../coap/folder.js";
 import { startGateway } from "../coap/gateway.js";
 import { buildDtlsProgram } from "../coap/dtls/build.js";
@@ -15,6 +16,7 @@ interface RunOptions {
   readonly listen: string;
   readonly validator: readonly string[];
   readonly dtls?: string;
+  readonly issuer: GatewayIssuer;
 }
 
 export function register(group: Command): void {
@@ -24,6 +26,14 @@ export function register(group: Command): void {
     .requiredOption("--listen <host:port>", "UDP address to listen on; the standard port is 5684")
     .requiredOption("--validator <host:port>", "EST port of a validator; can be repeated", collectValidator)
     .option("--dtls <file>", "the program of `coap build`; by default it is compiled at each start")
+    .addOption(
+      new Option(
+        "--issuer <name>",
+        "issuer for devices that name none; p256 is experimental, fleet is each fleet's choice",
+      )
+        .choices(GATEWAY_ISSUERS)
+        .default("ed25519"),
+    )
     .action(action(run));
 
   group
@@ -49,7 +59,8 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
   try {
     const program = options.dtls ?? folder.folder.file("dtls");
     if (options.dtls === undefined) await buildDtlsProgram(program);
-    const gateway = await startGateway({ folder, listen, validators, program, log: createLogger({ name: "coap" }) });
+    const log = createLogger({ name: "coap" });
+    const gateway = await startGateway({ folder, listen, validators, program, issuer: options.issuer, log });
     // First, so that a signal that follows the line below stops the gateway in order.
     const running = runUntilStopped(gateway);
     context.print({ ready: true, gateway: folder.name, devices: folder.keys.size, listening: formatEndpoint(gateway) });

@@ -2,6 +2,11 @@
  * The resources of EST-coaps (RFC 9148; docs/protocol.md, section 25.3). The checks here only spare validators requests
  * that they would refuse, and keep a device from using the gateway for others: validators do not rely on them.
  */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../core/issuer/issuer-name.js";
 import { encodeCertsOnly } from "../core/x509/cms.js";
 import { WANTED_ATTRIBUTES, encodeCsrAttributes } from "../core/x509/csr-attributes.js";
 import { enrolmentOf } from "../core/x509/csr-proofs.js";
@@ -18,6 +23,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { EstUpstream } from "./est-servers.js";
 import type { CertificateStore } from "./folder.js";
+import type { TwinUpstream } from "./twin-servers.js";
 
 /** Content formats (RFC 7252, section 12.3; RFC 9148, section 8.1). */
 export const FORMAT = { links: 40, certsOnly: 281, attributes: 285, request: 286, certificate: 287 } as const;
@@ -30,6 +36,9 @@ const CERTIFICATES = [FORMAT.certsOnly, FORMAT.certificate];
 const ASKING = { perSecond: 1 / 10, burst: 10 } as const;
 const FAILING = { perSecond: 1 / 60, burst: 3 } as const;
 const RETRY_SECONDS = 30;
+/** Number of devices whose certificate waits for its twin, and for which a fleet's choice is kept. */
+const REMEMBERED = 4_096;
+const CHOICE_MILLISECONDS = 60_000;
 
 /** Response codes for a validator's status (RFC 9148, section 4.5); others become 5.02. */
 const RESPONSE: Readonly<Record<number, number>> = {
@@ -40,9 +49,18 @@ const RESPONSE: Readonly<Record<number, number>> = {
   503: CODE.unavailable,
 };
 
+/**
+ * The issuer for requests without its name as label. `fleet` is the choice of each device's fleet. That is not the default,
+ * since firmware pins one root and cannot follow a change.
+ */
+export const GATEWAY_ISSUERS = [...ISSUER_NAMES, "fleet"] as const;
+export type GatewayIssuer = (typeof GATEWAY_ISSUERS)[number];
+
 export interface EstCoapsOptions {
   readonly meshId: Uint8Array;
   readonly upstream: EstUpstream;
+  readonly twins: TwinUpstream;
+  readonly issuer: GatewayIssuer;
   readonly certificates: CertificateStore;
   readonly log: Logger;
 }
@@ -57,6 +75,7 @@ interface Resource {
 interface Asked extends Pick<CoapRequest, "query"> {
   /** The device of the session. */
   readonly index: number;
+  readonly issuer: GatewayIssuer;
   readonly format: number;
   readonly body: Uint8Array;
 }
@@ -67,6 +86,11 @@ export class EstCoaps {
   readonly #failing = new TokenBuckets(FAILING);
   /** Devices with a request in progress, in any session. */
   readonly #working = new Set<number>();
+  /** The hash of the last request of devices that were certified but got no twin: validators would refuse it as used. */
+  readonly #undelivered = new BoundedMap<number, Uint8Array>(REMEMBERED);
+  readonly #choices = new BoundedMap<number, { readonly until: number; readonly issuer: Promise<IssuerName> }>(
+    REMEMBERED,
+  );
   readonly #resources: ReadonlyMap<string, Resource>;
   readonly #discovery: Resource = {
     method: CODE.get,
@@ -79,10 +103,10 @@ export class EstCoaps {
     const enrolment = (renews: boolean): Resource => ({
       method: CODE.post,
       formats: CERTIFICATES,
-      answer: async ({ index, body, format }) => inFormat([await this.#enrol(index, body, renews)], format),
+      answer: async (asked) => inFormat([await this.#enrol(asked, renews)], asked.format),
     });
-    const authorities = async ({ format }: Asked): Promise<Uint8Array> =>
-      inFormat(await options.upstream.authorities(), format);
+    const authorities = async (asked: Asked): Promise<Uint8Array> =>
+      inFormat(await ((await this.#wantsTwin(asked)) ? options.twins : options.upstream).authorities(), asked.format);
     const attributes = encodeCsrAttributes(WANTED_ATTRIBUTES);
     this.#resources = new Map([
       ["crts", { method: CODE.get, formats: CERTIFICATES, answer: authorities }],
@@ -95,11 +119,11 @@ export class EstCoaps {
   /** Returns the resources for the device that a session has authenticated. */
   routerFor(index: number): Router {
     return (request) => {
-      const resource = this.#find(request.path);
+      const { resource, issuer = this.#options.issuer } = this.#find(request.path);
       const format = negotiate(resource, request);
       return async (body): Promise<Representation> => {
         try {
-          return { format, body: await resource.answer({ index, format, body, query: request.query }) };
+          return { format, body: await resource.answer({ index, issuer, format, body, query: request.query }) };
         } catch (error) {
           const answer = asCoapError(error);
           if (answer instanceof CoapError) this.#options.log.info({ device: index, reason: answer.code }, "refused");
@@ -109,12 +133,14 @@ export class EstCoaps {
     };
   }
 
-  #find([first, second, ...rest]: readonly string[]): Resource {
-    if (first === ".well-known" && second === "core" && rest.length === 0) return this.#discovery;
-    const names = rest[0] === meshLabel(this.#options.meshId) ? rest.slice(1) : rest;
+  #find([first, second, ...rest]: readonly string[]): { resource: Resource; issuer?: IssuerName | undefined } {
+    if (first === ".well-known" && second === "core" && rest.length === 0) return { resource: this.#discovery };
+    // One label, as in RFC 9148, section 4.1: that of the mesh, or the name of an issuer.
+    const issuer = isIssuerName(rest[0]) ? rest[0] : undefined;
+    const names = issuer !== undefined || rest[0] === meshLabel(this.#options.meshId) ? rest.slice(1) : rest;
     const isEst = first === ".well-known" && second === "est" && names.length === 1;
     const resource = isEst ? this.#resources.get(names[0] as string) : undefined;
-    if (resource !== undefined) return resource;
+    if (resource !== undefined) return { resource, issuer };
     throw new CoapError("the gateway has no such resource", {
       response: CODE.notFound,
       code: "not-found",
@@ -134,30 +160,61 @@ export class EstCoaps {
     return Buffer.from(links.join(","));
   }
 
-  async #enrol(index: number, csr: Uint8Array, renews: boolean): Promise<Uint8Array> {
-    const { upstream, certificates, log } = this.#options;
+  /** Keeps a fleet's choice, and a failure to get it, so that a device cannot use up the gateway's limits at validators. */
+  async #wantsTwin({ index, issuer }: Asked): Promise<boolean> {
+    if (issuer !== "fleet") return issuer === "p256";
+    let choice = this.#choices.get(index);
+    if (choice === undefined || choice.until <= performance.now()) {
+      choice = { until: performance.now() + CHOICE_MILLISECONDS, issuer: this.#options.twins.choiceOf(index) };
+      this.#choices.set(index, choice);
+    }
+    return (await choice.issuer) === "p256";
+  }
+
+  async #enrol(asked: Asked, renews: boolean): Promise<Uint8Array> {
+    const { twins, certificates } = this.#options;
+    const { index, body: csr } = asked;
     if (this.#working.has(index)) throw tooMany(index, 2);
     const wait = this.#failing.wait(String(index)) || this.#asking.take(String(index));
     if (wait > 0) throw tooMany(index, wait);
     this.#working.add(index);
     try {
-      const listed = enrolmentOf(verifyCertificateRequest(csr, nativeSignatures));
-      if (listed !== undefined) expectOwn(index, listed.index);
-      const current = renews ? await certificates.find(index) : undefined;
-      if (listed === undefined && current === undefined) throw noProof(index);
-      const certificate = await upstream.enrol(csr, current);
-      const { index: certified, expires } = decodeDeviceCertificate(certificate);
-      expectOwn(index, certified);
-      // On disk first: the device's next renewal depends on it.
-      await certificates.keep(index, certificate);
-      log.info({ device: index, renews, expires }, "certified");
-      return certificate;
+      if (!(await this.#wantsTwin(asked))) return await this.#certify(index, csr, renews);
+      // A mesh without this issuer fails here, before the request is used.
+      await twins.authorities();
+      const isRepeated = equalBytes(this.#undelivered.get(index) ?? new Uint8Array(), sha256(csr));
+      const original =
+        (isRepeated ? await certificates.find(index) : undefined) ?? (await this.#certify(index, csr, renews));
+      this.#undelivered.set(index, sha256(csr));
+      const twin = await twins.twinOf(original);
+      this.#undelivered.delete(index);
+      return twin;
     } catch (error) {
-      if (error instanceof RemoteError && error.kind === "refused") this.#failing.take(String(index));
+      if (error instanceof RemoteError && error.kind === "refused") {
+        this.#failing.take(String(index));
+        this.#undelivered.delete(index);
+      }
       throw error;
     } finally {
       this.#working.delete(index);
     }
+  }
+
+  /** Returns the Ed25519 certificate. */
+  async #certify(index: number, csr: Uint8Array, renews: boolean): Promise<Uint8Array> {
+    const { upstream, certificates, log } = this.#options;
+    this.#undelivered.delete(index);
+    const listed = enrolmentOf(verifyCertificateRequest(csr, nativeSignatures));
+    if (listed !== undefined) expectOwn(index, listed.index);
+    const current = renews ? await certificates.find(index) : undefined;
+    if (listed === undefined && current === undefined) throw noProof(index);
+    const certificate = await upstream.enrol(csr, current);
+    const { index: certified, expires } = decodeDeviceCertificate(certificate);
+    expectOwn(index, certified);
+    // On disk first: the device's next renewal depends on it.
+    await certificates.keep(index, certificate);
+    log.info({ device: index, renews, expires }, "certified");
+    return certificate;
   }
 }
 

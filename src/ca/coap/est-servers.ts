@@ -20,6 +20,7 @@ import { readStream } from "../../base/runtime/limited-stream.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { GatewayFacts } from "./folder.js";
 
+const EST_PREFIX = "/.well-known/est";
 const TIMEOUT_MILLISECONDS = 20_000;
 /** No further validator is asked after this time: clients wait about 90 s for a response. */
 const PATIENCE_MILLISECONDS = 60_000;
@@ -64,15 +65,19 @@ export class EstServers implements EstUpstream {
 
   authorities(): Promise<readonly Uint8Array[]> {
     if (this.#authorities !== undefined && performance.now() < this.#authorities.until) return this.#authorities.chain;
-    const chain = this.#askAny("cacerts", {}, (found) => this.#checkedAuthorities(found));
+    const chain = this.askAny({ path: `${EST_PREFIX}/cacerts` }, (body) =>
+      this.#checkedAuthorities(certificatesOf(body)),
+    );
     this.#authorities = { until: performance.now() + AUTHORITIES_MILLISECONDS, chain };
     chain.catch(() => (this.#authorities = undefined));
     return chain;
   }
 
   enrol(csr: Uint8Array, current?: Uint8Array): Promise<Uint8Array> {
-    const operation = current === undefined ? "simpleenroll" : "simplereenroll";
-    return this.#askAny(operation, { csr, current }, async ([certificate = new Uint8Array()]) => {
+    const path = `${EST_PREFIX}/${current === undefined ? "simpleenroll" : "simplereenroll"}`;
+    const posted = { type: EST_TYPE.request, body: Buffer.from(csr).toString("base64") };
+    return this.askAny({ path, posted, current }, async (body) => {
+      const [certificate = new Uint8Array()] = certificatesOf(body);
       if (!isSameKey(decodeDeviceCertificate(certificate).key, decodeCertificateRequest(csr).key)) {
         throw new Error("its certificate is for another key");
       }
@@ -99,7 +104,7 @@ export class EstServers implements EstUpstream {
   }
 
   /** Asks one validator after the other, until one gives a valid answer or refuses the request itself. */
-  async #askAny<T>(operation: string, posted: Posted, check: (certificates: Uint8Array[]) => T): Promise<Awaited<T>> {
+  async askAny<T>(asked: Asked, check: (body: Uint8Array) => T): Promise<Awaited<T>> {
     const { endpoints, log } = this.#options;
     const [first, end] = [this.#preferred, performance.now() + PATIENCE_MILLISECONDS];
     let temporary: RemoteError | undefined;
@@ -107,14 +112,17 @@ export class EstServers implements EstUpstream {
       const position = (first + i) % endpoints.length;
       const endpoint = endpoints[position] as Endpoint;
       try {
-        return await check(decodeCertsOnly(await this.#ask(endpoint, operation, posted)));
+        return await check(await this.#ask(endpoint, asked));
       } catch (error) {
         // Also after a refusal: one validator must not be able to refuse a device for ever.
         this.#preferred = (position + 1) % endpoints.length;
         if (error instanceof RemoteError && error.kind === "refused") throw error;
         if (error instanceof RemoteError) temporary = error;
         const problem = error instanceof Error ? error.message : String(error);
-        log.warn({ validator: formatEndpoint(endpoint), operation, problem }, "a validator failed");
+        log.warn(
+          { validator: formatEndpoint(endpoint), operation: asked.path.replace(`${EST_PREFIX}/`, ""), problem },
+          "a validator failed",
+        );
       }
     }
     if (temporary !== undefined) throw temporary;
@@ -125,22 +133,22 @@ export class EstServers implements EstUpstream {
     });
   }
 
-  async #ask({ host, port }: Endpoint, operation: string, { csr, current }: Posted): Promise<Uint8Array> {
+  async #ask({ host, port }: Endpoint, { path, posted, current }: Asked): Promise<Uint8Array> {
     const headers = {
-      ...(csr !== undefined && { "content-type": EST_TYPE.request }),
+      ...(posted !== undefined && { "content-type": posted.type }),
       ...(current !== undefined && { "client-cert": clientCertHeader(current) }),
     };
-    const [method, path] = [csr === undefined ? "GET" : "POST", `/.well-known/est/${operation}`];
+    const method = posted === undefined ? "GET" : "POST";
     const outgoing = request({ host, port, method, path, headers, agent: this.#agent, signal: this.#stop.signal });
     const late = setTimeout(() => outgoing.destroy(new Error("it does not respond in time")), TIMEOUT_MILLISECONDS);
     try {
       const answer = await new Promise<IncomingMessage>((resolve, reject) => {
         outgoing.once("response", resolve).on("error", reject);
-        outgoing.end(csr && Buffer.from(csr).toString("base64"));
+        outgoing.end(posted?.body);
       });
       const body = await readStream(answer, MAXIMUM_ANSWER_BYTES, () => new Error("its answer is too long"));
       if (answer.statusCode !== 200) throw errorOf(answer, body.toString("utf8"));
-      return parseBase64Body(body);
+      return new Uint8Array(body);
     } finally {
       clearTimeout(late);
       outgoing.destroy();
@@ -148,9 +156,16 @@ export class EstServers implements EstUpstream {
   }
 }
 
-interface Posted {
-  readonly csr?: Uint8Array;
+interface Asked {
+  readonly path: string;
+  /** Absent for a GET. */
+  readonly posted?: { readonly type: string; readonly body: Uint8Array | string };
+  /** The certificate to renew. */
   readonly current?: Uint8Array | undefined;
+}
+
+function certificatesOf(body: Uint8Array): Uint8Array[] {
+  return decodeCertsOnly(parseBase64Body(body));
 }
 
 /** Any validator of the mesh is acceptable, at any address; certificates of devices and servers have the same issuer. */

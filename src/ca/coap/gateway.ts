@@ -6,9 +6,10 @@ import type { Endpoint } from "../../base/net/endpoint.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
 import { indexOfIdentity } from "../core/pre-shared-key.js";
 import type { Logger } from "../../base/runtime/log.js";
-import { EstCoaps } from "./est-coaps.js";
+import { EstCoaps, type GatewayIssuer } from "./est-coaps.js";
 import { EstServers } from "./est-servers.js";
 import type { GatewayFolder } from "./folder.js";
+import { TwinServers } from "./twin-servers.js";
 
 /** Rate of log lines about failed handshakes, which anybody can cause. */
 const FAILURE_LINES = { perSecond: 0.2, burst: 20 } as const;
@@ -20,14 +21,18 @@ export interface GatewayOptions {
   readonly validators: readonly Endpoint[];
   /** Path of the built native/dtls.c. */
   readonly program: string;
+  /** `ed25519` if not given. */
+  readonly issuer?: GatewayIssuer;
   readonly log: Logger;
 }
 
 /** @throws SwarmkeepError those of `startDtlsServer` */
-export async function startGateway({ folder, listen, validators, program, log }: GatewayOptions): Promise<DtlsServer> {
+export async function startGateway(options: GatewayOptions): Promise<DtlsServer> {
+  const { folder, listen, validators, program, issuer = "ed25519", log } = options;
   const { meshId, rootCertificate, keys, certificates } = folder;
   const upstream = new EstServers({ meshId, rootCertificate, endpoints: validators, log });
-  const resources = new EstCoaps({ meshId, upstream, certificates, log });
+  const twins = new TwinServers(upstream, { meshId, rootCertificate });
+  const resources = new EstCoaps({ meshId, upstream, twins, issuer, certificates, log });
   const lines = new TokenBuckets(FAILURE_LINES);
   const keyOf = (identity: string): Uint8Array | undefined => keys.get(indexOfIdentity(meshId, identity) ?? -1);
   const server = await startDtlsServer({

@@ -22,6 +22,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Member } from "../../base/ledger/members.js";
 import type { Peer, Route } from "../../base/net/server.js";
 import { deviceOnHold } from "../core/issuance-rules.js";
+import { isTwin, originalOf } from "../core/issuer/twin.js";
 import { indexOfIdentity } from "../core/pre-shared-key.js";
 import { SwarmkeepError, deviceRevoked } from "../../base/statements/errors.js";
 import { isRevoked, isUnattested, registeredDevice } from "./issuing/issuing.js";
@@ -84,14 +85,15 @@ type Shown = MemberCertificate | DeviceCertificate | X509Certificate;
 /** Decoded certificates: all requests of a connection have the same byte array. */
 const readBefore = new WeakMap<Uint8Array, Shown>();
 
-/** Decodes a certificate without verifying it. @throws Refusal `malformed`, `wrong-kind` or `name-not-allowed` */
+/** Decodes a certificate, or the original of a twin, without verifying it. @throws Refusal `malformed`, `wrong-kind` or `name-not-allowed` */
 function shownBy(certificate: Uint8Array): Shown {
   const known = readBefore.get(certificate);
   if (known !== undefined) return known;
   const x509 = decodeX509Certificate(certificate, "client");
   let shown: Shown = x509;
   if (!equalBytes(x509.issuer, x509.subject)) {
-    shown = isMemberCertificate(x509) ? decodeMemberCertificate(certificate) : decodeDeviceCertificate(certificate);
+    const original = isTwin(x509) ? originalOf(x509) : certificate;
+    shown = isMemberCertificate(x509) ? decodeMemberCertificate(original) : decodeDeviceCertificate(original);
   }
   readBefore.set(certificate, shown);
   return shown;

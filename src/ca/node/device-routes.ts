@@ -161,7 +161,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
         return { body: signedDigests(issuing.issued, indexParameter(exchange.query.get("period"))) };
       },
     },
-    { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.place) }) },
+    { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.placeOf("ed25519")) }) },
     {
       method: "POST",
       path: CA_PATH.acmeOpening,

@@ -6,10 +6,11 @@ import type { AcmeSettings } from "./acme/settings.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import type { DaemonHost, InOfficeParts, ValidatorModule } from "../../committee/node/published.js";
 import { EstService } from "./est/service.js";
+import { FleetIssuers } from "./issuer/fleet-issuers.js";
 import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
 import { type MemberCertificates, memberTopic } from "./issuing/member-certificates.js";
-import { caTerm } from "./term.js";
+import { type CaTerm, caTerm } from "./term.js";
 import type { IssuingHost } from "./issuing/issuing.js";
 
 export interface CaParts {
@@ -22,9 +23,10 @@ export interface CaParts {
   readonly signal: AbortSignal;
 }
 
-export interface CaModule extends ValidatorModule {
+export interface CaModule extends ValidatorModule, Pick<CaTerm, "takeSignature"> {
   readonly est: EstService;
   readonly acme: AcmeService;
+  readonly fleetIssuers: FleetIssuers;
 }
 
 export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaParts): Promise<CaModule> {
@@ -39,6 +41,12 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const revoking = { context, signingStatus, checks: issuing.checks, bls, sender, submitted: new Map(), nowSeconds };
   const acme = new AcmeService({ ...issuing, revoking, channel, settings, office, clock });
   atEnd(() => acme.close());
+  const fleetIssuers = await FleetIssuers.open({
+    path: folder.file("fleet-issuers.cbor"),
+    separator: context.separators.fleets,
+    projection,
+    nowSeconds,
+  });
   const signed = member.metrics.gauge(
     "swarmkeep_certificates_signed_count",
     "Certificates this validator helped to sign",
@@ -52,10 +60,13 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   return {
     est,
     acme,
+    fleetIssuers,
+    takeSignature: inTerm.takeSignature,
     termHooks: inTerm.hooks,
     routes: member.withCaller([
       ...deviceRoutes(member, { ...stores, revoking, est, acme, identity, rootCertificate }),
       ...inTerm.routes,
+      ...fleetIssuers.routes(member.limited),
     ]),
     async onFinalised(finalised) {
       await inTerm.advance(finalised);

@@ -3,7 +3,7 @@
  * revocation list; other validators fetch them.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
-import { decodeFrostResult } from "../../committee/core/member-messages.js";
+import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
 import {
   type CalledRoute,
   type DaemonHost,
@@ -32,6 +32,8 @@ export interface CaTerm {
   readonly hooks: TermHooks;
   /** Routes for the other members. */
   readonly routes: readonly CalledRoute[];
+  /** Stores a signature that another member has collected. @throws as `expectOffice` and `FrostObjects.take` */
+  takeSignature(result: FrostResult): Promise<void>;
   /** Executes the steps of a block. */
   advance(finalised: FinalisedBlock): Promise<void>;
 }
@@ -43,7 +45,12 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
   const common = { context, projection, heads, listPath, checks, log };
   let maker: HeadMaker | undefined;
   let following: Following | undefined;
+  async function takeSignature(result: FrostResult): Promise<void> {
+    term().expectOffice();
+    await maker?.frost.take(result);
+  }
   return {
+    takeSignature,
     hooks: {
       prepare: ({ office, before, time, holdsSeat }) => inheritance.begin(office, before, time, holdsSeat),
       serve(seat) {
@@ -65,8 +72,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
         path: CA_PATH.frostResult,
         handle: async ({ body }, caller) => {
           expectValidator(caller);
-          term().expectOffice();
-          await maker?.frost.take(decodeFrostResult(body));
+          await takeSignature(decodeFrostResult(body));
           return { body: encodeCbor(null) };
         },
       },

@@ -16,7 +16,7 @@ import { writeCoapFiles } from "../../../src/ca/coap/device-files.js";
 import { deviceKeyOf, preSharedIdentityKey, softwareIdentity } from "../../../src/ca/client/device/identity.js";
 import type { Provisioning } from "../../../src/ca/client/device/provisioning.js";
 import { EST_ERRORS } from "../../../src/base/net/est-body.js";
-import { type RunningServer, type ServerCredentials, startServer } from "../../../src/base/net/server.js";
+import { type Route, type RunningServer, type ServerCredentials, startServer } from "../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { fingerprintOf } from "../../../src/base/runtime/mesh-file.js";
@@ -32,6 +32,11 @@ import {
   seed,
   signX509,
 } from "../core/fixtures.js";
+import { encodeCbor } from "../../../src/base/encoding/cbor.js";
+import { CHAIN_PATH, type CertifiedIssuer } from "../../../src/ca/core/issuer/chain.js";
+import { TWIN_PATH, decodeTwinRequest, encodeTwinAnswer } from "../../../src/ca/core/issuer/twin-api.js";
+import { madeChain } from "../core/issuer/made-chain.js";
+import { twinOf } from "../core/issuer/made-twins.js";
 import { UNHURRIED } from "../../base/net/unhurried.js";
 import { enrolment } from "../core/issuance-fixture.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
@@ -74,6 +79,7 @@ export async function credentialsOf(owner: "validator" | "device"): Promise<Serv
 export async function estServer(
   options: Partial<EstOptions> = {},
   owner: "validator" | "device" | "nobody" = "validator",
+  more: readonly Route[] = [],
 ): Promise<RunningServer> {
   const server = await startServer({
     port: 0,
@@ -81,10 +87,36 @@ export async function estServer(
     log: silentLogger,
     limits: UNHURRIED,
     errors: EST_ERRORS,
-    routes: estRoutes({ meshId, authorities: () => [cross, root], enrol: certify, ...options }),
+    routes: [...estRoutes({ meshId, authorities: () => [cross, root], enrol: certify, ...options }), ...more],
   });
   if (owner !== "nobody") server.renew(await credentialsOf(owner));
   return server;
+}
+
+export const { chain } = await madeChain({ meshId, now, sign: rootHolder.sign });
+export const issuer = chain.issuers[0] as CertifiedIssuer;
+
+/** Returns a validator's routes for twins. @param chooser the one device whose fleet has chosen the P-256 issuer */
+export function twinRoutes(
+  twin = (original: Uint8Array) => twinOf(original, issuer),
+  chooser = -1,
+  served = chain,
+): Route[] {
+  return [
+    { method: "GET", path: CHAIN_PATH.chain, handle: () => ({ body: served.encoded }) },
+    {
+      method: "GET",
+      path: `${TWIN_PATH.choice}/:index`,
+      handle: ({ parameters }) => ({ body: encodeCbor(Number(parameters["index"]) === chooser ? "p256" : "ed25519") }),
+    },
+    {
+      method: "POST",
+      path: TWIN_PATH.twin,
+      handle: ({ body }) => ({
+        body: encodeTwinAnswer({ twin: twin(decodeTwinRequest(body).certificate), issuer: 1 }),
+      }),
+    },
+  ];
 }
 
 export interface TestDevice {

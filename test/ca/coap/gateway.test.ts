@@ -20,7 +20,12 @@ import { silentLogger } from "../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../src/base/runtime/metrics.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { deviceRevoked } from "../../../src/base/statements/errors.js";
-import { ed25519Holder, meshId, seed } from "../core/fixtures.js";
+import { ed25519Holder, hex, meshId, seed } from "../core/fixtures.js";
+import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
+import type { GatewayIssuer } from "../../../src/ca/coap/est-coaps.js";
+import { verifyTwin } from "../../../src/ca/core/issuer/twin.js";
+import { madeChain } from "../core/issuer/made-chain.js";
+import { twinOf } from "../core/issuer/made-twins.js";
 import { UNHURRIED } from "../../base/net/unhurried.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { withTool } from "../../tools.js";
@@ -30,13 +35,16 @@ import {
   GATEWAY,
   type TestDevice,
   certify,
+  chain,
   credentialsOf,
   cross,
   deviceCertificate,
   estServer,
   flipped,
+  issuer as p256Issuer,
   root,
   testDevice,
+  twinRoutes,
 } from "./gateway-world.js";
 
 const CLIENT = "coap-client-openssl";
@@ -60,7 +68,9 @@ withMbedTls(() =>
       });
       after(removeScratchFolders);
 
-      async function start(...validators: readonly RunningServer[]): Promise<void> {
+      const start = (...validators: readonly RunningServer[]): Promise<void> => startWith("ed25519", ...validators);
+
+      async function startWith(issuer: GatewayIssuer, ...validators: readonly RunningServer[]): Promise<void> {
         cleanUp.push(...validators.map((server) => () => server.close()));
         const path = await scratchFolder();
         const keys = new Map([lamp, meter].map(({ index, psk }) => [index, psk]));
@@ -74,7 +84,7 @@ withMbedTls(() =>
         const folder = await openGatewayFolder(path, "secret");
         cleanUp.push(() => folder.close());
         const listen = { host: "127.0.0.1", port: 0 };
-        const gateway = await startGateway({ folder, listen, validators, program, log: silentLogger });
+        const gateway = await startGateway({ folder, listen, validators, program, issuer, log: silentLogger });
         cleanUp.push(() => gateway.stop());
         ({ port } = gateway);
       }
@@ -112,6 +122,44 @@ withMbedTls(() =>
         expect((await ask(lamp, "est/att")).body).to.deep.equal(encodeCsrAttributes(WANTED_ATTRIBUTES));
         const { body } = await post(lamp, "sen", lamp.request, "-A", "287", "-b", "32", "-N");
         expect(decodeDeviceCertificate(body as Uint8Array).index).to.equal(lamp.index);
+      });
+
+      const originalIn = ({ body, said }: CoapOutcome): Uint8Array => {
+        expect(body, said).to.be.instanceOf(Uint8Array);
+        return verifyTwin(body as Uint8Array, chain.issuers, Date.now() / 1000, nativeSignatures).original;
+      };
+
+      it("serves twins and their chain by the label p256, by its own default, or by a fleet's choice", async () => {
+        const ofP256 = [p256Issuer.certificate.encoded, chain.root.encoded].map(hex);
+        const crts = async (device: TestDevice, path = "crts"): Promise<string[]> =>
+          decodeCertsOnly((await ask(device, `est/${path}`)).body as Uint8Array).map(hex);
+        const validator = () => estServer({}, "validator", twinRoutes(undefined, meter.index));
+        await start(await validator());
+        expect([await crts(meter), await crts(lamp, "p256/crts")]).to.deep.equal([[cross, root].map(hex), ofP256]);
+        for (const name of ["p256/sen", "p256/sren"]) {
+          const original = originalIn(await post(lamp, name, lamp.request, "-A", "287"));
+          expect(decodeDeviceCertificate(original).index).to.equal(lamp.index);
+        }
+        await startWith("p256", await validator());
+        expect([await crts(lamp, "ed25519/crts"), await crts(lamp)]).to.deep.equal([[cross, root].map(hex), ofP256]);
+        await startWith("fleet", await validator());
+        expect([await crts(lamp), await crts(meter)]).to.deep.equal([[cross, root].map(hex), ofP256]);
+        originalIn(await post(meter, "sen", meter.request, "-A", "287"));
+      });
+
+      it("passes on no twin of another certificate and no chain of another root, and enrols once for a late twin", async () => {
+        let [enrolments, isHonest] = [0, false];
+        const other = deviceCertificate({ index: lamp.index, key: ed25519Holder("thief").key });
+        const enrol: typeof certify = (...given) => ((enrolments += 1), certify(...given));
+        const foreign = (await madeChain({ meshId, now: Math.floor(Date.now() / 1000) })).chain;
+        await startWith("p256", await estServer({ enrol }, "validator", twinRoutes(undefined, -1, foreign)));
+        expect([await errorIn(post(lamp, "sen")), enrolments]).to.deep.equal(["5.03 no-validator", 0]);
+        const routes = twinRoutes((original) => twinOf(isHonest ? original : other, p256Issuer));
+        await startWith("p256", await estServer({ enrol }, "validator", routes));
+        expect(await errorIn(post(lamp, "sen"))).to.equal("5.03 no-validator");
+        isHonest = true;
+        originalIn(await post(lamp, "sen", lamp.request, "-A", "287"));
+        expect(enrolments).to.equal(1);
       });
 
       it("answers malformed, oversized, mistyped and foreign requests itself", async () => {

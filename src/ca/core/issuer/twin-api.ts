@@ -11,13 +11,17 @@ export const TWIN_PATH = {
   listResult: "/v1/issuer/list-result",
   /** GET: the address at which a validator serves ACME with twins. */
   acmePlace: "/v1/issuer/acme-place",
+  /** GET, with `/<index>`: the name of the issuer that the fleet of a device has chosen. */
+  choice: "/v1/issuer/of-device",
+  /** GET: the beginning of `crlTwinPath`. */
+  list: "/crl/mesh-p256-",
   /** GET, PEM: the root's CRL and the complete list of each issuer, for software that reads one file. */
   allLists: "/crl/mesh-p256.pem",
 } as const;
 
 /** Returns the path of an issuer's complete or delta CRL, DER. */
-export function crlTwinPath(issuerNumber: number | string, isDelta = false): string {
-  return `/crl/mesh-p256-${issuerNumber}${isDelta ? "-delta" : ""}.crl`;
+export function crlTwinPath(issuerNumber: number, isDelta = false): string {
+  return `${TWIN_PATH.list}${issuerNumber}${isDelta ? "-delta" : ""}.crl`;
 }
 
 /** Maximum length of each message in bytes. */

@@ -5,7 +5,6 @@
 import { decodeCbor } from "../../../base/encoding/cbor.js";
 import { text } from "../../../base/encoding/reader.js";
 import { HttpError } from "../../../base/net/error-body.js";
-import { CA_PATH } from "../../core/paths.js";
 import type { Peers } from "../../../committee/node/published.js";
 
 /** Time for which an answer is reused, so that not every client causes requests to members. */
@@ -13,6 +12,8 @@ const KEPT_SECONDS = 10;
 const readPlace = text("the address of a server", (place) => /^https:\/\/[^/?#@\s]{1,260}$/.test(place));
 
 export interface PlaceOptions {
+  /** The route at which members name their port for the same issuer. */
+  readonly path: string;
   readonly isInOffice: () => boolean;
   /** Opens connections to the members in office. */
   readonly members: () => Pick<Peers, "seats" | "get" | "close">;
@@ -42,7 +43,7 @@ export class OrderingPlace {
   async #ask(): Promise<string> {
     const peers = this.#options.members();
     const ask = async (seat: number): Promise<string> =>
-      readPlace(decodeCbor(await peers.get(seat, CA_PATH.acmePlace, { maximumAnswerBytes: 1_024 }), "place"), "place");
+      readPlace(decodeCbor(await peers.get(seat, this.#options.path, { maximumAnswerBytes: 1_024 }), "place"), "place");
     try {
       return await Promise.any(peers.seats.map(ask));
     } catch (cause) {

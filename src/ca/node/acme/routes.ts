@@ -34,6 +34,16 @@ const RENEWAL_SECONDS = 3_600;
 const JOSE = "application/jose+json";
 const JSON_TYPE = "application/json";
 
+/** The issuer whose certificates the clients of a directory get. */
+export interface AcmeIssuer {
+  /** Identifier of the key that signs now, 20 bytes. Certificates of other keys are due for renewal. */
+  readonly keyId: () => Uint8Array;
+  /** Throws while an order could not be completed. */
+  readonly expectReady?: () => void;
+  /** Returns the client's certificate for an Ed25519 one, and those between it and the root, DER. */
+  readonly chainOf: (certificate: Uint8Array, signal: AbortSignal) => Promise<Uint8Array[]> | Uint8Array[];
+}
+
 export interface AcmeOptions {
   readonly meshId: Uint8Array;
   /** `https://host:port` of this validator, at which clients reach this port. */
@@ -45,10 +55,7 @@ export interface AcmeOptions {
   readonly ordering: Ordering;
   /** Revokes the certificate in a client's signed request. */
   readonly revoke: (request: Uint8Array, signal: AbortSignal) => Promise<void>;
-  /** Identifier of the Ed25519 group key in office, 20 bytes. */
-  readonly keyId: () => Uint8Array;
-  /** Certificates between a server's and the root, DER. */
-  readonly chain: () => readonly Uint8Array[];
+  readonly issuer: AcmeIssuer;
   readonly explain: (error: unknown) => SwarmkeepError | undefined;
   /** Aborted when the validator stops. */
   readonly signal: AbortSignal;
@@ -64,7 +71,7 @@ interface Signed {
 }
 
 export function acmeRoutes(options: AcmeOptions): Route[] {
-  const { base, checks, ordering } = options;
+  const { base, checks, ordering, issuer } = options;
   const nonces = new Nonces();
   const orders = new Orders();
   const renewals = new Renewals();
@@ -192,6 +199,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       const replaces = replacedIn(payload);
       expectServerNames(label, subscriber.scope, names);
       ordering.expectPermitted(subscriber);
+      issuer.expectReady?.();
       const order = orders.create(subscriber, { account, names, replaces }, checks().now);
       return orderAnswer(order, { status: 201, headers: { location: url(`order/${order.id}`) } });
     }),
@@ -233,11 +241,11 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       await ordering.finalize(order, subscriber, exchange.body, options.signal, (issued) => renewals.remember(issued));
       return orderAnswer(order, { headers: { location: url(`order/${order.id}`) } });
     }),
-    post("certificate/:id", (exchange) => {
+    post("certificate/:id", async (exchange) => {
       const { id } = exchange.parameters;
       const { certificate } = orders.find(id, signed(exchange, `certificate/${id}`).subscriber);
       if (certificate === undefined) throw badRequest("the order has no certificate yet");
-      const chain = [certificate, ...options.chain()].map((one) => pem("CERTIFICATE", one));
+      const chain = (await issuer.chainOf(certificate, exchange.signal)).map((one) => pem("CERTIFICATE", one));
       return { type: "application/pem-certificate-chain", body: Buffer.from(chain.join("")) };
     }),
     post("revoke-certificate", async (exchange) => {
@@ -246,7 +254,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       return { body: new Uint8Array(), type: JSON_TYPE };
     }),
     get("renewal-info/:id", ({ parameters }) => {
-      const { start, end } = renewals.find(parameters["id"] ?? "", options.keyId(), checks().now);
+      const { start, end } = renewals.find(parameters["id"] ?? "", issuer.keyId(), checks().now);
       const time = (seconds: number): string => new Date(seconds * 1000).toISOString();
       const suggestedWindow = { start: time(start), end: time(end) };
       return json({ suggestedWindow }, { headers: { "retry-after": String(RENEWAL_SECONDS) } });

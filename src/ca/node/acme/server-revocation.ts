@@ -9,6 +9,7 @@ import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js"
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { type GenerationTrust, keysOf } from "../../../committee/core/succession.js";
 import { checkSignedBySwarm } from "../../core/x509/x509-authority.js";
+import { judgedCertificate } from "../../core/issuer/twin.js";
 import { decodeServerCertificate } from "../../core/acme/server-certificate.js";
 import { decodeAcmeAccount } from "../../core/acme/acme.js";
 import { REVOCATION_REASON, type RevocationReason } from "../../../base/statements/cose.js";
@@ -30,7 +31,8 @@ export interface ServerRevocation {
 }
 
 /**
- * Accepts a request signed by the account that ordered the certificate, or by the certificate's own key.
+ * Accepts a request signed by the account that ordered the certificate, or by the certificate's own key. Of a twin, only
+ * the rebuilt original is judged.
  * @throws HttpError `bad-jws`; Refusal; SwarmkeepError `not-its-certificate`, `bad-reason`
  */
 export function expectServerRevocation(
@@ -41,7 +43,7 @@ export function expectServerRevocation(
   const jws = parseJws(parseJson(Buffer.from(body).toString("utf8"), "body"));
   const { certificate, reason = 0 } = parseJson(jws.payload.toString("utf8"), "payload");
   if (typeof certificate !== "string") throw badRequest("the payload has no certificate");
-  const encoded = new Uint8Array(Buffer.from(certificate, "base64url"));
+  const encoded = judgedCertificate(new Uint8Array(Buffer.from(certificate, "base64url")));
   const { x509, generation, index, account } = decodeServerCertificate(encoded);
   // The key of an old certificate may have been given up.
   checkValidity({ notBefore: x509.notBefore, expires: x509.notAfter + 1 }, trust.now);

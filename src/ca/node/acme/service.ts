@@ -20,13 +20,18 @@ import {
 import { neededAuthority } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
 import type { RevokingOptions } from "../revocation/revoking.js";
+import type { IssuerName } from "../../core/issuer/issuer-name.js";
+import { TWIN_PATH } from "../../core/issuer/twin-api.js";
+import { asX509Issuer } from "../../core/issuer/twin-frame.js";
+import { CA_PATH } from "../../core/paths.js";
+import { type TwinSource, patientTwinOf } from "../issuer/twins/twin-source.js";
 import { Bindings } from "./bindings.js";
 import { OrderingPlace } from "./place.js";
 import { ChallengeVerifier } from "./challenges.js";
 import { Ordering } from "./ordering.js";
 import { Proofs } from "./proofs.js";
 import { revokeServer } from "./revoking.js";
-import { acmeRoutes } from "./routes.js";
+import { type AcmeIssuer, type AcmeOptions, acmeRoutes } from "./routes.js";
 import { type AcmeSettings, parseAcmeSettings } from "./settings.js";
 
 export interface AcmeServiceOptions extends IssuingOptions {
@@ -41,7 +46,9 @@ export class AcmeService {
   readonly proofs: Proofs;
   readonly #options: AcmeServiceOptions;
   readonly #stop = new AbortController();
-  #base: (() => string) | undefined;
+  readonly #bases = new Map<IssuerName, () => string>();
+  /** Shared by the directories of both issuers, with their limits. */
+  #shared: Pick<AcmeOptions, "bindings" | "ordering"> | undefined;
 
   constructor(options: AcmeServiceOptions) {
     const verifier = new ChallengeVerifier(parseAcmeSettings(options.settings));
@@ -51,14 +58,15 @@ export class AcmeService {
     setMaxListeners(0, this.#stop.signal);
   }
 
-  /** `https://host:port` of the port with these routes. @throws HttpError `acme-off` (404) */
-  get place(): string {
-    if (this.#base !== undefined) return this.#base();
-    throw new HttpError("this validator does not serve ACME", {
+  /** `https://host:port` of an issuer's directory. @throws HttpError `acme-off` (404) */
+  placeOf(issuer: IssuerName): string {
+    const base = this.#bases.get(issuer);
+    if (base !== undefined) return base();
+    throw new HttpError("this validator does not serve ACME for this issuer", {
       status: 404,
       kind: "usage",
       code: "acme-off",
-      advice: "Ask another validator, or have its operator set --est-listen.",
+      advice: "Ask another validator, or have its operator set --est-listen, or --p256-listen for the P-256 issuer.",
     });
   }
 
@@ -73,36 +81,58 @@ export class AcmeService {
     return signingStatus.inOffice().signer.partial(capsuleIdentity(capsule));
   }
 
-  /** @param base `https://host:port` of the port with these routes */
-  routes(base: () => string, explain: (error: unknown) => SwarmkeepError | undefined): Route[] {
+  /** @param base `https://host:port` of the port with these routes @param twins for the directory of the P-256 issuer */
+  routes(base: () => string, explain: (error: unknown) => SwarmkeepError | undefined, twins?: TwinSource): Route[] {
     const { context, signingStatus, channel, nowSeconds, office, revoking } = this.#options;
     const checks = () => this.proofs.checks;
     const place = new OrderingPlace({
+      path: (twins === undefined ? CA_PATH : TWIN_PATH).acmePlace,
       isInOffice: () => signingStatus.signer !== undefined,
       members: () =>
         registeredPeers(signingStatus.projection, signingStatus.committee?.accounts ?? new Map(), undefined, channel),
       nowSeconds,
     });
-    this.#base = base;
+    this.#bases.set(twins === undefined ? "ed25519" : "p256", base);
+    this.#shared ??= {
+      bindings: new Bindings({ checks, office, bls: revoking.bls, signal: this.#stop.signal }),
+      ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
+    };
     return acmeRoutes({
       meshId: context.meshId,
       base,
       orderingAt: () => place.find(base()),
       checks,
-      bindings: new Bindings({ checks, office, bls: revoking.bls, signal: this.#stop.signal }),
-      ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
-      chain: () => {
-        const { committee, projection } = signingStatus.inOffice();
-        return [neededAuthority(projection, committee.generation).crossCertificate];
-      },
+      ...this.#shared,
+      issuer: twins === undefined ? this.#groupIssuer : twinIssuer(twins),
       revoke: (request, signal) => revokeServer(this.#options.revoking, this.#options.office(), request, signal),
-      keyId: () => keyIdentifier({ type: KEY_TYPE.ed25519, bytes: signingStatus.inOffice().committee.keys.ed25519 }),
       explain,
       signal: this.#stop.signal,
     });
   }
 
+  get #groupIssuer(): AcmeIssuer {
+    const { signingStatus } = this.#options;
+    return {
+      keyId: () => keyIdentifier({ type: KEY_TYPE.ed25519, bytes: signingStatus.inOffice().committee.keys.ed25519 }),
+      chainOf(certificate) {
+        const { committee, projection } = signingStatus.inOffice();
+        return [certificate, neededAuthority(projection, committee.generation).crossCertificate];
+      },
+    };
+  }
+
   close(): void {
     this.#stop.abort(new Error("the validator stops"));
   }
+}
+
+function twinIssuer(twins: TwinSource): AcmeIssuer {
+  return {
+    keyId: () => asX509Issuer(twins.expectIssuer().issuer, undefined).keyId,
+    expectReady: () => twins.expectReady(),
+    async chainOf(certificate, signal) {
+      const { twin, issuer } = await patientTwinOf(twins, certificate, signal);
+      return [twin, issuer.certificate.encoded];
+    },
+  };
 }

@@ -16,6 +16,7 @@ import { expectToken } from "../../../base/net/server-errors.js";
 import type { Answer, Exchange, Route } from "../../../base/net/server.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import type { EstProof } from "../../core/est/est-request.js";
+import { judgedCertificate } from "../../core/issuer/twin.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 /** Rate limit of enrolment requests for an address, and of failed ones for a device. */
@@ -72,13 +73,14 @@ export function estRoutes(options: EstOptions): Route[] {
     const address = addressKey(peer.address);
     expectToken(asking.take(address), TOO_MANY);
     const { code, problem } = codeOf(authorization);
+    const presented = peer.certificate && judgedCertificate(peer.certificate);
     // A forwarded certificate does not identify its sender, whose failures must not count against the device.
-    const name = nameOrRefuse({ certificate: peer.certificate, code });
+    const name = nameOrRefuse({ certificate: presented, code });
     const who = name !== undefined ? [name] : code === undefined ? [address] : [address, `device ${code.index}`];
     // Clients over their limit of failures are refused before their request is read.
     for (const one of who) expectToken(failing.wait(one), TOO_MANY);
     try {
-      const current = clientCert === undefined ? peer.certificate : certificateOfHeader(clientCert);
+      const current = clientCert === undefined ? presented : judgedCertificate(certificateOfHeader(clientCert));
       const certificate = await options.enrol(parseBase64Body(body), { certificate: current, code }, signal);
       return estAnswer(encodeCertsOnly([certificate]), EST_TYPE.certsOnly, inLines(parameters));
     } catch (error) {

@@ -20,11 +20,13 @@ import { neededAuthority } from "../issuing/authority.js";
 import type { FrostTopic, InOfficeParts } from "../../../committee/node/published.js";
 import { parseListen } from "../../../base/net/endpoint.js";
 import type { X509Files } from "../revocation/x509-files.js";
+import type { IssuerName } from "../../core/issuer/issuer-name.js";
+import { type TwinSource, enrolWithTwin, twinAuthorities } from "../issuer/twins/twin-source.js";
 import { CodeBook } from "./code-book.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { HostNameBook } from "./host-name-book.js";
 import { RecentTerms } from "./recent-terms.js";
-import { estRoutes } from "./routes.js";
+import { type EstOptions, estRoutes } from "./routes.js";
 import { UseBook } from "./use-book.js";
 
 /** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */
@@ -48,6 +50,8 @@ export interface EstListening {
   readonly explain: NonNullable<ServerOptions["explain"]>;
   /** Other interfaces for third-party clients on the same port. */
   readonly routes?: readonly Route[];
+  /** Makes this the P-256 port, whose clients get twins and their chain. */
+  readonly twins?: TwinSource | undefined;
 }
 
 export class EstService {
@@ -57,7 +61,9 @@ export class EstService {
   readonly topic: FrostTopic;
   readonly #options: EnrollingOptions & EstServiceOptions;
   readonly #journal: Journal;
-  #server: RunningServer | undefined;
+  /** One for both ports, so that a request repeated at the other gets the same certificate. */
+  readonly #enrolment: EstEnrolment;
+  readonly #servers = new Map<IssuerName, RunningServer>();
 
   private constructor(options: EnrollingOptions & EstServiceOptions, journal: Journal) {
     this.codes = options.codes;
@@ -65,6 +71,7 @@ export class EstService {
     this.topic = estTopic(options);
     this.#options = options;
     this.#journal = journal;
+    this.#enrolment = new EstEnrolment(options, options.office);
   }
 
   static async open(options: EstServiceOptions): Promise<EstService> {
@@ -76,37 +83,38 @@ export class EstService {
     return new EstService({ ...options, codes, uses, hostNames, terms: new RecentTerms() }, journal);
   }
 
-  /** The server, once it is running. */
+  /** The server of the Ed25519 issuer, once it is running. */
   get server(): RunningServer | undefined {
-    return this.#server;
+    return this.#servers.get("ed25519");
   }
 
   /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
-  async listen({ listen, limits, routes = [], ...listening }: EstListening): Promise<void> {
-    const { context, office } = this.#options;
-    const enrolment = new EstEnrolment(this.#options, office);
-    this.#server = await startServer({
+  async listen({ listen, limits, routes = [], twins, ...listening }: EstListening): Promise<RunningServer> {
+    const enrol: EstOptions["enrol"] = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
+    const server = await startServer({
       ...parseListen(listen),
       ...listening,
       limits: { ...limits, bodyBytes: BODY_BYTES },
-      metricsPrefix: "swarmkeep_est",
+      metricsPrefix: twins === undefined ? "swarmkeep_est" : "swarmkeep_p256_est",
       profile: OPEN_TLS_PROFILE,
       errors: EST_ERRORS,
       routes: [
         ...estRoutes({
-          meshId: context.meshId,
-          authorities: () => this.#authorities(),
-          enrol: (csr, proofs, signal) => enrolment.enrol(csr, proofs, signal),
-          nameOf: (proofs) => enrolment.nameOf(proofs),
+          meshId: this.#options.context.meshId,
+          authorities: () => (twins === undefined ? this.#authorities() : twinAuthorities(twins)),
+          enrol: twins === undefined ? enrol : enrolWithTwin(enrol, twins),
+          nameOf: (proofs) => this.#enrolment.nameOf(proofs),
         }),
         ...routes,
       ],
     });
+    this.#servers.set(twins === undefined ? "ed25519" : "p256", server);
+    return server;
   }
 
   /** Presents this certificate from now on, and requests client certificates of its issuer. */
   renew({ key, chain }: ServerCredentials): void {
-    this.#server?.renew({ key, chain, ...(chain.length > 1 ? { clientAuthorities: chain.slice(1) } : {}) });
+    this.server?.renew({ key, chain, ...(chain.length > 1 ? { clientAuthorities: chain.slice(1) } : {}) });
   }
 
   /**
@@ -126,7 +134,7 @@ export class EstService {
   }
 
   async close(): Promise<void> {
-    await this.#server?.close();
+    for (const server of this.#servers.values()) await server.close();
     await this.#journal.close();
   }
 }

@@ -51,6 +51,7 @@ function describe(name: FileName, content: Uint8Array): PublishedFile {
 export class X509Files {
   readonly #folder: DataFolder;
   readonly #files = new Map<FileName, PublishedFile>();
+  readonly #listeners: (() => void)[] = [];
 
   private constructor(folder: DataFolder) {
     this.#folder = folder;
@@ -81,6 +82,11 @@ export class X509Files {
     return this.#files.get(name);
   }
 
+  /** Calls `listener` after each new file is stored. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
   /** Stores a verified file, unless there is a newer one. */
   async put(name: FileName, content: Uint8Array): Promise<void> {
     const file = describe(name, content);
@@ -88,5 +94,6 @@ export class X509Files {
     if (known !== undefined && name !== "authority" && file.number <= known.number) return;
     await writeAtomically(this.#folder.file(NAMES[name]), content, PUBLIC_FILE);
     this.#files.set(name, file);
+    for (const listener of this.#listeners) listener();
   }
 }

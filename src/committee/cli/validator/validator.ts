@@ -47,6 +47,7 @@ interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly scope?: string;
   readonly stake?: string;
   readonly estListen?: string;
+  readonly p256Listen?: string;
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
   readonly announce?: string | false;
@@ -86,6 +87,7 @@ export function register(group: Command): void {
       )
       .option("--stake <amount>", "stake for the registration, such as 2.5ETH (default: the mesh's minimum)")
       .option("--est-listen <host:port>", "address for EST (RFC 7030) and ACME (RFC 8555); by default both are off")
+      .option("--p256-listen <host:port>", "the same with the P-256 issuer (experimental); by default off")
       .option(
         "--acme-network <network...>",
         "networks such as 10.20.0.0/16 to which it connects for ACME challenges, besides public addresses",
@@ -152,13 +154,14 @@ export function register(group: Command): void {
           // Loaded on demand: other commands do not need these modules.
           const { startValidator } = await import("../../../daemon/daemon.js");
           const validator = await startValidator({ folder, keys, settings, mesh, log });
-          const { server, plain, est, side } = validator.listening;
+          const { server, plain, est, estP256, side } = validator.listening;
           context.print({
             ready: true,
             account: validator.account,
             listening: `${server.host}:${server.port}`,
             ...(plain === undefined ? {} : { crl: `${plain.host}:${plain.port}` }),
             ...(est === undefined ? {} : { est: `${est.host}:${est.port}` }),
+            ...(estP256 === undefined ? {} : { estP256: `${estP256.host}:${estP256.port}` }),
             ...(side === undefined ? {} : { side: `${side.host}:${side.port}` }),
           });
           await runUntilStopped(validator);
@@ -192,6 +195,7 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
     scope,
     ...(options.stake === undefined ? {} : { stakeWei: parseAmount(options.stake, "--stake").toString() }),
     ...(options.estListen === undefined ? {} : { estListen: options.estListen }),
+    ...(options.p256Listen === undefined ? {} : { p256Listen: options.p256Listen }),
     ...(options.acmeNetwork === undefined ? {} : { acmeNetworks: options.acmeNetwork }),
     ...(options.acmeResolver === undefined ? {} : { acmeResolvers: options.acmeResolver }),
     ...(announce === undefined ? {} : { announce: announce === false ? [] : parseInterfaces(announce) }),

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 
 import { type CborValue, encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { OrderingPlace } from "../../../../src/ca/node/acme/place.js";
 import { codeOf } from "../../../errors.js";
 
@@ -9,6 +10,7 @@ describe("the place where ACME clients order", () => {
   function placeWith(answers: readonly (CborValue | undefined)[]) {
     const state = { asked: 0, now: 100, isInOffice: false };
     const place = new OrderingPlace({
+      path: CA_PATH.acmePlace,
       isInOffice: () => state.isInOffice,
       members: () => ({
         seats: answers.map((_, i) => i + 1),

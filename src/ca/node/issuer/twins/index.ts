@@ -1,0 +1,105 @@
+/** Twins in a validator (docs/protocol.md, section 27.5): the topics of its signatures, their routes, and its own. */
+import { encodeCbor } from "../../../../base/encoding/cbor.js";
+import { indexParameter } from "../../../../base/net/parameters.js";
+import type { FileRoute } from "../../../../base/net/plain-server.js";
+import type { Route, RunningServer } from "../../../../base/net/server.js";
+import { type DaemonHost, expectValidator } from "../../../../committee/node/published.js";
+import { NO_CHOICE } from "../../../core/issuer/fleet-issuer.js";
+import {
+  MAXIMUM_TWIN_MESSAGE_LENGTH,
+  TWIN_PATH,
+  decodeTwinRequest,
+  encodeTwinAnswer,
+} from "../../../core/issuer/twin-api.js";
+import type { AcmeService } from "../../acme/service.js";
+import type { IssuingHost } from "../../issuing/issuing.js";
+import type { MemberCertificates } from "../../issuing/member-certificates.js";
+import type { X509Files } from "../../revocation/x509-files.js";
+import type { ChainStore } from "../chain-store.js";
+import type { FleetIssuers } from "../fleet-issuers.js";
+import type { IssuerSigning } from "../signing.js";
+import { LeafTwins } from "./leaf-twins.js";
+import { ListFiles } from "./list-files.js";
+import { ListTwins, type ListTwinsOptions } from "./list-twins.js";
+import { OwnTwins } from "./own-twins.js";
+import type { TwinSource } from "./twin-source.js";
+
+type OpenRoute = Omit<Route, "admit">;
+
+export interface TwinsOptions extends Pick<ListTwinsOptions, "takeOriginal"> {
+  readonly signing: IssuerSigning;
+  readonly chain: ChainStore;
+  readonly fleets: FleetIssuers;
+  readonly originals: X509Files;
+  readonly own: MemberCertificates;
+  readonly acme: Pick<AcmeService, "placeOf">;
+}
+
+export interface TwinsPart {
+  readonly source: TwinSource;
+  /** For the validator's port, with those of `files` and `open`. */
+  readonly routes: readonly Route[];
+  /** Routes that need no identity, for CoAP gateways, which know only the port of EST. */
+  readonly open: readonly Route[];
+  /** For the plain port. */
+  readonly files: readonly FileRoute[];
+  /** Has a server present the twin of this validator's certificate, as soon as there is one. */
+  presentOn(server: Pick<RunningServer, "renew">): void;
+  /** Starts the signatures that are due. Returns immediately. */
+  advance(): void;
+}
+
+export async function openTwins(host: DaemonHost, member: IssuingHost, parts: TwinsOptions): Promise<TwinsPart> {
+  const { folder, clock, log } = host;
+  const stop = new AbortController();
+  host.atEnd(() => stop.abort(new Error("the validator stops")));
+  const common = { ...member.issuing, ...parts, clock, log, signal: stop.signal };
+  const leaves = new LeafTwins(common);
+  const twins = await ListFiles.open(folder.file("crl-twins"), parts.chain);
+  const lists = new ListTwins({ ...common, twins, peers: () => member.term().expectOffice().peers });
+  parts.originals.onChange(() => lists.advance());
+  let own: OwnTwins | undefined;
+
+  const twinRoute: OpenRoute = {
+    method: "POST",
+    path: TWIN_PATH.twin,
+    bodyBytes: MAXIMUM_TWIN_MESSAGE_LENGTH,
+    handle: async ({ body }) => {
+      const { twin, issuer } = await leaves.twinOf(decodeTwinRequest(body).certificate);
+      return { body: encodeTwinAnswer({ twin, issuer: issuer.number }) };
+    },
+  };
+  const choiceRoute: OpenRoute = {
+    method: "GET",
+    path: `${TWIN_PATH.choice}/:index`,
+    handle: ({ parameters }) => {
+      const { issuer } = parts.fleets.ofDevice(indexParameter(parameters["index"])) ?? NO_CHOICE;
+      return { body: encodeCbor(issuer), maximumAge: 1 };
+    },
+  };
+  const open = [twinRoute, choiceRoute, ...twins.routes.map((file): OpenRoute => ({ ...file, method: "GET" }))];
+  return {
+    source: leaves,
+    open,
+    files: twins.routes,
+    routes: member.withCaller([
+      ...open,
+      { method: "GET", path: TWIN_PATH.acmePlace, handle: () => ({ body: encodeCbor(parts.acme.placeOf("p256")) }) },
+      {
+        method: "POST",
+        path: TWIN_PATH.listResult,
+        handle: async ({ body }, caller) => {
+          await lists.take(body, expectValidator(caller).account);
+          return { body: encodeCbor(null) };
+        },
+      },
+    ]),
+    presentOn(server) {
+      own = new OwnTwins({ ...common, leaves, folder, onShown: (credentials) => server.renew(credentials) });
+    },
+    advance() {
+      lists.advance();
+      void own?.advance();
+    },
+  };
+}

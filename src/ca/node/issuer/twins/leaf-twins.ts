@@ -1,0 +1,124 @@
+/** Collects twins of certificates for the clients of this validator, and keeps them for repeated requests. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../../../../base/collections/bounded-map.js";
+import { HttpError } from "../../../../base/net/error-body.js";
+import { expectToken, overloaded } from "../../../../base/net/server-errors.js";
+import { TokenBuckets } from "../../../../base/net/token-buckets.js";
+import { WorkQueue } from "../../../../base/runtime/work-queue.js";
+import { type CertifiedIssuer, type IssuerChain, leafIssuer } from "../../../core/issuer/chain.js";
+import { encodeLeafOrder } from "../../../core/issuer/twin-api.js";
+import { signedByIssuer } from "../../../core/issuer/twin.js";
+import type { FleetIssuers } from "../fleet-issuers.js";
+import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
+import { Originals, type OriginalsOptions } from "./leaf-topic.js";
+
+/** Rate limit of signatures for one serial. A stored twin does not count, so that no third party can use it up. */
+const SIGNATURES = { perSecond: 0.1, burst: 4, maximumKeys: 100_000 } as const;
+/** Number of stored twins, of about 1 KB each. */
+const STORED = 16_384;
+const AT_ONCE = 8;
+const SIGNING_MILLISECONDS = 12_000;
+const RETRY_SECONDS = 30;
+
+export interface LeafTwinsOptions extends OriginalsOptions {
+  readonly signing: Pick<IssuerSigning, "register" | "sign" | "usable">;
+  readonly fleets: Pick<FleetIssuers, "ofDevice">;
+  /** Aborted when the validator stops. */
+  readonly signal: AbortSignal;
+}
+
+export interface Twin {
+  /** DER. */
+  readonly twin: Uint8Array;
+  readonly issuer: CertifiedIssuer;
+}
+
+export class LeafTwins {
+  readonly #options: LeafTwinsOptions;
+  readonly #originals: Originals;
+  /** Also those in progress, so that concurrent requests share a signature. */
+  readonly #stored = new BoundedMap<string, Promise<Twin>>(STORED);
+  readonly #signatures: TokenBuckets;
+  readonly #queue = new WorkQueue(AT_ONCE, () => overloaded(RETRY_SECONDS));
+
+  constructor(options: LeafTwinsOptions) {
+    this.#options = options;
+    this.#originals = new Originals(options);
+    this.#signatures = new TokenBuckets({ ...SIGNATURES, now: () => 1000 * options.nowSeconds() });
+    options.signing.register(ISSUER_KIND.leaf, this.#originals.topic);
+  }
+
+  /** Returns the chain, and its issuer that signs leaves now. @throws HttpError `no-issuer` (503) */
+  expectIssuer(): { readonly chain: IssuerChain; readonly issuer: CertifiedIssuer } {
+    const { signingStatus, nowSeconds } = this.#options;
+    const chain = this.#options.chain.current();
+    const issuer = chain && leafIssuer(chain, signingStatus.committee?.generation ?? 0, nowSeconds());
+    if (chain !== undefined && issuer !== undefined) return { chain, issuer };
+    throw new HttpError(`this validator knows no ${chain === undefined ? "" : "valid "}P-256 issuer`, {
+      status: 503,
+      kind: "network",
+      code: "no-issuer",
+      advice: "Use the Ed25519 issuer, or ask the mesh's operator to add or renew this one: `swarmkeep mesh issuer`.",
+      retryAfter: RETRY_SECONDS,
+    });
+  }
+
+  /**
+   * Checks that a twin could be signed now, before a client uses up a code or its quota for the original.
+   * @throws HttpError `no-issuer` or `issuer-not-ready` (503), and the errors of `inOffice`
+   */
+  expectReady(): void {
+    const { signingStatus, signing } = this.#options;
+    signingStatus.inOffice();
+    const { number } = this.expectIssuer().issuer;
+    if (signing.usable().some((issuer) => issuer.number === number)) return;
+    throw new HttpError(`this validator has no share of P-256 issuer ${number} yet`, {
+      status: 503,
+      kind: "network",
+      code: "issuer-not-ready",
+      advice: "Send the request again after the time in Retry-After, or ask another validator.",
+      retryAfter: 5,
+    });
+  }
+
+  /**
+   * Returns the twin of a certificate, which is judged again for each request.
+   * @param addresses whether a member's twin keeps its IP addresses
+   * @throws the errors of `expectIssuer`, `Originals.judge` and `IssuerSigning.sign`; HttpError `too-many-requests`,
+   * `overloaded`, `twin-late`
+   */
+  async twinOf(certificate: Uint8Array, addresses = false): Promise<Twin> {
+    const { number } = this.expectIssuer().issuer;
+    const { holder, x509 } = await this.#originals.judge(certificate);
+    const uriName = holder.kind === "device" && this.#options.fleets.ofDevice(holder.index)?.uriName === true;
+    // The signature is verified, so it identifies the original.
+    const name = `${number} ${uriName} ${addresses} ${bytesToHex(x509.signature)}`;
+    return this.#stored.remember(name, () => {
+      const serial = bytesToHex(x509.serial);
+      expectToken(this.#signatures.take(serial), `for a twin of serial ${serial}`);
+      const twin = this.#queue.run(() => this.#sign(encodeLeafOrder({ certificate, uriName, addresses }), number));
+      twin.catch(() => this.#stored.delete(name));
+      return twin;
+    });
+  }
+
+  /** Continues if the client disconnects: it finds the twin when it asks again. */
+  async #sign(order: Uint8Array, number: number): Promise<Twin> {
+    const late = AbortSignal.timeout(SIGNING_MILLISECONDS);
+    try {
+      const signal = AbortSignal.any([late, this.#options.signal]);
+      const { message, signature, issuer } = await this.#options.signing.sign(ISSUER_KIND.leaf, order, signal, number);
+      return { twin: signedByIssuer(message, signature), issuer };
+    } catch (cause) {
+      if (!late.aborted) throw cause;
+      throw new HttpError(`the committee has not signed the twin within ${SIGNING_MILLISECONDS / 1000} s`, {
+        status: 503,
+        kind: "network",
+        code: "twin-late",
+        advice: "Send the request again, or ask another validator.",
+        cause,
+      });
+    }
+  }
+}

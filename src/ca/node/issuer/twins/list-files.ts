@@ -1,0 +1,148 @@
+/** Twins of the newest complete and delta CRL under each issuer, on disk and in memory, and their routes. */
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { utf8ToBytes } from "@noble/hashes/utils.js";
+
+import { pem } from "../../../../base/encoding/pem.js";
+import { Refusal } from "../../../../base/encoding/refusal.js";
+import { HttpError } from "../../../../base/net/error-body.js";
+import type { FileRoute } from "../../../../base/net/plain-server.js";
+import { PUBLIC_FILE, makeFolder, readLimited, writeAtomically } from "../../../../base/runtime/atomic-file.js";
+import { systemCode } from "../../../../base/runtime/errors.js";
+import { WorkQueue } from "../../../../base/runtime/work-queue.js";
+import type { IssuerChain } from "../../../core/issuer/chain.js";
+import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin } from "../../../core/issuer/crl-twin.js";
+import { TWIN_PATH } from "../../../core/issuer/twin-api.js";
+import { type PublishedFile, entityTag } from "../../revocation/x509-files.js";
+import { fileAnswer } from "../../revocation/x509-routes.js";
+import type { ChainStore } from "../chain-store.js";
+
+/** One of an issuer's two lists. */
+export interface ListName {
+  readonly issuer: number;
+  readonly isDelta: boolean;
+}
+
+const FILE_NAME = /^([1-9]\d{0,9})(-delta)?\.crl$/;
+const fileName = ({ issuer, isDelta }: ListName): string => `${issuer}${isDelta ? "-delta" : ""}.crl`;
+
+function describe(content: Uint8Array): PublishedFile {
+  const { tbs, number, thisUpdate, nextUpdate } = decodeCrlTwin(content);
+  return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag: entityTag(content) };
+}
+
+export class ListFiles {
+  readonly #folder: string;
+  readonly #chain: Pick<ChainStore, "current">;
+  /** By file name. */
+  readonly #files = new Map<string, PublishedFile>();
+  readonly #writes = new WorkQueue();
+  /** All lists in PEM, until one of them or the chain changes. */
+  #all: { readonly chain: IssuerChain; readonly file: Omit<PublishedFile, "tbs" | "number"> } | undefined;
+
+  private constructor(folder: string, chain: Pick<ChainStore, "current">) {
+    this.#folder = folder;
+    this.#chain = chain;
+  }
+
+  /** Ignores a damaged file, which the next head replaces. @param folder is created with the first list */
+  static async open(folder: string, chain: Pick<ChainStore, "current">): Promise<ListFiles> {
+    const lists = new ListFiles(folder, chain);
+    const names = await readdir(folder).catch((error: unknown) => {
+      if (systemCode(error) === "ENOENT") return [];
+      throw error;
+    });
+    for (const name of names.filter((one) => FILE_NAME.test(one))) {
+      try {
+        lists.#files.set(name, describe(await readLimited(join(folder, name), MAXIMUM_CRL_TWIN_LENGTH)));
+      } catch (error) {
+        if (!(error instanceof Refusal)) throw error;
+      }
+    }
+    return lists;
+  }
+
+  /** Returns the number of the stored list; 0 for none. */
+  numberOf(name: ListName): number {
+    return this.#files.get(fileName(name))?.number ?? 0;
+  }
+
+  /** Stores a verified twin unless it is not newer, and removes the lists of issuers that have left the chain. */
+  put(name: ListName, content: Uint8Array): Promise<void> {
+    return this.#writes.run(async () => {
+      const file = describe(content);
+      if (file.number <= this.numberOf(name)) return;
+      await makeFolder(this.#folder);
+      await writeAtomically(join(this.#folder, fileName(name)), content, PUBLIC_FILE);
+      this.#files.set(fileName(name), file);
+      this.#all = undefined;
+      for (const stored of [...this.#files.keys()].filter((one) => !this.#isInChain(one))) {
+        this.#files.delete(stored);
+        await rm(join(this.#folder, stored), { force: true });
+      }
+    });
+  }
+
+  /** For the TLS ports and the plain port. */
+  get routes(): FileRoute[] {
+    return [
+      {
+        path: TWIN_PATH.allLists,
+        // Its parts may change within a second, so only the entity tag tells versions apart.
+        handle: ({ conditions }) =>
+          fileAnswer(this.#allLists(), "application/x-pem-file", { ...conditions, ifModifiedSince: undefined }),
+      },
+      {
+        path: `${TWIN_PATH.list}:name`,
+        handle: ({ conditions, parameters: { name = "" } }) =>
+          fileAnswer(this.#expect(name), "application/pkix-crl", conditions),
+      },
+    ];
+  }
+
+  #isInChain(name: string): boolean {
+    const number = Number(FILE_NAME.exec(name)?.[1]);
+    return this.#chain.current()?.issuers.some((issuer) => issuer.number === number) === true;
+  }
+
+  /** @throws HttpError `issuer-unknown` (404), `no-crl-twin` (503) */
+  #expect(name: string): PublishedFile {
+    if (!this.#isInChain(name)) {
+      throw new HttpError(`${JSON.stringify(name.slice(0, 40))} is not a list of an issuer in this validator's chain`, {
+        status: 404,
+        kind: "usage",
+        code: "issuer-unknown",
+        advice: `Use the address in the certificate, or ${TWIN_PATH.allLists}.`,
+      });
+    }
+    const file = this.#files.get(name);
+    if (file !== undefined) return file;
+    throw noList(`list ${name} of the P-256 issuer`);
+  }
+
+  /** An issuer that has no list yet is left out: it has signed no leaves either, or cannot be used without one. */
+  #allLists(): Omit<PublishedFile, "tbs" | "number"> {
+    const chain = this.#chain.current();
+    if (this.#all !== undefined && this.#all.chain === chain) return this.#all.file;
+    const lists = (chain?.issuers ?? []).flatMap(
+      ({ number }) => this.#files.get(fileName({ issuer: number, isDelta: false })) ?? [],
+    );
+    if (chain === undefined || lists.length === 0) throw noList("list of a P-256 issuer");
+    const parts = [...lists.toReversed().map((list) => list.content), chain.rootCrl.encoded];
+    const content = utf8ToBytes(parts.map((part) => pem("X509 CRL", part)).join(""));
+    const newest = lists.reduce((one, other) => (one.number > other.number ? one : other));
+    this.#all = { chain, file: { content, etag: entityTag(content), modified: newest.modified, until: newest.until } };
+    return this.#all.file;
+  }
+}
+
+function noList(what: string): HttpError {
+  return new HttpError(`this validator has no ${what} yet`, {
+    status: 503,
+    kind: "network",
+    code: "no-crl-twin",
+    advice:
+      "Members sign it with each revocation head once the issuer is certified; try again, or ask another validator.",
+  });
+}

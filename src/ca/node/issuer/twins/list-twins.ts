@@ -1,0 +1,150 @@
+/**
+ * Keeps the twins of the revocation lists current (docs/protocol.md, section 27.5), under both issuers of an overlap. The
+ * member whose turn it is collects a signature and sends it to the others; if it does not, the next one does.
+ */
+import { expectToken } from "../../../../base/net/server-errors.js";
+import { TokenBuckets } from "../../../../base/net/token-buckets.js";
+import type { Clock } from "../../../../base/runtime/clock.js";
+import type { Logger } from "../../../../base/runtime/log.js";
+import { refused } from "../../../../base/statements/errors.js";
+import { FROST_KIND, type FrostResult } from "../../../../committee/core/member-messages.js";
+import { placeInTurn } from "../../../../committee/core/turns.js";
+import type { Peers } from "../../../../committee/node/published.js";
+import type { CertifiedIssuer } from "../../../core/issuer/chain.js";
+import { crlTwinToSign } from "../../../core/issuer/crl-twin.js";
+import {
+  type ListOrder,
+  type ListResult,
+  TWIN_PATH,
+  decodeListOrder,
+  decodeListResult,
+  encodeListOrder,
+  encodeListResult,
+} from "../../../core/issuer/twin-api.js";
+import { signedByIssuer } from "../../../core/issuer/twin.js";
+import { signedBySwarm } from "../../../core/x509/x509-authority.js";
+import { verifyCrl } from "../../../core/x509/x509-crl.js";
+import { neededAuthority } from "../../issuing/authority.js";
+import type { IssuingOptions } from "../../issuing/issuing.js";
+import type { X509Files } from "../../revocation/x509-files.js";
+import type { ChainStore } from "../chain-store.js";
+import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
+import type { ListFiles } from "./list-files.js";
+
+/** Milliseconds between the turns of two members, and after a failure. */
+const TURN_MILLISECONDS = 3_000;
+/** Rate limit of orders and results of one member, each of which costs a hash of a list. A head has up to four. */
+const LISTS = { perSecond: 4, burst: 64 } as const;
+
+export interface ListTwinsOptions extends Pick<IssuingOptions, "signingStatus" | "checks" | "nowSeconds"> {
+  readonly signing: Pick<IssuerSigning, "register" | "sign" | "usable">;
+  readonly chain: Pick<ChainStore, "current">;
+  readonly originals: Pick<X509Files, "get">;
+  /** Builds a list from the ledger, and stores it if the signature is that of the Ed25519 group key. */
+  readonly takeOriginal: (result: FrostResult) => Promise<void>;
+  readonly twins: ListFiles;
+  /** The other members. */
+  readonly peers: () => Pick<Peers, "seats" | "post">;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Aborted when the validator stops. */
+  readonly signal: AbortSignal;
+}
+
+const originalName = (isDelta: boolean) => (isDelta ? "deltaCrl" : "crl");
+
+export class ListTwins {
+  readonly #options: ListTwinsOptions;
+  readonly #limit: TokenBuckets;
+  /** Lists for which this member awaits its turn or a signature. */
+  readonly #pending = new Set<string>();
+
+  constructor(options: ListTwinsOptions) {
+    this.#options = options;
+    this.#limit = new TokenBuckets({ ...LISTS, now: () => options.clock.now() });
+    options.signing.register(ISSUER_KIND.crl, (request, issuer, owner) => {
+      expectToken(this.#limit.take(`seat ${owner}`), `of seat ${owner} for twins of lists`);
+      return this.#toSign(decodeListOrder(request), issuer);
+    });
+  }
+
+  /** Starts the work for each list that lacks a twin. Called with each new list, and with each block after failures. */
+  advance(): void {
+    const { signing, originals, twins, nowSeconds, clock, log, signal } = this.#options;
+    for (const { number: issuer } of signing.usable()) {
+      for (const isDelta of [false, true]) {
+        const { number = 0, until = 0 } = originals.get(originalName(isDelta)) ?? {};
+        const name = `${issuer} ${isDelta} ${number}`;
+        if (number <= twins.numberOf({ issuer, isDelta }) || until <= nowSeconds() || this.#pending.has(name)) continue;
+        this.#pending.add(name);
+        this.#signInTurn(issuer, isDelta, number)
+          .catch(async (error: unknown) => {
+            if (signal.aborted) return;
+            log.info({ issuer, head: number, isDelta, error }, "the twin of a revocation list was not signed");
+            await clock.sleep(TURN_MILLISECONDS, signal).catch(() => undefined);
+          })
+          .finally(() => this.#pending.delete(name));
+      }
+    }
+  }
+
+  /**
+   * Stores the signature that another member has collected, over the bytes that this member builds.
+   * @throws Refusal; SwarmkeepError `statement-unknown`, `bad-twin-signature`, `too-many-requests`, and those of `inOffice`
+   */
+  async take(body: Uint8Array, account: string): Promise<void> {
+    const { chain, twins, checks } = this.#options;
+    const result = decodeListResult(body);
+    if (result.number <= twins.numberOf(result)) return;
+    expectToken(this.#limit.take(account), `of ${account} for twins of lists`);
+    const issuer = chain.current()?.issuers.find(({ number }) => number === result.issuer);
+    if (issuer === undefined) throw unknown(`P-256 issuer ${result.issuer} is not in this member's chain`);
+    const tbs = await this.#toSign(result, issuer);
+    if (!checks.device.verifyP256(issuer.certificate.key.bytes, tbs, result.signature)) {
+      throw refused(
+        "bad-twin-signature",
+        `the signature of the twin of list ${result.number} is not that of P-256 issuer ${issuer.number}`,
+        "Create it again with other members.",
+      );
+    }
+    await twins.put(result, signedByIssuer(tbs, result.signature));
+  }
+
+  async #signInTurn(issuer: number, isDelta: boolean, number: number): Promise<void> {
+    const { signingStatus, signing, originals, twins, clock, signal } = this.#options;
+    const { committee, signer } = signingStatus.inOffice();
+    const place = placeInTurn(signer.seat, number, committee.quorum.n);
+    if (place > 0) await clock.sleep(place * TURN_MILLISECONDS, signal);
+    const file = originals.get(originalName(isDelta));
+    if (file?.number !== number || number <= twins.numberOf({ issuer, isDelta })) return;
+    // A signed list ends with its Ed25519 signature.
+    const order = { isDelta, number, original: file.content.subarray(-64) };
+    const { message, signature } = await signing.sign(ISSUER_KIND.crl, encodeListOrder(order), signal, issuer);
+    const result: ListResult = { ...order, issuer, signature };
+    await twins.put(result, signedByIssuer(message, signature));
+    const [peers, body] = [this.#options.peers(), encodeListResult(result)];
+    await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, TWIN_PATH.listResult, body, signal)));
+  }
+
+  /** Returns the TBSCertList of the twin of this member's newest list, if that is the ordered one and valid. */
+  async #toSign({ isDelta, number, original }: ListOrder, issuer: CertifiedIssuer): Promise<Uint8Array> {
+    const { signingStatus, originals, takeOriginal, checks, nowSeconds } = this.#options;
+    const { committee, projection } = signingStatus.inOffice();
+    const name = originalName(isDelta);
+    // The order may arrive before the original's signature does.
+    if ((originals.get(name)?.number ?? 0) < number) {
+      await takeOriginal({ kind: FROST_KIND[name], number, signature: original });
+    }
+    const file = originals.get(name);
+    if (file?.number !== number) throw unknown(`list ${number} is not the newest one at this member`);
+    // Two collectors give one list two signatures. The twin has the owner's, so that all signers build the same bytes.
+    const signed = signedBySwarm(file.tbs, original);
+    const { authority } = neededAuthority(projection, committee.generation);
+    verifyCrl(signed, { authority, groupKey: committee.keys.ed25519 }, nowSeconds(), checks.device);
+    return crlTwinToSign(signed, issuer);
+  }
+}
+
+function unknown(message: string): Error {
+  return refused("statement-unknown", message, "Try again in a moment, or request the newest head.");
+}

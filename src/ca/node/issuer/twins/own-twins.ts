@@ -1,0 +1,108 @@
+/**
+ * Twins of this validator's own certificate, which it presents on the P-256 port of EST and ACME. wolfSSL 5.5 and Java 17
+ * refuse a chain with an IP address, and clients that connect to an address need it. So a certificate with an address has
+ * two twins: clients that name the server in their hello (SNI) get the one without.
+ */
+import { equalBytes } from "../../../../base/crypto/bytes.js";
+import { Refusal } from "../../../../base/encoding/refusal.js";
+import { MAXIMUM_X509_LENGTH } from "../../../../base/encoding/x509/x509.js";
+import type { ServerCredentials } from "../../../../base/net/server.js";
+import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../../base/runtime/atomic-file.js";
+import type { DataFolder } from "../../../../base/runtime/data-folder.js";
+import type { Logger } from "../../../../base/runtime/log.js";
+import { leafIssuer } from "../../../core/issuer/chain.js";
+import { decodeOriginal, verifyTwin } from "../../../core/issuer/twin.js";
+import type { IssuingOptions } from "../../issuing/issuing.js";
+import type { MemberCertificates } from "../../issuing/member-certificates.js";
+import type { ChainStore } from "../chain-store.js";
+import type { IssuerSigning } from "../signing.js";
+import type { LeafTwins, Twin } from "./leaf-twins.js";
+
+/** Seconds until a failed attempt is repeated, within the rate limit of a serial. */
+const RETRY_SECONDS = 10;
+
+export interface OwnTwinsOptions extends Pick<IssuingOptions, "signingStatus" | "checks" | "nowSeconds"> {
+  readonly own: Pick<MemberCertificates, "credentials">;
+  readonly chain: Pick<ChainStore, "current">;
+  readonly signing: Pick<IssuerSigning, "usable">;
+  readonly leaves: Pick<LeafTwins, "twinOf">;
+  readonly folder: Pick<DataFolder, "file">;
+  readonly log: Logger;
+  readonly onShown: (credentials: ServerCredentials) => void;
+}
+
+export class OwnTwins {
+  readonly #options: OwnTwinsOptions;
+  /** The inputs of the credentials last passed to `onShown`, and their issuer. */
+  #shown: { readonly credentials: object; readonly chain: object; readonly issuer: number } | undefined;
+  #next = 0;
+  #working: Promise<void> | undefined;
+
+  constructor(options: OwnTwinsOptions) {
+    this.#options = options;
+  }
+
+  /** Presents the stored twins, or has new ones signed, if the certificate or the issuer has changed. Never rejects. */
+  advance(): Promise<void> {
+    const { own, signingStatus, nowSeconds, log } = this.#options;
+    const [chain, { credentials }, now] = [this.#options.chain.current(), own, nowSeconds()];
+    const issuer = chain && leafIssuer(chain, signingStatus.committee?.generation ?? 0, now)?.number;
+    const shown = this.#shown;
+    const isShown = shown?.credentials === credentials && shown.chain === chain && shown.issuer === issuer;
+    // A chain of one is self-issued, or stored and not yet compared with the registry.
+    if (issuer === undefined || isShown || credentials.chain.length < 2 || now < this.#next) return Promise.resolve();
+    return (this.#working ??= this.#show(issuer)
+      .catch((error: unknown) => {
+        this.#next = nowSeconds() + RETRY_SECONDS;
+        log.warn({ issuer, error }, "this validator has no twin of its certificate yet");
+      })
+      .finally(() => (this.#working = undefined)));
+  }
+
+  async #show(wanted: number): Promise<void> {
+    const { own, onShown } = this.#options;
+    const [chain, { credentials }] = [this.#options.chain.current(), own];
+    const [original, ...authorities] = credentials.chain as [Uint8Array, ...Uint8Array[]];
+    const named = await this.#twin(original, wanted, false);
+    const hasAddress = decodeOriginal(original).leaf.names.ip.length > 0;
+    const addressed = hasAddress ? await this.#twin(original, wanted, true) : named;
+    if (chain === undefined || named === undefined || addressed === undefined) return;
+    const { issuer } = named;
+    if (issuer.number !== wanted && this.#shown?.credentials === credentials && this.#shown.chain === chain) return;
+    this.#shown = { credentials, chain, issuer: issuer.number };
+    const chainOf = (one: Twin): Uint8Array[] => [one.twin, one.issuer.certificate.encoded];
+    onShown({
+      key: credentials.key,
+      chain: chainOf(addressed),
+      namedChain: chainOf(named),
+      // A device may renew with its twin, or with its original.
+      clientAuthorities: [...chain.issuers.map(({ certificate }) => certificate.encoded), ...authorities],
+    });
+  }
+
+  /**
+   * Prefers the stored twin, since NSS refuses a second certificate with the same issuer and serial. That of the previous
+   * issuer serves while this validator cannot sign, as without a seat.
+   */
+  async #twin(original: Uint8Array, wanted: number, addresses: boolean): Promise<Twin | undefined> {
+    const { folder, signing, leaves } = this.#options;
+    const path = folder.file(addresses ? "validator-twin-address.der" : "validator-twin.der");
+    const stored = this.#verified(await readIfPresent(path, MAXIMUM_X509_LENGTH), original);
+    if (stored?.issuer.number === wanted || !signing.usable().some(({ number }) => number === wanted)) return stored;
+    const signed = await leaves.twinOf(original, addresses);
+    await writeAtomically(path, signed.twin, PUBLIC_FILE);
+    return signed;
+  }
+
+  #verified(twin: Uint8Array | undefined, original: Uint8Array): Twin | undefined {
+    const { chain, checks, nowSeconds } = this.#options;
+    if (twin === undefined) return undefined;
+    try {
+      const verified = verifyTwin(twin, chain.current()?.issuers ?? [], nowSeconds(), checks.device);
+      return equalBytes(verified.original, original) ? { twin, issuer: verified.issuer } : undefined;
+    } catch (error) {
+      if (error instanceof Refusal) return undefined;
+      throw error;
+    }
+  }
+}
