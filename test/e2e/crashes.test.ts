@@ -14,6 +14,7 @@ import {
 } from "./crashes.js";
 import { type Fleet, askOne, makeFleet, messageOf, openFrom, provisioningOf } from "./devices.js";
 import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { ISSUER_FAILPOINTS } from "../ca/node/issuer/key/failpoints.js";
 import { codeOf } from "../errors.js";
 
 describe("validators that are killed at any point", function () {
@@ -28,7 +29,12 @@ describe("validators that are killed at any point", function () {
 
   it("every failpoint of the sources is used by a test that kills the process there", () => {
     const rotating = [...ISSUING_FAILPOINTS, ...ROTATION_FAILPOINTS];
-    const killed = new Set<string>([...FOUNDING_FAILPOINTS.flat(), ...rotating, ...NOT_IN_A_VALIDATOR]);
+    const killed = new Set<string>([
+      ...FOUNDING_FAILPOINTS.flat(),
+      ...rotating,
+      ...NOT_IN_A_VALIDATOR,
+      ...ISSUER_FAILPOINTS,
+    ]);
     // The test of a device's commands kills them at each failpoint of theirs.
     const left = failpointsInSources().filter((name) => !name.startsWith("device.") && !killed.has(name));
     expect(left).to.deep.equal([]);

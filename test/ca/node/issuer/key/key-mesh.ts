@@ -432,10 +432,6 @@ export function keyMeshes(): (start?: Promise<KeyMesh>) => Promise<KeyMesh> {
   };
 }
 
-/** Returns the code of the error with which work fails. */
-export function codeOf(work: Promise<unknown>): Promise<unknown> {
-  return work.then(
-    () => "no error",
-    (error: { code?: unknown }) => error.code ?? String(error),
-  );
-}
+export const newest = (validator: Validator, number = 1): SignedIssuerRecord =>
+  validator.records(number)[0] as SignedIssuerRecord;
+export const shareFiles = (mesh: KeyMesh): number[] => mesh.validators.map((validator) => validator.shareFiles);

@@ -1,18 +1,11 @@
 import { expect } from "chai";
 
-import {
-  type SignedIssuerRecord,
-  publicKeyOfRecord,
-  verifyIssuerRecord,
-} from "../../../../../src/ca/core/issuer/record.js";
+import { publicKeyOfRecord, verifyIssuerRecord } from "../../../../../src/ca/core/issuer/record.js";
 import { blstBls } from "../../../../../src/base/runtime/blst.js";
 import { LATE_SECONDS, LONGEST_PAUSE } from "../../../../../src/ca/node/issuer/key/key-keeper.js";
 import type { Committee } from "../../../../../src/committee/node/office/committee.js";
-import { DAY, EXTERNAL_AAD, KeyMesh, type Validator, codeOf, keyMeshes, lost } from "./key-mesh.js";
-
-const shareFiles = (mesh: KeyMesh): number[] => mesh.validators.map((validator) => validator.shareFiles);
-const newest = (validator: Validator, number = 1): SignedIssuerRecord =>
-  validator.records(number)[0] as SignedIssuerRecord;
+import { codeOf } from "../../../../errors.js";
+import { DAY, EXTERNAL_AAD, KeyMesh, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
 
 describe("the life of a key of the P-256 issuer", () => {
   const open = keyMeshes();

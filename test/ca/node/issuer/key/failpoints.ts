@@ -1,0 +1,9 @@
+/** Places at which faults.test.ts kills each member of a handover, and test/e2e/issuer.test.ts real processes at some. */
+export const ISSUER_FAILPOINTS = [
+  "issuer.before-share",
+  "issuer.after-share",
+  "issuer.before-record",
+  "issuer.after-record",
+  "issuer.before-erase",
+  "issuer.after-erase",
+] as const;
