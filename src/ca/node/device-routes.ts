@@ -21,11 +21,13 @@ import type { Stores } from "./stores.js";
 import { currentBundle } from "./issuing/bundle.js";
 import { type IssuingHost, issue } from "./issuing/issuing.js";
 import { coSignCandidacy } from "./candidacy.js";
+import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 
 export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "files" | "listPath"> {
   readonly revoking: RevokingOptions;
   readonly est: Pick<EstService, "codes" | "hostNames">;
   readonly acme: AcmeService;
+  readonly fleetIssuers: Pick<FleetIssuers, "headersFor">;
   readonly identity: TlsIdentity;
   readonly rootCertificate: Uint8Array;
 }
@@ -35,7 +37,7 @@ const LIST_BODY_BYTES = 1 << 20;
 
 export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
   const { context, signingStatus, nowSeconds } = issuing;
-  const { revoking, est, acme, psk, heads, files, listPath, identity, rootCertificate } = options;
+  const { revoking, est, acme, fleetIssuers, psk, heads, files, listPath, identity, rootCertificate } = options;
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
   return [
     {
@@ -98,7 +100,8 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
       path: CA_PATH.issue,
       handle: async ({ body, peer, query }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        return { body: await issue(issuing, body, { binding: peer.channelBinding, device }, query.get(AHEAD)) };
+        const answer = await issue(issuing, body, { binding: peer.channelBinding, device }, query.get(AHEAD));
+        return { body: answer, headers: fleetIssuers.headersFor(body) };
       },
     },
     {

@@ -64,7 +64,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     takeSignature: inTerm.takeSignature,
     termHooks: inTerm.hooks,
     routes: member.withCaller([
-      ...deviceRoutes(member, { ...stores, revoking, est, acme, identity, rootCertificate }),
+      ...deviceRoutes(member, { ...stores, revoking, est, acme, fleetIssuers, identity, rootCertificate }),
       ...inTerm.routes,
       ...fleetIssuers.routes(member.limited),
     ]),
