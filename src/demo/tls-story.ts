@@ -1,12 +1,11 @@
 /** Demonstrates the X.509 form: mutual TLS between devices, and a certificate for a third-party EST client. */
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import type { IncomingMessage } from "node:http";
-import { request } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type TLSSocket, connect, createServer } from "node:tls";
 import { promisify } from "node:util";
 
+import { httpRequest } from "../base/net/http-request.js";
 import { decodeCertsOnly } from "../ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../ca/core/x509/csr-proofs.js";
 import { pem } from "../base/encoding/pem.js";
@@ -173,11 +172,10 @@ async function byCurl({ workspace }: LocalMesh, { url, csr, root }: Ask): Promis
     if (systemCode(error) !== "ENOENT") throw error;
   }
   const headers = { "content-type": EST_TYPE.request };
-  const outgoing = request(url, { method: "POST", headers, ca: root, agent: false }).end(csr);
-  const [incoming] = (await once(outgoing, "response")) as [IncomingMessage];
-  let body = "";
-  for await (const part of incoming.setEncoding("latin1")) body += String(part);
-  if (incoming.statusCode !== 200) throw failed(`EST was answered with ${incoming.statusCode}: ${body}`);
+  const limits = { maximumBytes: 32_768, milliseconds: 60_000 };
+  const answer = await httpRequest(url, { method: "POST", headers, body: csr, ca: root, agent: false, ...limits });
+  const body = answer.body.toString("latin1");
+  if (answer.status !== 200) throw failed(`EST was answered with ${answer.status}: ${body}`);
   return { body, client: "Node (curl is not installed)" };
 }
 

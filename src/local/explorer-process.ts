@@ -1,5 +1,6 @@
 /** Runs the explorer of the demonstration's mesh: `swarmkeep explorer` as a separate process. */
 import { portOrFree } from "../base/net/free-ports.js";
+import { httpRequest } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { type ExplorerProcess, startDaemon } from "./daemon-process.js";
@@ -39,7 +40,8 @@ export async function startExplorerProcess(
 
 async function isLive(url: string): Promise<boolean> {
   try {
-    const answer = (await (await fetch(`${url}/api/status`)).json()) as { status: { phase: string } };
+    const { body } = await httpRequest(`${url}/api/status`, { maximumBytes: 65_536, milliseconds: 60_000 });
+    const answer = JSON.parse(body.toString("utf8")) as { status: { phase: string } };
     return answer.status.phase === "live";
   } catch (cause) {
     throw new SwarmkeepError(`the explorer at ${url} does not respond`, {

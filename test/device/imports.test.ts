@@ -35,6 +35,7 @@ describe("the agent of a device", () => {
       "@noble/hashes",
       "cborg",
       "multicast-dns",
+      "p-limit",
       "shamir-secret-sharing",
       "sodium-native",
     ]);

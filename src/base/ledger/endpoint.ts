@@ -5,9 +5,10 @@
  */
 import { JsonRpcApiProvider, Network, toQuantity, type JsonRpcPayload, type JsonRpcResult } from "ethers";
 
+import { AnswerTooLarge, RequestTimeout } from "../net/http-request.js";
+import { JsonPoster } from "../net/json-poster.js";
 import { BlockRanges } from "./block-ranges.js";
 import { LedgerError } from "./errors.js";
-import { AnswerTooLarge, JsonPoster, PostTimeout } from "./http-post.js";
 import { JsonRpcSocket } from "./socket.js";
 
 export interface EndpointOptions {
@@ -304,22 +305,23 @@ export class Endpoint {
   }
 
   async #post(poster: JsonPoster, body: unknown, method: string): Promise<unknown> {
-    const { status, retryAfter, text } = await poster.post(body, this.#timeoutMs).catch((cause: unknown) => {
+    const answer = await poster.post(body, this.#timeoutMs).catch((cause: unknown) => {
       if (cause instanceof AnswerTooLarge) {
         throw new LedgerError(
           "too-large",
           `the ledger endpoint ${this.label} sent more than ${MAXIMUM_ANSWER_BYTES} bytes`,
         );
       }
-      if (cause instanceof PostTimeout) {
+      if (cause instanceof RequestTimeout) {
         const message = `the ledger endpoint ${this.label} did not answer ${method} in ${this.#timeoutMs} ms`;
         throw new LedgerError("timeout", message, { method }, cause);
       }
       throw new LedgerError("refused", `no ledger endpoint answers at ${this.label}`, { method }, cause);
     });
-    if (status === 429) throw this.#rateLimited(retryAfter);
+    const { status, headers } = answer;
+    if (status === 429) throw this.#rateLimited(headers["retry-after"]);
     try {
-      return JSON.parse(text);
+      return JSON.parse(answer.body.toString("utf8"));
     } catch (cause) {
       throw this.#notJsonRpc(`HTTP ${status}`, cause);
     }

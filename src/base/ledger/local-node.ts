@@ -11,6 +11,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
+import { httpRequest } from "../net/http-request.js";
 import { LedgerError } from "./errors.js";
 import { PACKAGE_FOLDER } from "../runtime/package-folder.js";
 
@@ -146,8 +147,8 @@ const LAST_LINES_MILLISECONDS = 1_000;
 async function configure(port: number, method: string, value: unknown): Promise<void> {
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method, params: [value] });
   const headers = { "content-type": "application/json" };
-  const signal = AbortSignal.timeout(CONFIGURE_MILLISECONDS);
-  await fetch(`http://127.0.0.1:${port}`, { method: "POST", headers, body, signal }).catch(() => undefined);
+  const limits = { maximumBytes: 1_024, milliseconds: CONFIGURE_MILLISECONDS };
+  await httpRequest(`http://127.0.0.1:${port}`, { method: "POST", headers, body, ...limits }).catch(() => undefined);
 }
 
 function argumentsOf(kind: LocalNodeKind, options: LocalNodeOptions): string[] {

@@ -1,8 +1,29 @@
-/** Opens and closes the port of a plain HTTP server. */
-import type { Server } from "node:http";
+/** Creates every HTTP server on bare Node with its limits, and opens and closes its port. */
+import { type RequestListener, type Server, createServer as createHttpServer } from "node:http";
+import { type Server as TlsServer, type ServerOptions, createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 
+import { type Connections, limitConnections } from "./addresses.js";
 import { listenError } from "./server-errors.js";
+
+export interface HttpLimits {
+  /** Open connections in total, and of one address (IPv6: of one /64). */
+  readonly connections: number;
+  readonly connectionsPerAddress: number;
+  readonly headerBytes: number;
+  readonly headerMilliseconds: number;
+  /** From the first byte of a request to the last byte of its body. */
+  readonly requestMilliseconds: number;
+  /** Time without any traffic after which a connection is closed, also during a request. No limit if not given. */
+  readonly silenceMilliseconds?: number;
+}
+
+export interface BoundedServer<Kind extends Server = Server> {
+  readonly server: Kind;
+  readonly connections: Connections;
+  /** @param port 0 for any free one. @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
+  listen(host: string, port: number): Promise<HttpListener>;
+}
 
 export interface HttpListener {
   readonly host: string;
@@ -11,8 +32,43 @@ export interface HttpListener {
   close(): Promise<void>;
 }
 
-/** @param port 0 for any free one. @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
-export async function listen(server: Server, host: string, port: number): Promise<HttpListener> {
+export function plainServer(limits: HttpLimits, handle: RequestListener): BoundedServer {
+  return bounded(createHttpServer(optionsOf(limits), handle), limits);
+}
+
+/** @param refused called for each connection that exceeds the limit of its address */
+export function tlsServer(limits: HttpLimits, tls: ServerOptions, refused?: () => void): BoundedServer<TlsServer> {
+  const options = { handshakeTimeout: limits.headerMilliseconds, ...optionsOf(limits), ...tls };
+  return bounded(createHttpsServer(options), limits, refused);
+}
+
+function optionsOf({ headerBytes, headerMilliseconds, requestMilliseconds }: HttpLimits): ServerOptions {
+  return {
+    maxHeaderSize: headerBytes,
+    headersTimeout: headerMilliseconds,
+    requestTimeout: requestMilliseconds,
+    // By default Node applies both times only every 30 s.
+    connectionsCheckingInterval: Math.max(50, Math.min(1_000, headerMilliseconds / 2)),
+  };
+}
+
+function bounded<Kind extends Server>(
+  server: Kind,
+  limits: HttpLimits,
+  refused = (): void => undefined,
+): BoundedServer<Kind> {
+  server.maxConnections = limits.connections;
+  server.setTimeout(limits.silenceMilliseconds ?? 0);
+  const connections = limitConnections(server, limits.connectionsPerAddress, refused);
+  return { server, connections, listen: (host, port) => listen(server, host, port, connections) };
+}
+
+export async function listen(
+  server: Server,
+  host: string,
+  port: number,
+  connections?: Connections,
+): Promise<HttpListener> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => reject(listenError(host, port, error)));
     server.listen(port, host, resolve);
@@ -24,6 +80,8 @@ export async function listen(server: Server, host: string, port: number): Promis
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
+        // Includes handshakes and tunnels, which the HTTP server does not know.
+        connections?.destroyAll();
         server.closeAllConnections();
       }),
   };

@@ -2,9 +2,7 @@
  * Plain HTTP on loopback: `/health` (JSON) and `/metrics` (Prometheus) for monitoring, and `/attestations/<batch>` (CBOR)
  * for explorers.
  */
-import { createServer } from "node:http";
-
-import { type HttpListener, listen } from "./http-listener.js";
+import { type HttpListener, plainServer } from "./http-listener.js";
 import type { Metrics } from "../runtime/metrics.js";
 
 export interface Health {
@@ -23,6 +21,13 @@ export interface SideServerOptions {
   readonly attestations?: ((batch: number) => Promise<Uint8Array | undefined>) | undefined;
 }
 
+const LIMITS = {
+  connections: 32,
+  connectionsPerAddress: 32,
+  headerBytes: 16_384,
+  headerMilliseconds: 5_000,
+  requestMilliseconds: 5_000,
+} as const;
 const ATTESTATIONS = /^\/attestations\/(\d{1,15})$/;
 
 /** Retry-After while a validator may not sign: its state can change with each block. */
@@ -47,7 +52,7 @@ export async function startSideServer(options: SideServerOptions): Promise<HttpL
     return { status: 404, type: "text/plain", body: "There are /health and /metrics.\n" };
   }
 
-  const server = createServer({ headersTimeout: 5_000, requestTimeout: 5_000 }, (request, response) => {
+  const server = plainServer(LIMITS, (request, response) => {
     const isHead = request.method === "HEAD";
     if (request.method !== "GET" && !isHead) {
       response.writeHead(405, { allow: "GET, HEAD" }).end();
@@ -62,6 +67,5 @@ export async function startSideServer(options: SideServerOptions): Promise<HttpL
       () => response.writeHead(500, { "content-type": "text/plain" }).end("The state is not available.\n"),
     );
   });
-  server.maxConnections = 32;
-  return listen(server, host, port);
+  return server.listen(host, port);
 }

@@ -3,14 +3,13 @@
  * Node alone, since a device has no web framework. Its key is new at each start and proves nothing.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { createServer } from "node:https";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 
 import { pem } from "../../base/encoding/pem.js";
-import { addressKey, limitConnections } from "../../base/net/addresses.js";
+import { addressKey } from "../../base/net/addresses.js";
 import { HttpError, encodeError, retryAfterOf, statusOf } from "../../base/net/error-body.js";
-import { type HttpListener, listen } from "../../base/net/http-listener.js";
+import { type HttpListener, tlsServer } from "../../base/net/http-listener.js";
 import type { Link } from "./mdns/links.js";
 import { answerBadRequest, endWithError, expectToken, typed } from "../../base/net/server-errors.js";
 import { generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
@@ -25,7 +24,8 @@ const LIMITS = {
   connectionsPerAddress: 48,
   headerBytes: 2_048,
   headerMilliseconds: 5_000,
-  idleMilliseconds: 30_000,
+  requestMilliseconds: 5_000,
+  silenceMilliseconds: 30_000,
 } as const;
 /** Of one address, for handshakes and for requests. */
 const RATE = { perSecond: 10, burst: 100, maximumKeys: 1_024 } as const;
@@ -90,35 +90,18 @@ export async function startNeighbourServer(options: NeighbourServerOptions): Pro
   }
 
   const { key, certificate } = await tlsIdentity(await generateTlsKey());
-  const server = createServer(
-    {
-      ...TLS_PROFILE,
-      key: key.export({ format: "pem", type: "pkcs8" }),
-      cert: pem("CERTIFICATE", certificate),
-      handshakeTimeout: LIMITS.headerMilliseconds,
-      headersTimeout: LIMITS.headerMilliseconds,
-      requestTimeout: LIMITS.headerMilliseconds,
-      connectionsCheckingInterval: 1_000,
-      maxHeaderSize: LIMITS.headerBytes,
-    },
-    respond,
-  );
-  server.maxConnections = LIMITS.connections;
-  server.setTimeout(LIMITS.idleMilliseconds);
+  const https = tlsServer(LIMITS, {
+    ...TLS_PROFILE,
+    key: key.export({ format: "pem", type: "pkcs8" }),
+    cert: pem("CERTIFICATE", certificate),
+  });
+  const { server } = https;
+  server.on("request", respond);
   server.on("connect", (request, client, head) => void tunnel(request, client, head));
   server.on("clientError", (error, socket) => answerBadRequest(error, socket as Socket));
-  const connections = limitConnections(server, LIMITS.connectionsPerAddress, () => undefined);
   server.prependListener("connection", (socket: Socket) => {
     const { remoteAddress = "" } = socket;
     if (!link.has(remoteAddress) || handshakes.take(remoteAddress) > 0) socket.destroy();
   });
-  const listener = await listen(server, link.address, port);
-  return {
-    ...listener,
-    close() {
-      // The HTTP server no longer knows tunnels.
-      connections.destroyAll();
-      return listener.close();
-    },
-  };
+  return https.listen(link.address, port);
 }

@@ -3,10 +3,11 @@
  * another address and token. Paths, fields, errors and status codes are Vault's.
  */
 import { randomUUID } from "node:crypto";
-import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 
-import { type HttpListener, listen } from "../../base/net/http-listener.js";
+import { type HttpListener, plainServer } from "../../base/net/http-listener.js";
+import { readStream } from "../../base/runtime/limited-stream.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { WorkQueue } from "../../base/runtime/work-queue.js";
 import { isJsonObject } from "../../base/statements/json.js";
@@ -29,8 +30,13 @@ interface Service extends TransitServerOptions {
 }
 
 export const MAXIMUM_BODY_BYTES = 4 << 20;
-const MAXIMUM_CONNECTIONS = 256;
-const REQUEST_MILLISECONDS = 30_000;
+const LIMITS = {
+  connections: 256,
+  connectionsPerAddress: 256,
+  headerBytes: 16_384,
+  headerMilliseconds: 30_000,
+  requestMilliseconds: 30_000,
+} as const;
 const PREFIX = "/v1/";
 /** With `@`, `.` or more characters, versions could not have a name of their own. */
 const NAME = /^[A-Za-z0-9](?:[\w.-]{0,50}\w)?$/;
@@ -51,19 +57,18 @@ export async function startTransitServer(options: TransitServerOptions): Promise
   await prepareTokens(tokens);
   const service = { ...options, queue: operationQueue() };
 
-  const server = createServer({ requestTimeout: REQUEST_MILLISECONDS }, (message, response) => {
+  const http = plainServer(LIMITS, (message, response) => {
     const gone = new AbortController();
     response.once("close", () => gone.abort(new Error("the client went away")));
     void respond(requestOf(message, gone.signal), service).then((answer) => send(response, answer));
   });
-  server.maxConnections = MAXIMUM_CONNECTIONS;
-  server.on("clientError", (error: Error & { code?: string; rawPacket?: Buffer }, socket: Duplex) => {
+  http.server.on("clientError", (error: Error & { code?: string; rawPacket?: Buffer }, socket: Duplex) => {
     if (!socket.writable) return;
     const list = error.code === "HPE_INVALID_METHOD" ? listRequest(error.rawPacket) : undefined;
     if (list === undefined) socket.end("HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
     else void answerOn(socket, list, service);
   });
-  const listener = await listen(server, "127.0.0.1", port);
+  const listener = await http.listen("127.0.0.1", port);
   log.info({ port: listener.port }, "the transit API is available");
   return listener;
 }
@@ -112,19 +117,12 @@ function requestOf(message: IncomingMessage, signal: AbortSignal): Request {
 
 /** @throws TransitError */
 async function bodyOf(message: IncomingMessage): Promise<Fields> {
-  const parts: Buffer[] = [];
-  let length = 0;
-  for await (const part of message as AsyncIterable<Buffer>) {
-    length += part.length;
-    if (length > MAXIMUM_BODY_BYTES) {
-      throw new TransitError(`request body is larger than ${MAXIMUM_BODY_BYTES} bytes`, 413);
-    }
-    parts.push(part);
-  }
-  if (length === 0) return {};
+  const tooLarge = (): Error => new TransitError(`request body is larger than ${MAXIMUM_BODY_BYTES} bytes`, 413);
+  const content = await readStream(message, MAXIMUM_BODY_BYTES, tooLarge);
+  if (content.length === 0) return {};
   let body: unknown;
   try {
-    body = JSON.parse(Buffer.concat(parts).toString("utf8"));
+    body = JSON.parse(content.toString("utf8"));
   } catch {
     // The parser's message has a part of the text, which may be secret.
     throw new TransitError("failed to parse JSON input: it is malformed");

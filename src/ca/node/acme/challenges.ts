@@ -4,13 +4,12 @@
  */
 import { createHash } from "node:crypto";
 import { Resolver } from "node:dns/promises";
-import { request as requestHttp } from "node:http";
-import { request as requestHttps } from "node:https";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 
 import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { AnswerTooLarge, type HttpAnswer, httpRequest } from "../../../base/net/http-request.js";
 import type { AcmeChallengeType } from "../../core/acme/acme.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { ChallengeAddresses } from "./addresses.js";
@@ -127,8 +126,9 @@ export class ChallengeVerifier {
   }
 
   async #fetch(url: URL, signal: AbortSignal, redirects: number): Promise<string> {
-    const { status, location, body } = await this.#each(url.hostname, signal, (address) => get(url, address, signal));
-    if (status === 200) return body;
+    const { status, headers, body } = await this.#each(url.hostname, signal, (address) => get(url, address, signal));
+    if (status === 200) return body.toString("latin1");
+    const { location } = headers;
     if (![301, 302, 303, 307, 308].includes(status) || location === undefined) {
       throw wrong(`${url.host} answered with status ${status}`);
     }
@@ -147,46 +147,25 @@ function unresolved(name: string, cause: unknown): SwarmkeepError {
   return refused("challenge-dns", `${name} cannot be resolved: ${reason}`, "Check the name's DNS records.");
 }
 
-interface HttpAnswer {
-  readonly status: number;
-  readonly location: string | undefined;
-  readonly body: string;
-}
-
-function get(url: URL, address: string, signal: AbortSignal): Promise<HttpAnswer> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: Error): void => reject(unreachable(`${url.host} at ${address}: ${error.message}`));
-    const options = {
-      host: address,
+async function get(url: URL, address: string, signal: AbortSignal): Promise<HttpAnswer> {
+  try {
+    return await httpRequest(`${url.protocol}//${url.host}`, {
+      hostname: address,
       path: `${url.pathname}${url.search}`,
       headers: { host: url.host, "user-agent": "swarmkeep-acme" },
       maxHeaderSize: 8_192,
       agent: false,
+      ...(isIP(url.hostname) === 0 && { servername: url.hostname }),
+      // RFC 8555, section 8.3: the certificate behind a redirect need not be valid, since it may be the one to renew.
+      rejectUnauthorized: false,
+      maximumBytes: ANSWER_BYTES,
+      milliseconds: CHALLENGE_MILLISECONDS,
       signal,
-    };
-    const isTls = url.protocol === "https:";
-    // RFC 8555, section 8.3: the certificate behind a redirect need not be valid, since it may be the one to renew.
-    const names = isIP(url.hostname) === 0 ? { servername: url.hostname } : {};
-    const sent = isTls ? requestHttps({ ...options, ...names, rejectUnauthorized: false }) : requestHttp(options);
-    sent.on("error", failed);
-    sent.on("response", (response) => {
-      const parts: Buffer[] = [];
-      let size = 0;
-      const { statusCode: status = 0 } = response;
-      response.on("error", failed);
-      response.on("data", (part: Buffer) => {
-        size += part.length;
-        parts.push(part);
-        if (size <= ANSWER_BYTES) return;
-        sent.destroy();
-        reject(wrong(`the answer of ${url.host} is longer than ${ANSWER_BYTES} bytes`));
-      });
-      response.on("end", () =>
-        resolve({ status, location: response.headers.location, body: Buffer.concat(parts).toString("latin1") }),
-      );
     });
-    sent.end();
-  });
+  } catch (error) {
+    if (error instanceof AnswerTooLarge) throw wrong(`the answer of ${url.host} is longer than ${ANSWER_BYTES} bytes`);
+    throw unreachable(`${url.host} at ${address}: ${(error as Error).message}`);
+  }
 }
 
 function checkAlpn(address: string, name: string, digest: Uint8Array, signal: AbortSignal): Promise<void> {
