@@ -28,6 +28,7 @@ _Noreturn void fail(const char *step, const char *reason);
 /* Fails with the text of an error code of mbed TLS, unless it is 0. */
 void expect(int code, const char *step);
 int random_bytes(void *unused, unsigned char *bytes, size_t length);
+/* `key_file` is NULL for a client without a certificate. */
 void load_credentials(struct credentials *own, const char *root_file, const char *key_file);
 void tls_open(struct connection *connection, const struct server *server, struct credentials *own);
 void tls_send(struct connection *connection, const void *bytes, size_t length);

@@ -40,10 +40,10 @@ void load_credentials(struct credentials *own, const char *root_file, const char
   mbedtls_pk_init(&own->key);
   expect(mbedtls_x509_crt_parse_file(&own->root, root_file), root_file);
 #if MBEDTLS_VERSION_MAJOR < 3
-  expect(mbedtls_pk_parse_keyfile(&own->key, key_file, NULL), key_file);
+  if (key_file != NULL) expect(mbedtls_pk_parse_keyfile(&own->key, key_file, NULL), key_file);
 #else
   expect(psa_crypto_init() == PSA_SUCCESS ? 0 : MBEDTLS_ERR_ERROR_GENERIC_ERROR, "PSA");
-  expect(mbedtls_pk_parse_keyfile(&own->key, key_file, NULL, random_bytes, NULL), key_file);
+  if (key_file != NULL) expect(mbedtls_pk_parse_keyfile(&own->key, key_file, NULL, random_bytes, NULL), key_file);
 #endif
 }
 

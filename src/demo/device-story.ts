@@ -14,7 +14,8 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { REVOCATION_REASON } from "../base/statements/cose.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { type Certified, DEVICE_SCOPE, type Fleet } from "./fleet-story.js";
-import { type LocalMesh, patiently, until } from "../local/local-mesh.js";
+import { type LocalMesh, patiently, together, until } from "../local/local-mesh.js";
+import { verifyByMbedTls } from "./mbedtls-story.js";
 import { type LampServer, authenticateInTls, enrolByEst, refuseInTls } from "./tls-story.js";
 import { type Verdict, askVerifier } from "./verifier.js";
 
@@ -27,7 +28,7 @@ const PROOF_LIFE_SECONDS = 20;
 export async function tellDeviceStory(local: LocalMesh, fleet: Fleet, progress: Progress): Promise<void> {
   const seen = await authenticateOffline(local, fleet, progress);
   await renew(fleet, progress);
-  await enrolByEst(local, fleet, progress);
+  await together(enrolByEst(local, fleet, progress), verifyByMbedTls(local, fleet, progress));
   const lamp = await authenticateInTls(local, fleet, progress);
   await revoke(local, fleet, { seen, lamp }, progress);
 }

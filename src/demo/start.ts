@@ -16,6 +16,7 @@ import { bringFleet } from "./fleet-story.js";
 import { enrolGateway, startCandidate } from "./gateway-story.js";
 import { tellRotationStory } from "./rotation-story.js";
 import { tellShardStory } from "./shard-story.js";
+import { keepIssuer, provideIssuer } from "../local/local-issuer.js";
 import { type LocalMesh, ROTATING, type Running, bringUp, together } from "../local/local-mesh.js";
 import { programWords } from "../local/program-words.js";
 import { closeAll, runSession } from "../local/session.js";
@@ -56,6 +57,7 @@ async function start(context: CommandContext, options: StartOptions): Promise<vo
     begun: (local) => {
       const took = `Done in ${((performance.now() - began) / 1000).toFixed(0)} s.`;
       progress.say(once ? `\n${took}` : `\n${took} ${commandsToTry(local)}`);
+      if (!once) void keepIssuer(local, progress);
     },
   });
   if (once && !isDone) throw stoppedEarly(workspace);
@@ -77,7 +79,7 @@ async function tell(workspace: Workspace, running: Running, progress: Progress):
     afterStart: () => startExplorerProcess(workspace, running, progress),
   });
   const kiosk = createKiosk(workspace, running);
-  const fleet = await bringFleet(local, progress);
+  const [fleet] = await together(bringFleet(local, progress), provideIssuer(local, progress));
   await enrolGateway(local, fleet, progress);
   const [, gateway] = await together(tellDeviceStory(local, fleet, progress), startCandidate(local, progress));
   await tellShardStory(local, fleet, progress);
@@ -113,6 +115,7 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
     "In another terminal:",
     "",
     command("operator", "mesh", "status"),
+    command("operator", "mesh", "issuer", "show"),
     command("operator", "committee", "explain", "--epoch", "2"),
     command("operator", "beacon", "verify"),
     command("devices/lamp", "device", "renew"),
