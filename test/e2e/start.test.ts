@@ -42,6 +42,8 @@ describe("swarmkeep start", function () {
       expect(stdout).to.match(
         /✓ attested +the kiosk gets certificate and shards[^]+✓ repaired +it boots the approved one/,
       );
+      if (i === 0) expect(stdout).to.match(/✓ mbed TLS +version \S+ accepts the gate's P-256 twin/);
+      if (i === 1) expect(stdout).to.match(/✓ P-256 issuer +experimental; as before/);
       if (i === 1) expect(stdout).to.contain("Continuing the mesh of the last start");
     }
     expect(meshes[1]).to.equal(meshes[0]);

@@ -21,6 +21,7 @@ const REFUSED = 4;
 function expectWhole({ code, stdout, stderr }: Ended): void {
   expect(code, `${stdout}\n${stderr}`).to.equal(0);
   expect(stdout).to.contain("Continuing the mesh of the last start");
+  expect(stdout).to.match(/✓ P-256 issuer +experimental; .*5 sign, but 3 could compute the key/);
   // The stored certificate of the revoked device expired some hours after it was issued.
   expect(stdout).to.match(/the gate (requests a renewal, and the validators refuse it: revoked|was already revoked)/);
   expect(stdout).to.match(/✓ rebuild +the lamp fetches and verifies its shards, and reconstructs its key/);

@@ -1,11 +1,14 @@
 /** Scenario: the mesh that `swarmkeep up` of release 566d5392 stored continues, and all that it protected opens. */
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { run } from "../tools.js";
 import { StoredMesh } from "./stored-mesh.js";
+import { eventually } from "./waiting.js";
 
 describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
   this.timeout(600_000);
@@ -38,6 +41,28 @@ describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
     if (code !== 0) await mesh.succeed("devices/lamp", "device", "enroll");
     await mesh.succeed("../revoked", "device", "init", mesh.file("registrar", "batches", "lamps", "devices", "2"));
     expect((await mesh.command("../revoked", "device", "enroll").ended).stderr).to.contain("(revoked)");
+  });
+
+  it("has the P-256 issuer, and both chains of its device pass OpenSSL with all CRLs", async () => {
+    const shown = JSON.parse(await mesh.succeed("operator", "mesh", "status", "--json")) as { issuer: object };
+    expect(shown.issuer).to.have.nested.property("p256.issuers[0].signs", "leaves and CRLs");
+    expect(shown.issuer).to.have.deep.property("warnings", []);
+    for (const [issuer, root] of [
+      ["ed25519", "root"],
+      ["p256", "p256-root"],
+    ] as const) {
+      const out = (name: string): string => mesh.file("tls", issuer, name);
+      const { child, ended } = mesh.command("devices/lamp", "device", "run", "--out", out("."), "--issuer", issuer);
+      try {
+        await eventually("the files are written", async () => existsSync(out("crl.pem")) || undefined);
+      } finally {
+        child.kill("SIGTERM");
+        await ended;
+      }
+      const lists = ["-CRLfile", out("crl.pem"), "-CRLfile", mesh.file("roots", `${root}-crl.pem`)];
+      const chain = ["-CAfile", mesh.file("roots", `${root}.pem`), "-untrusted", out("tls.crt"), out("tls.crt")];
+      expect(await run("openssl", ["verify", "-crl_check_all", ...lists, ...chain])).to.include({ code: 0, stderr: "" });
+    }
   });
 
   it("decrypts, derives and signs with its keys in custody", async () => {
