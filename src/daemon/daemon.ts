@@ -157,7 +157,7 @@ class Validator implements RunningValidator {
       memberOf: (peer) => validatorAt(calling, peer),
       credentials: parts.own.credentials,
       files,
-      health: () => this.#health(heads),
+      health: () => ({ ...this.#health(heads), ...parts.issuer.health() }),
       attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
       metrics,
       log,

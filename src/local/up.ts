@@ -12,6 +12,7 @@ import { fromHex0x } from "../base/encoding/hex.js";
 import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
+import { keepIssuer, provideIssuer, publicFolder } from "./local-issuer.js";
 import { type LocalMesh, bringUp, together } from "./local-mesh.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
@@ -86,14 +87,17 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
             startCustodian(workspace, running, customer, progress),
           ),
       });
-      const registrar = await grantRegistrar(local, scopes, progress);
+      const [registrar] = await together(grantRegistrar(local, scopes, progress), provideIssuer(local, progress));
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);
       // The printed commands open the same folders.
       await closeAll(running);
       return local;
     },
-    begun: (local) => reportReady(context, local, next, custody),
+    begun(local) {
+      reportReady(context, local, next, custody);
+      void keepIssuer(local, progress);
+    },
   });
 }
 
@@ -120,6 +124,7 @@ function reportReady(
       chainId: LOCAL_CHAIN_ID,
       explorer,
       meshFile,
+      roots: publicFolder(workspace),
       passphraseFile: workspace.passphraseFile,
       validators,
       est,
@@ -133,6 +138,7 @@ function reportReady(
       `explorer     ${explorer}`,
       `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
       `mesh file    ${meshFile}`,
+      `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
       `validators   ${validators.join(", ")}`,
       `EST          ${est.join(", ")}`,
       `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,

@@ -61,7 +61,10 @@ describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
       }
       const lists = ["-CRLfile", out("crl.pem"), "-CRLfile", mesh.file("roots", `${root}-crl.pem`)];
       const chain = ["-CAfile", mesh.file("roots", `${root}.pem`), "-untrusted", out("tls.crt"), out("tls.crt")];
-      expect(await run("openssl", ["verify", "-crl_check_all", ...lists, ...chain])).to.include({ code: 0, stderr: "" });
+      expect(await run("openssl", ["verify", "-crl_check_all", ...lists, ...chain])).to.include({
+        code: 0,
+        stderr: "",
+      });
     }
   });
 

@@ -7,6 +7,7 @@ import type { CaModule } from "../index.js";
 import type { IssuingHost } from "../issuing/issuing.js";
 import type { MemberCertificates } from "../issuing/member-certificates.js";
 import type { Stores } from "../stores.js";
+import { type IssuerHealth, issuerHealth } from "./health.js";
 import { openKeys } from "./key/open-keys.js";
 import { openRootDocuments } from "./root-documents.js";
 import { type TwinsPart, openTwins } from "./twins/index.js";
@@ -24,6 +25,7 @@ export interface IssuerModule extends ValidatorModule {
   readonly openRoutes: readonly Route[];
   /** For the plain port. */
   readonly files: readonly FileRoute[];
+  readonly health: IssuerHealth["fields"];
 }
 
 export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerModule> {
@@ -41,10 +43,12 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
     own,
     acme: ca.acme,
   });
+  const health = issuerHealth(member.metrics, { deadlines: documents.deadlines, status: () => keys.signing.status() });
   const stop = new AbortController();
   host.atEnd(() => stop.abort(new Error("the validator stops")));
   return {
     twins,
+    health: health.fields,
     routes: [...documents.routes, ...keys.routes, ...twins.routes],
     openRoutes: [
       ...documents.routes.filter(({ method, path }) => method === "GET" && path === CHAIN_PATH.chain),
@@ -53,6 +57,7 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
     files: [...documents.files, ...twins.files],
     onFinalised() {
       documents.onFinalised();
+      health.measure();
       twins.advance();
       const peers = member.term().office?.peers;
       if (peers !== undefined && chain.current() !== undefined) ca.fleetIssuers.keepUp(peers, stop.signal);
