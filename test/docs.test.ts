@@ -1,6 +1,6 @@
 /** Compares the documentation with the code. */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
@@ -169,6 +169,24 @@ describe("README.md", () => {
     new Function(...Object.keys(given), body)(...Object.values(given));
     expect(printed).to.deep.equal(["device 260 of geo:u33d"]);
   });
+});
+
+describe("pages for contributors", () => {
+  const tree = ["src", "test", "bench", "contracts", "deploy", "docs", "native", "scripts"].flatMap((top) =>
+    readdirSync(join(project, top), { recursive: true, encoding: "utf8" })
+      .filter((name) => !name.includes("node_modules"))
+      .map((name) => `/${top}/${name.replaceAll(sep, "/")}`),
+  );
+  for (const page of ["CONTRIBUTING.md", join("docs", "architecture.md"), ...ofParts]) {
+    it(`${page} names only folders and source files that exist, also by the end of their paths`, () => {
+      // The table of published vectors names folders outside the project.
+      const text = read(page).replace(/^\| folder \| source \|\n(?:\|.*\n)+/m, "");
+      const named = [...text.matchAll(/`([\w.-]+(?:\/[\w.-]+)+|[\w.-]+\.(?:tsx?|sol|mjs))\/?`/g)]
+        .map(([, path = ""]) => path)
+        .filter((path) => !/NAME|^swarmkeep\/|^\.ci\//.test(path));
+      expect(named.filter((path) => !tree.some((one) => one.endsWith(`/${path}`)))).to.deep.equal([]);
+    });
+  }
 });
 
 describe("every page", () => {
