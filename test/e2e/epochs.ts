@@ -11,7 +11,7 @@ import type { LocalMesh } from "./harness.js";
 import { eventually } from "./waiting.js";
 
 /** Parameters of such a mesh. A probation ends with its heads, so its length matters only if a committee fails. */
-export const ON_DEMAND = { epochSeconds: 86_400, probationSeconds: 300, probationHeads: 1, headSeconds: 4 } as const;
+export const ON_DEMAND = { epochSeconds: 86_400, probationSeconds: 300, probationHeads: 1 } as const;
 
 /** Bits of `GroupKeys.since` in its slot. */
 const SINCE = ((1n << 64n) - 1n) << 8n;

@@ -17,6 +17,7 @@ const PARAMETERS = {
   // The test waits for a whole probation, and kills members before they sign its last head.
   probationSeconds: 40,
   probationHeads: 2,
+  headSeconds: 4,
 };
 
 describe("a committee that changes its size", function () {
