@@ -18,7 +18,7 @@ import { codeOf } from "../errors.js";
 const SKEWED_CLOCK = fileURLToPath(new URL("./skewed-clock.mjs", import.meta.url));
 
 describe("an additional or old process of a validator", function () {
-  this.timeout(300_000);
+  this.timeout(600_000);
   let mesh: LocalMesh;
   let original: ValidatorProcess;
   let fleet: Fleet;

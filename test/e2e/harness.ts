@@ -194,7 +194,7 @@ export class LocalMesh {
   }
 
   /** Waits until the group keys are on the ledger. */
-  async untilOffice(seconds = 300): Promise<void> {
+  async untilOffice(seconds = 500): Promise<void> {
     const { groupKeys } = this.ledger.contracts;
     const inOffice = async (): Promise<true | undefined> => ((await groupKeys.generation()) > 0n ? true : undefined);
     await eventually("a committee is in office", inOffice, seconds);
@@ -290,8 +290,8 @@ const open = new Set<LocalMesh>();
 
 /** Meshes that scenarios share. Seven validators tolerate two faults, and found their mesh while they are killed. */
 const SHARED = {
-  // copies.test.ts sets a clock ahead by more than the lifetime of a head.
-  seven: { validators: 7, parameters: { headLifetimeSeconds: 60 }, start: startWithCrashes },
+  // All may have to start again within one phase. copies.test.ts sets a clock ahead by more than the lifetime of a head.
+  seven: { validators: 7, parameters: { phaseSeconds: 180, headLifetimeSeconds: 60 }, start: startWithCrashes },
   four: { validators: 4 },
 } satisfies Record<string, MeshOptions>;
 const shared = new Map<keyof typeof SHARED, Promise<LocalMesh>>();
