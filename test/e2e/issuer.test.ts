@@ -30,7 +30,8 @@ describe("the P-256 issuer in a mesh of processes", function () {
   });
   after(() => mesh?.close());
 
-  const operate = (...args: string[]): Promise<string> => succeed(["mesh", "issuer", ...args, "--data", join(mesh.folder, "operator")]);
+  const operate = (...args: string[]): Promise<string> =>
+    succeed(["mesh", "issuer", ...args, "--data", join(mesh.folder, "operator")]);
 
   async function committee(): Promise<ValidatorProcess[]> {
     const accounts = await mesh.ledger.contracts.groupKeys.committee();
@@ -73,7 +74,9 @@ describe("the P-256 issuer in a mesh of processes", function () {
 
   /** Has `owner` collect a twin of another member's certificate, which it has not stored. @returns the issuer's number */
   async function twin(owner: ValidatorProcess, holder: ValidatorProcess): Promise<number> {
-    const certificate = await eventually("the member has a certificate", () => readFile(join(holder.place.folder, "validator.der")));
+    const certificate = await eventually("the member has a certificate", () =>
+      readFile(join(holder.place.folder, "validator.der")),
+    );
     const answer = decodeTwinAnswer(await ask(owner, TWIN_PATH.twin, encodeTwinRequest({ certificate })));
     const [leaf, issuer] = [new X509Certificate(answer.twin), issuers.get(answer.issuer) as X509Certificate];
     expect(leaf.checkIssued(issuer) && leaf.verify(issuer.publicKey)).to.equal(true);
@@ -85,8 +88,12 @@ describe("the P-256 issuer in a mesh of processes", function () {
   async function untilCrl(member: ValidatorProcess, number: number): Promise<void> {
     const since = Math.floor(Date.now() / 1000);
     const { tbs, signature } = await eventually(`issuer ${number} signs a CRL`, async () => {
-      const lists = await Promise.allSettled([false, true].map(async (isDelta) => decodeCrlTwin(await ask(member, crlTwinPath(number, isDelta)))));
-      return lists.flatMap((list) => (list.status === "fulfilled" && list.value.thisUpdate >= since ? [list.value] : []))[0];
+      const lists = await Promise.allSettled(
+        [false, true].map(async (isDelta) => decodeCrlTwin(await ask(member, crlTwinPath(number, isDelta)))),
+      );
+      return lists.flatMap((list) =>
+        list.status === "fulfilled" && list.value.thisUpdate >= since ? [list.value] : [],
+      )[0];
     });
     const key = (issuers.get(number) as X509Certificate).publicKey;
     expect(verify("sha256", tbs, { key, dsaEncoding: "ieee-p1363" }, signature)).to.equal(true);
@@ -137,7 +144,12 @@ describe("the P-256 issuer in a mesh of processes", function () {
   });
 
   it("is renewed with an overlap in which both keys sign, also with a member down, and a revoked key is erased", async () => {
-    const [first, second, third, fourth] = (await committee()) as [ValidatorProcess, ValidatorProcess, ValidatorProcess, ValidatorProcess];
+    const [first, second, third, fourth] = (await committee()) as [
+      ValidatorProcess,
+      ValidatorProcess,
+      ValidatorProcess,
+      ValidatorProcess,
+    ];
     const ofFirstKey = await shares(first);
     await operate("renew", "--force");
     await untilReady(1, 2);
@@ -147,6 +159,9 @@ describe("the P-256 issuer in a mesh of processes", function () {
     await Promise.all([untilCrl(first, 1), untilCrl(first, 2)]);
     await operate("revoke", "1");
     expect(await twin(third, first)).to.equal(2);
-    await eventually("the first key is erased", async () => (await shares(first)).every((name) => !ofFirstKey.includes(name)) || undefined);
+    await eventually(
+      "the first key is erased",
+      async () => (await shares(first)).every((name) => !ofFirstKey.includes(name)) || undefined,
+    );
   });
 });

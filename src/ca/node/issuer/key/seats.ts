@@ -6,6 +6,7 @@ import { Member } from "../../../../base/crypto/ecdsa/member.js";
 import { Peers as SharingPeers } from "../../../../base/crypto/ecdsa/peers.js";
 import { ANSWER_TIMEOUT_MS, type Fault, MAXIMUM_MESSAGE, type Transport } from "../../../../base/crypto/ecdsa/types.js";
 import type { TlsIdentity } from "../../../../base/net/tls-identity.js";
+import type { Clock } from "../../../../base/runtime/clock.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import type { Peers, SigningStatus } from "../../../../committee/node/published.js";
 import { ISSUER_KEY_PATH } from "../../../core/issuer/key-messages.js";
@@ -27,6 +28,7 @@ export interface SeatsOptions {
   readonly connect: (term: IssuerTerm) => Peers;
   /** Milliseconds, from a clock that is never set. */
   readonly monotonic: () => number;
+  readonly clock: Clock;
   readonly metrics: KeyMetrics;
   readonly log: Logger;
 }
@@ -39,6 +41,22 @@ export interface Reach {
 }
 
 const LIMITS = { maximumAnswerBytes: MAXIMUM_MESSAGE, timeoutMilliseconds: ANSWER_TIMEOUT_MS } as const;
+/** Shorter steps of the wall clock are left out, whose rounding would add up. In milliseconds. */
+const CLOCK_STEP = 5_000;
+
+/**
+ * Returns a time that never goes back, and also follows each jump of the wall clock forwards. Such a jump may be the only sign that
+ * the machine has resumed from a snapshot, whose nonces may have been used since.
+ */
+function ageing({ monotonic, clock }: Pick<SeatsOptions, "monotonic" | "clock">): () => number {
+  let [time, steady, wall] = [0, monotonic(), clock.now()];
+  return () => {
+    const now = [monotonic(), clock.now()] as const;
+    time += Math.max(now[0] - steady, now[1] - wall > CLOCK_STEP ? now[1] - wall : 0);
+    [steady, wall] = now;
+    return time;
+  };
+}
 
 export class Seats {
   readonly #options: SeatsOptions;
@@ -130,13 +148,13 @@ export class Seats {
   }
 
   #memberOf(term: IssuerTerm, seat: number): Member {
-    const { engine, identity, policy, monotonic } = this.#options;
+    const { engine, identity, policy } = this.#options;
     const member =
       this.#members.get(term) ??
       new Member({
         engine,
         random: (length) => randomBytes(length),
-        now: monotonic,
+        now: ageing(this.#options),
         term: term.sharing,
         seat,
         signAsSeat: (message) => signAsSeat(identity, message),

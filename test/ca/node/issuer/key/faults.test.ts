@@ -176,6 +176,20 @@ describe("the P-256 issuer's key with faults", function () {
     expect(orders, "the record that worked stays first").to.equal(2);
   });
 
+  it("uses no nonce after the wall clock has jumped, as when a machine resumes from a snapshot", async () => {
+    const mesh = await open();
+    const codes: string[] = [];
+    mesh.link = async ({ kind }, deliver) => {
+      if (kind !== "sign") return deliver();
+      mesh.suspended += 30_000;
+      mesh.clock.set(mesh.clock.now() + 30_000);
+      codes.push(await codeOf(deliver()));
+      return lost();
+    };
+    await codeOf(mesh.at(1).sign());
+    expect(codes).to.deep.equal(["ecdsa-nonce-gone", "ecdsa-nonce-gone"]);
+  });
+
   it("asks again members that are slightly behind, and names their refusal if it stays", async () => {
     const mesh = await open();
     const { topic } = mesh.at(1);

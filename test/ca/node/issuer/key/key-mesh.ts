@@ -128,7 +128,7 @@ export class Validator {
         if (name === this.diesAt) [life.isDead, this.diesAt] = [true, undefined];
         if (life.isDead) throw new Error(`killed at ${name}`);
       },
-      monotonic: () => mesh.clock.now(),
+      monotonic: () => mesh.clock.now() - mesh.suspended,
       onBehind: () => undefined,
       clock: mesh.clock,
       log: silentLogger,
@@ -229,6 +229,8 @@ export class KeyMesh {
   chain: Chain = { lastNumber: 1, wanted: 1, issuers: [] };
   link: Link = (_, deliver) => deliver();
   epoch = 0;
+  /** Milliseconds that have passed only on the wall clock. */
+  suspended = 0;
   #generation = 1;
   #secret = scalar();
   /** Ceremonies of the committee in office and of the previous one. */
