@@ -63,12 +63,7 @@ function bounded<Kind extends Server>(
   return { server, connections, listen: (host, port) => listen(server, host, port, connections) };
 }
 
-export async function listen(
-  server: Server,
-  host: string,
-  port: number,
-  connections?: Connections,
-): Promise<HttpListener> {
+async function listen(server: Server, host: string, port: number, connections: Connections): Promise<HttpListener> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => reject(listenError(host, port, error)));
     server.listen(port, host, resolve);
@@ -81,8 +76,7 @@ export async function listen(
       new Promise((resolve) => {
         server.close(() => resolve());
         // Includes handshakes and tunnels, which the HTTP server does not know.
-        connections?.destroyAll();
-        server.closeAllConnections();
+        connections.destroyAll();
       }),
   };
 }

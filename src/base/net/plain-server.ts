@@ -3,12 +3,12 @@
  * can verify a TLS certificate (RFC 5280, section 8). Serves GET and HEAD of the given routes only, with the limits of
  * the other servers.
  */
-import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 
-import { type HttpListener, listen } from "./http-listener.js";
+import { type HttpListener, plainServer } from "./http-listener.js";
 import type { Logger } from "../runtime/log.js";
 import { SwarmkeepError } from "../statements/errors.js";
-import { addressKey, limitConnections } from "./addresses.js";
+import { addressKey } from "./addresses.js";
 import { formatEndpoint } from "./endpoint.js";
 import { retryAfterOf, statusOf } from "./error-body.js";
 import type { Answer, Exchange } from "./server.js";
@@ -31,7 +31,13 @@ export interface PlainServerOptions {
   readonly log: Logger;
 }
 
-const LIMITS = { connections: 1_024, connectionsPerAddress: 16, headerMilliseconds: 5_000 } as const;
+const LIMITS = {
+  connections: 1_024,
+  connectionsPerAddress: 16,
+  headerBytes: 8_192,
+  headerMilliseconds: 5_000,
+  requestMilliseconds: 5_000,
+} as const;
 /** Rate limit of one address. */
 const RATE = { perSecond: 5, burst: 60 } as const;
 
@@ -73,13 +79,7 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
     }
   }
 
-  const server = createServer(
-    { headersTimeout: LIMITS.headerMilliseconds, requestTimeout: LIMITS.headerMilliseconds, maxHeaderSize: 8_192 },
-    answer,
-  );
-  server.maxConnections = LIMITS.connections;
-  limitConnections(server, LIMITS.connectionsPerAddress, () => undefined);
-  const listener = await listen(server, host, port);
+  const listener = await plainServer(LIMITS, answer).listen(host, port);
   log.info({ endpoint: formatEndpoint(listener) }, "plain HTTP started");
   return listener;
 }

@@ -9,7 +9,7 @@
  * means a pre-shared key.
  */
 import { randomBytes } from "node:crypto";
-import { type Server, createServer } from "node:https";
+import type { Server, ServerOptions as TlsOptions } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type SecureContext, type TLSSocket, createSecureContext } from "node:tls";
 
@@ -22,15 +22,16 @@ import { failpoint } from "../runtime/failpoint.js";
 import type { Logger } from "../runtime/log.js";
 import type { Metrics } from "../runtime/metrics.js";
 import type { SwarmkeepError } from "../statements/errors.js";
-import { addressKey, limitConnections } from "./addresses.js";
+import { addressKey } from "./addresses.js";
 import { channelBinding } from "./channel-binding.js";
 import { formatEndpoint } from "./endpoint.js";
 import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
+import { tlsServer } from "./http-listener.js";
 import { LoopDelay } from "./loop-delay.js";
+import { RequestSlots, type Slot } from "./request-slots.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { answerBadRequest, listenError, overloaded, tooManyRequests, typed } from "./server-errors.js";
 import { peerCertificate } from "./peer-certificate.js";
-import { type Place, Places } from "./places.js";
 import type { TlsIdentity } from "./tls-identity.js";
 import { MINIMUM_PSK_LENGTH, TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
 
@@ -107,7 +108,7 @@ export interface ServerLimits {
   readonly windowMilliseconds: number;
   /**
    * Concurrent requests. On a full server the new request, or a client that the server is waiting for, is answered with
-   * 503 (`places.ts`).
+   * 503 (`request-slots.ts`).
    */
   readonly inFlight: number;
   /** Additional capacity reserved for each member of the mesh (`ServerOptions.memberOf`). */
@@ -191,7 +192,9 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const pskIdentities = new WeakMap<TLSSocket, string>();
   let named: SecureContext | undefined;
 
-  const server = createServer({
+  // For clients that do not read their answer.
+  const silenceMilliseconds = limits.requestMilliseconds + limits.idleMilliseconds;
+  const tls: TlsOptions = {
     ...pskOptions(options, pskIdentities),
     ...contextOptions(profile, { key: options.identity.key, chain: [options.identity.certificate] }),
     SNICallback: (_name, use) => use(null, named),
@@ -200,19 +203,13 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     requestCert: true,
     rejectUnauthorized: false,
     handshakeTimeout: limits.handshakeMilliseconds,
-    headersTimeout: limits.headerMilliseconds,
-    requestTimeout: limits.requestMilliseconds,
     keepAliveTimeout: limits.idleMilliseconds,
-    connectionsCheckingInterval: Math.max(50, Math.min(1000, limits.headerMilliseconds / 2)),
-    maxHeaderSize: 8_192,
-  });
-  server.maxConnections = limits.connections;
-  // For clients that do not read their answer.
-  server.setTimeout(limits.requestMilliseconds + limits.idleMilliseconds);
+  };
+  const shed = (): void => measures.shed("connections");
+  const { server, connections } = tlsServer({ ...limits, headerBytes: 8_192, silenceMilliseconds }, tls, shed);
   server.on("tlsClientError", (error, socket) => {
     log.debug({ address: socket.remoteAddress, code: systemCode(error) }, "handshake failed");
   });
-  const connections = limitConnections(server, limits.connectionsPerAddress, () => measures.shed("connections"));
 
   const app = fastify<Server>({
     serverFactory: (handler) => server.on("request", handler),
@@ -232,7 +229,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     channelBinding: channelBinding(socket),
     certificate: peerCertificate(socket),
   });
-  givePlaces(app, limits, measures, (socket) => options.memberOf?.(peerOf(socket)));
+  giveSlots(app, limits, measures, (socket) => options.memberOf?.(peerOf(socket)));
   refuseWhileDelayed(app, limits, measures);
   await app.register(rateLimit, {
     max: limits.requestsPerAddress,
@@ -386,28 +383,28 @@ function send(reply: FastifyReply, body: Uint8Array, type = CBOR): FastifyReply 
   return reply.header("x-request-id", reply.request.id).type(type).send(body);
 }
 
-/** Milliseconds for which a client may block a place on a full server. */
+/** Milliseconds for which a client may block a slot on a full server. */
 const PATIENCE_MILLISECONDS = 1_000;
 
-function givePlaces(
+function giveSlots(
   app: FastifyInstance<Server>,
   { inFlight, inFlightPerMember, retryAfterSeconds }: ServerLimits,
   measures: Measures,
   memberOf: (socket: TLSSocket) => string | undefined,
 ): void {
-  const places = new Places({
+  const slots = new RequestSlots({
     shared: inFlight,
     ownOfEach: inFlightPerMember,
     patienceMilliseconds: PATIENCE_MILLISECONDS,
   });
-  const taken = new WeakMap<FastifyRequest, Place>();
+  const taken = new WeakMap<FastifyRequest, Slot>();
   const refusal = (): HttpError => {
     measures.shed("in-flight");
     return overloaded(retryAfterSeconds);
   };
   app.addHook("onRequest", (request, reply, done) => {
     const { raw } = request;
-    const place = places.take({
+    const slot = slots.take({
       address: addressKey(request.ip),
       member: () => memberOf(raw.socket as TLSSocket),
       drop() {
@@ -421,9 +418,9 @@ function givePlaces(
         }
       },
     });
-    if (place === undefined) return done(refusal());
-    taken.set(request, place);
-    reply.raw.once("close", () => place.leave());
+    if (slot === undefined) return done(refusal());
+    taken.set(request, slot);
+    reply.raw.once("close", () => slot.leave());
     done();
   });
   app.addHook("preHandler", (request, _reply, done) => {

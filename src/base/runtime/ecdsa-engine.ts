@@ -14,7 +14,7 @@ import {
   verify,
 } from "node:crypto";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../collections/bounded-map.js";
 import { CURVES, scalarBytes } from "../crypto/ecdsa/curve.js";
@@ -80,7 +80,7 @@ export const publicEcdsaEngine: PublicEngine = {
 };
 
 /** ECPrivateKey (RFC 5915) on P-256, before and after its 32 bytes. A JWK would leave the key in a string. */
-const SEC1 = [Buffer.from("30310201010420", "hex"), Buffer.from("a00a06082a8648ce3d030107", "hex")] as const;
+const SEC1 = [hexToBytes("30310201010420"), hexToBytes("a00a06082a8648ce3d030107")] as const;
 
 function signWith(secret: Uint8Array, message: Uint8Array): Uint8Array {
   const der = Buffer.concat([SEC1[0], secret, SEC1[1]]);

@@ -1,10 +1,10 @@
 /** The gateway's client of validators' EST ports (docs/protocol.md, section 14.1). It has no identity of its own. */
 import { X509Certificate } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import type { IncomingMessage } from "node:http";
-import { Agent, request } from "node:https";
+import { Agent } from "node:https";
 import type { PeerCertificate } from "node:tls";
 
+import { type HttpAnswer, httpRequest } from "../../base/net/http-request.js";
 import { decodeCertsOnly } from "../core/x509/cms.js";
 import { pem } from "../../base/encoding/pem.js";
 import { decodeCertificateRequest } from "../core/x509/pkcs10.js";
@@ -16,7 +16,6 @@ import { RemoteError, printable } from "../../base/net/error-body.js";
 import { EST_TYPE, clientCertHeader, parseBase64Body } from "../../base/net/est-body.js";
 import { TLS_PROFILE } from "../../base/net/tls-profile.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { readStream } from "../../base/runtime/limited-stream.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { GatewayFacts } from "./folder.js";
 
@@ -133,26 +132,23 @@ export class EstServers implements EstUpstream {
     });
   }
 
-  async #ask({ host, port }: Endpoint, { path, posted, current }: Asked): Promise<Uint8Array> {
+  async #ask(endpoint: Endpoint, { path, posted, current }: Asked): Promise<Uint8Array> {
     const headers = {
       ...(posted !== undefined && { "content-type": posted.type }),
       ...(current !== undefined && { "client-cert": clientCertHeader(current) }),
     };
-    const method = posted === undefined ? "GET" : "POST";
-    const outgoing = request({ host, port, method, path, headers, agent: this.#agent, signal: this.#stop.signal });
-    const late = setTimeout(() => outgoing.destroy(new Error("it does not respond in time")), TIMEOUT_MILLISECONDS);
-    try {
-      const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-        outgoing.once("response", resolve).on("error", reject);
-        outgoing.end(posted?.body);
-      });
-      const body = await readStream(answer, MAXIMUM_ANSWER_BYTES, () => new Error("its answer is too long"));
-      if (answer.statusCode !== 200) throw errorOf(answer, body.toString("utf8"));
-      return new Uint8Array(body);
-    } finally {
-      clearTimeout(late);
-      outgoing.destroy();
-    }
+    const answer = await httpRequest(`https://${formatEndpoint(endpoint)}`, {
+      method: posted === undefined ? "GET" : "POST",
+      path,
+      headers,
+      body: posted?.body,
+      agent: this.#agent,
+      maximumBytes: MAXIMUM_ANSWER_BYTES,
+      milliseconds: TIMEOUT_MILLISECONDS,
+      signal: this.#stop.signal,
+    });
+    if (answer.status !== 200) throw errorOf(answer);
+    return new Uint8Array(answer.body);
   }
 }
 
@@ -183,7 +179,8 @@ function isSignedBy(certificate: Uint8Array, issuer: Uint8Array | undefined): bo
 }
 
 /** Reads the three lines of an EST error. Its kind is `refused` if other validators would answer the same. */
-function errorOf({ statusCode: status = 0, headers }: IncomingMessage, text: string): Error {
+function errorOf({ status, headers, body }: HttpAnswer): Error {
+  const text = body.toString("utf8");
   const [, message, advice = "", code = ""] = /^(.*)\n(.*)\ncode: ([a-z][a-z0-9-]{0,29})\n$/.exec(text) ?? [];
   if (message === undefined) return new Error(`it answers with status ${status}`);
   const seconds = Number(headers["retry-after"]);

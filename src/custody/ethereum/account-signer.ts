@@ -26,6 +26,7 @@ import { g2ForLedger, g2ToEip2537 } from "../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { publicKeyStruct } from "../../base/ledger/points.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
 import {
   type EntryPointVersion,
   type UserOperation,
@@ -114,7 +115,8 @@ export interface AccountSignerOptions {
  */
 export class CustodyAccountSigner extends AbstractSigner {
   readonly #options: AccountSignerOptions;
-  #previous: Promise<TransactionResponse | undefined> = Promise.resolve(undefined);
+  readonly #sending = new WorkQueue();
+  #previous: TransactionResponse | undefined;
 
   constructor(options: AccountSignerOptions) {
     super(options.provider ?? options.payer?.provider ?? null);
@@ -173,14 +175,15 @@ export class CustodyAccountSigner extends AbstractSigner {
    * @throws SwarmkeepError `account-payer`, `account-call`
    */
   override sendTransaction(request: TransactionRequest): Promise<TransactionResponse> {
-    const sent = this.#previous.then(async (previous) => {
+    return this.#sending.run(async () => {
+      const previous = this.#previous;
+      this.#previous = undefined;
       // One that failed, was replaced or is lost has not used its number.
       const isKnown = previous !== undefined && (await previous.provider.getTransaction(previous.hash)) !== null;
       if (isKnown) await previous.wait(1, 1_000 * DEFAULT_SECONDS).catch(() => undefined);
-      return this.#send(request);
+      this.#previous = await this.#send(request);
+      return this.#previous;
     });
-    this.#previous = sent.catch(() => undefined);
-    return sent;
   }
 
   async #send(request: TransactionRequest): Promise<TransactionResponse> {

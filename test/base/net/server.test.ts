@@ -10,7 +10,7 @@ import { addressKey } from "../../../src/base/net/addresses.js";
 import { createClient } from "../../../src/base/net/client.js";
 import { formatEndpoint, parseEndpoint } from "../../../src/base/net/endpoint.js";
 import { RemoteError, decodeError } from "../../../src/base/net/error-body.js";
-import { type Place, Places } from "../../../src/base/net/places.js";
+import { type Slot, RequestSlots } from "../../../src/base/net/request-slots.js";
 import { startSideServer } from "../../../src/base/net/side-server.js";
 import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
@@ -430,11 +430,11 @@ describe("a client", () => {
 describe("capacity for requests", () => {
   let now = 0;
   const dropped: string[] = [];
-  const world = (shared: number): ((name: string, member?: string) => Place | undefined) => {
-    const places = new Places({ shared, ownOfEach: 1, patienceMilliseconds: 1_000, now: () => now });
+  const world = (shared: number): ((name: string, member?: string) => Slot | undefined) => {
+    const slots = new RequestSlots({ shared, ownOfEach: 1, patienceMilliseconds: 1_000, now: () => now });
     dropped.splice(0);
     return (name, member) =>
-      places.take({ address: name.charAt(0), member: () => member, drop: () => void dropped.push(name) });
+      slots.take({ address: name.charAt(0), member: () => member, drop: () => void dropped.push(name) });
   };
 
   it("is taken from the address that has most, beginning with the longest waiting request", () => {

@@ -1,13 +1,13 @@
 /**
  * Limits the requests in progress. Without more than a plain limit, a few addresses could use it up with bodies that never end or answers that they
- * never read. So a client that keeps a full server waiting loses its place to the next request, and members of the mesh have places reserved.
+ * never read. So a client that keeps a full server waiting loses its slot to the next request, and members of the mesh have slots reserved.
  */
-export interface PlacesOptions {
+export interface RequestSlotsOptions {
   /** Shared by all clients. */
   readonly shared: number;
   /** Reserved for each member, in addition. */
   readonly ownOfEach: number;
-  /** Milliseconds for which a client may keep a full server waiting if its address has no more places than that of the next request. */
+  /** Milliseconds for which a client may keep a full server waiting if its address has no more slots than that of the next request. */
   readonly patienceMilliseconds: number;
   /** Milliseconds; any clock that does not go backwards. */
   readonly now?: () => number;
@@ -18,11 +18,11 @@ export interface Visitor {
   readonly address: string;
   /** The member that the client is. Called only if the server is full. */
   member(): string | undefined;
-  /** Ends the request: its place is given to another one. */
+  /** Ends the request: its slot is given to another one. */
   drop(): void;
 }
 
-export interface Place {
+export interface Slot {
   /** The server waits for the client from now on: for the rest of the request, or until the answer is read. */
   await(): void;
   /** The client waits for the server from now on. */
@@ -34,23 +34,23 @@ interface Taken {
   readonly visitor: Visitor;
   /** When the server began to wait for the client; undefined while the client waits. */
   waitedFor: number | undefined;
-  /** The member whose reserved place it is. */
+  /** The member whose reserved slot it is. */
   owner: string | undefined;
 }
 
-export class Places {
-  readonly #options: PlacesOptions;
+export class RequestSlots {
+  readonly #options: RequestSlotsOptions;
   readonly #now: () => number;
   readonly #shared = new Set<Taken>();
   readonly #owned = new Map<string, number>();
 
-  constructor(options: PlacesOptions) {
+  constructor(options: RequestSlotsOptions) {
     this.#options = options;
     this.#now = options.now ?? (() => performance.now());
   }
 
   /** Returns undefined if the server is full. The server waits for the client at first. */
-  take(visitor: Visitor): Place | undefined {
+  take(visitor: Visitor): Slot | undefined {
     const taken: Taken = { visitor, waitedFor: this.#now(), owner: undefined };
     const isFull = this.#shared.size >= this.#options.shared;
     if (isFull && !this.#moveToOwn(taken) && !this.#makeRoom(visitor.address)) return undefined;

@@ -1,0 +1,113 @@
+/** Each small mechanism exists once: the table in src/base/README.md. These patterns find the usual ways to write a second one. */
+import { readFileSync, readdirSync } from "node:fs";
+import { sep } from "node:path";
+
+import { expect } from "chai";
+
+interface Rule {
+  readonly name: string;
+  readonly use: string;
+  readonly pattern: RegExp;
+  /** Code that the pattern has to find. */
+  readonly examples: readonly string[];
+  /** The only files with the pattern, and the reason for each. */
+  readonly allowed: Readonly<Record<string, string>>;
+}
+
+const FLAT = "keeps or converts very many values; strings of Buffer are flat, those of a loop in JavaScript are not";
+
+const RULES: readonly Rule[] = [
+  {
+    name: "HTTP server",
+    use: "plainServer or tlsServer",
+    pattern: /import \{[^}]*\bcreate(Secure)?Server\b[^}]*\} from "node:http[s2]?"/,
+    examples: ['import { type Server, createServer } from "node:https";'],
+    allowed: { "base/net/http-listener.ts": "the mechanism" },
+  },
+  {
+    name: "HTTP request",
+    use: "httpRequest",
+    pattern: /import \{[^}]*\b(request|get)\b[^}]*\} from "node:https?"|(?<![.#\w])fetch\((url|`|")/,
+    examples: ['import { Agent, request } from "node:http";', "await fetch(url)"],
+    allowed: {
+      "base/net/http-request.ts": "the mechanism",
+      "base/net/connection.ts": "sends on one verified socket, and reports whether an answer had begun",
+      "base/net/tunnel.ts": "CONNECT returns a socket instead of an answer",
+      "explorer/web/data.ts": "runs in a browser",
+      "explorer/web/judge-trust.ts": "runs in a browser",
+      "explorer/views/api/page.tsx": "runs in a browser",
+    },
+  },
+  {
+    name: "retry loop",
+    use: "retry",
+    pattern: /for \([^;\n]*; ?;[^\n]*\{\s+try \{\s+return await /,
+    examples: ["for (;;) {\n try {\n return await work();", "for (let i = 1; ; i++) {\n try {\n return await work();"],
+    allowed: { "base/runtime/retry.ts": "the mechanism" },
+  },
+  {
+    name: "delay",
+    use: "pause or Clock.sleep",
+    pattern: /await new Promise\(\(resolve\) => setTimeout\(|\bsetTimeout\b[^}\n]*\} from "node:timers\/promises"/,
+    examples: [
+      "await new Promise((resolve) => setTimeout(resolve, 9));",
+      'import { setTimeout } from "node:timers/promises";',
+    ],
+    allowed: {},
+  },
+  {
+    name: "queue",
+    use: "WorkQueue or KeyedQueues",
+    pattern: /from "p-limit"|([\w.#]+) = \1\.then\(|const (\w+) = ([\w.#]+)\.then\([^]{0,1000}?\3 = \2\.catch\(/,
+    examples: [
+      "last = last.then(work);",
+      "const turn = this.#last.then(work);\nthis.#last = turn.catch(() => undefined);",
+    ],
+    allowed: { "base/runtime/work-queue.ts": "the mechanism" },
+  },
+  {
+    name: "cache",
+    use: "BoundedMap",
+    pattern: /\.(keys|values|entries)\(\)\.next\(\)|\[oldest\] = [\w.#]+\.keys\(\)|\.size >=? \w+\) [\w.#]+\.clear\(\)/,
+    examples: ["map.delete(map.keys().next().value);", "if (known.size >= MAXIMUM) known.clear();"],
+    allowed: { "base/collections/bounded-map.ts": "the mechanism" },
+  },
+  {
+    name: "hexadecimal",
+    use: "bytesToHex, hexToBytes or base/encoding/hex.ts",
+    pattern: /toString\("hex"\)|, "hex"\)|\b(hexlify|getBytes)\b|0x\$\{bytesToHex\(/,
+    examples: ['bytes.toString("hex")', 'Buffer.from(text, "hex")', "hexlify(bytes)"],
+    allowed: {
+      "base/encoding/hex.ts": "the mechanism",
+      "attestation/node/pending-records.ts": FLAT,
+      "attestation/node/record-summary.ts": FLAT,
+      "explorer/abi.ts": FLAT,
+      "shards/store/pack-store.ts": FLAT,
+    },
+  },
+  {
+    name: "check for a JSON object",
+    use: "isJsonObject or JsonFields",
+    pattern: /typeof (\w+) [!=]== "object" (&&|\|\|) \1 [!=]== null (&&|\|\|) !?Array\.isArray\(\1\)/,
+    examples: ['typeof value === "object" && value !== null && !Array.isArray(value)'],
+    allowed: { "base/statements/json.ts": "the mechanism" },
+  },
+];
+
+/** Without documentation, whose examples are for users. */
+const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
+  .filter((name) => /\.tsx?$/.test(name))
+  .map((name) => ({
+    path: name.split(sep).join("/"),
+    code: readFileSync(`src/${name}`, "utf8").replace(/^ *\/\*\*[^]*?\*\//gm, ""),
+  }));
+
+describe("small mechanisms", () => {
+  for (const { name, use, pattern, examples, allowed } of RULES) {
+    it(`have no second ${name}`, () => {
+      for (const example of examples) expect(example).to.match(pattern);
+      const found = sources.filter(({ code }) => pattern.test(code)).map(({ path }) => path);
+      expect(found, `use ${use}`).to.have.members(Object.keys(allowed));
+    });
+  }
+});
