@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { type DeviceKey, verifyByDevice } from "../../../base/encoding/cose-key.js";
-import { DER, DerReader, derOid, readSequence } from "../../../base/encoding/der.js";
+import { DER, DerReader, derOid, derSequence, readSequence } from "../../../base/encoding/der.js";
 import {
   readAlgorithmName,
   readSignatureBits,
@@ -37,6 +37,9 @@ export interface CertificateRequest {
 /** The attribute with requested extensions (RFC 2985, section 5.4.2). */
 export const EXTENSION_REQUEST: Uint8Array = derOid("1.2.840.113549.1.9.14");
 
+/** RFC 5758 omits the parameters of ecdsa-with-SHA256, but mbed TLS 2.28 writes NULL. They are not signed. */
+const ECDSA_WITH_NULL = derSequence(derOid("1.2.840.10045.4.3.2"), Uint8Array.of(0x05, 0));
+
 /**
  * Decodes without verification. @throws Refusal `malformed`, or `wrong-kind` for an unsupported key
  * @example
@@ -59,7 +62,8 @@ export function decodeCertificateRequest(encoded: Uint8Array): CertificateReques
     ? new Map<string, Uint8Array>()
     : readAttributes(info.enter(DER.context(0), "attributes"));
   info.end();
-  if (!request.skipIf(signatureAlgorithm(key.type))) {
+  const isNamed = request.skipIf(signatureAlgorithm(key.type)) || (key.type === KEY_TYPE.p256 && request.skipIf(ECDSA_WITH_NULL));
+  if (!isNamed) {
     const wanted = key.type === KEY_TYPE.ed25519 ? "Ed25519" : "ECDSA with SHA-256";
     throw new Refusal(
       "wrong-kind",

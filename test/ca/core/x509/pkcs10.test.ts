@@ -25,6 +25,15 @@ import { checks, ed25519Holder, expectRefusal, p256Holder } from "../fixtures.js
 const verify = (encoded: Uint8Array): unknown => verifyCertificateRequest(encoded, checks.device);
 
 describe("certificate request (PKCS#10)", () => {
+  it("of mbed TLS 2.28 is accepted, although its signature's algorithm has parameters", () => {
+    const base64 = [
+      "MIHNMHMCAQAwETEPMA0GA1UEAwwGZGV2aWNlMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE7ybYclOTGdM+iF9q4w8qaUvSRTgS",
+      "QSiAXHrMP1SvQB7Ee2kpkCt5zfl9i7eh40ZH0w6FaT0TpXStBN7VYQ3hHaAAMAwGCCqGSM49BAMCBQADSAAwRQIgE5D81sUIGw4W",
+      "M5LJKyNCPpFgua0/z99vZiOKMKafrIcCIQC/x8R/Co2GrMCHL2wsS5JMrx0pcZQxQf2d5LsvS9088Q==",
+    ];
+    expect(verify(new Uint8Array(Buffer.from(base64.join(""), "base64")))).to.have.nested.property("key.type", KEY_TYPE.p256);
+  });
+
   for (const holder of [ed25519Holder(), p256Holder()]) {
     it(`contains its key of type ${holder.key.type}`, () => {
       expect(verify(makeCsr(holder))).to.deep.include({ key: holder.key });
