@@ -62,7 +62,8 @@ export function decodeCertificateRequest(encoded: Uint8Array): CertificateReques
     ? new Map<string, Uint8Array>()
     : readAttributes(info.enter(DER.context(0), "attributes"));
   info.end();
-  const isNamed = request.skipIf(signatureAlgorithm(key.type)) || (key.type === KEY_TYPE.p256 && request.skipIf(ECDSA_WITH_NULL));
+  const isNamed =
+    request.skipIf(signatureAlgorithm(key.type)) || (key.type === KEY_TYPE.p256 && request.skipIf(ECDSA_WITH_NULL));
   if (!isNamed) {
     const wanted = key.type === KEY_TYPE.ed25519 ? "Ed25519" : "ECDSA with SHA-256";
     throw new Refusal(

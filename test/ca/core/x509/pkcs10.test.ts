@@ -31,7 +31,10 @@ describe("certificate request (PKCS#10)", () => {
       "QSiAXHrMP1SvQB7Ee2kpkCt5zfl9i7eh40ZH0w6FaT0TpXStBN7VYQ3hHaAAMAwGCCqGSM49BAMCBQADSAAwRQIgE5D81sUIGw4W",
       "M5LJKyNCPpFgua0/z99vZiOKMKafrIcCIQC/x8R/Co2GrMCHL2wsS5JMrx0pcZQxQf2d5LsvS9088Q==",
     ];
-    expect(verify(new Uint8Array(Buffer.from(base64.join(""), "base64")))).to.have.nested.property("key.type", KEY_TYPE.p256);
+    expect(verify(new Uint8Array(Buffer.from(base64.join(""), "base64")))).to.have.nested.property(
+      "key.type",
+      KEY_TYPE.p256,
+    );
   });
 
   for (const holder of [ed25519Holder(), p256Holder()]) {
