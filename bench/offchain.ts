@@ -29,6 +29,7 @@ import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareS
 import { issuedOverCfssl } from "./offchain/issuedOverCfssl.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
 import { p256Sign } from "./offchain/p256Sign.js";
+import { p256TwinOverPlain } from "./offchain/p256TwinOverPlain.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
 import { renewedPerSecondOverBareSign } from "./offchain/renewedPerSecondOverBareSign.js";
@@ -74,6 +75,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   x509IssuedOverCfsslAllCores,
   ...issuedOverCfssl,
   ...estOverCfssl,
+  p256TwinOverPlain,
   ...acmeOrders,
   mutualTlsHandshakesOverPlain,
   crlBytes1M1pct,

@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { freePorts } from "../../src/base/net/free-ports.js";
 import { pem } from "../../src/base/encoding/pem.js";
 import { meshLabel, scopeDomain } from "../../src/base/encoding/x509/x509-names.js";
 import { type AcmeCredential, makeAcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
@@ -15,8 +16,9 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { type Fleet, SCOPE, makeFleet } from "./devices.js";
 import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { estWithTwins } from "./est-twins.js";
 import { type NameServer, startNameServer } from "./name-server.js";
-import { guarded } from "./processes.js";
+import { guarded, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 const SIZE = 4;
@@ -36,6 +38,7 @@ describe("ACME", function () {
   let fleet: Fleet;
   let domain: string;
   const views: NameServer[] = [];
+  let p256Ports: number[];
   tellLogsOnFailure(() => mesh);
 
   const file = (name: string): string => join(mesh.folder, name);
@@ -58,16 +61,18 @@ describe("ACME", function () {
 
   before(async () => {
     for (let i = 0; i < SIZE; i++) views.push(await startNameServer());
+    p256Ports = await freePorts(SIZE);
     mesh = await LocalMesh.found({
       validators: SIZE,
       settings: (number) => ({
+        p256Listen: `127.0.0.1:${p256Ports[number - 1]}`,
         acmeNetworks: [ADDRESS],
         acmeResolvers: [(views[number - 1] as NameServer).endpoint],
       }),
     });
     writeFileSync(file("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
     domain = scopeDomain(meshLabel(mesh.mesh.meshId), SCOPE);
-    const lot = { join: "identity-key", keyType: KEY_TYPE.ed25519, count: 3 } as const;
+    const lot = { join: "identity-key", keyType: KEY_TYPE.ed25519, count: 4 } as const;
     fleet = await makeFleet(mesh, [lot], { maximumLifetime: 3_600, quota: 8 });
     await eventually("every validator shows its certificate", async () => {
       for (let number = 1; number <= SIZE; number++) {
@@ -186,5 +191,51 @@ describe("ACME", function () {
         server.kill();
       }
     });
+  });
+
+  describe("with the P-256 issuer", () => {
+    const root = (): string => file("roots/p256-root.pem");
+    const base = (validator: number): string => `https://127.0.0.1:${p256Ports[validator - 1]}`;
+
+    before(async () => {
+      const operator = ["--data", file("operator")];
+      await succeed(["mesh", "issuer", "add", "--yes", ...operator]);
+      await succeed(["mesh", "issuer", "show", "--out", file("roots"), ...operator]);
+      await eventually("every validator shows its twin, and has the lists' twins", async () => {
+        for (let number = 1; number <= SIZE; number++) {
+          const { code, stderr } = await run("curl", ["-sSf", "--cacert", root(), `${base(number)}/crl/mesh-p256.pem`]);
+          if (code !== 0) throw new Error(stderr);
+        }
+        return true;
+      });
+    });
+
+    withTool("certbot", "ACME with twins by certbot", () => {
+      it("certbot gets a chain under the P-256 root alone, and revokes with it", async () => {
+        const folders = ["config", "work", "logs"].flatMap((name) => [`--${name}-dir`, file(`p256-${name}`)]);
+        async function certbot(validator: number, ...args: readonly string[]): Promise<void> {
+          const all = [...args, "--server", `${base(validator)}/acme/directory`, "-n", ...folders];
+          const ran = await run("env", [`REQUESTS_CA_BUNDLE=${root()}`, "certbot", ...all], "", CLIENT_SECONDS);
+          expect(ran.code, ran.stdout + ran.stderr).to.equal(0);
+        }
+        const [{ keyId, hmacKey }, name] = [await credential(3), publish("gate")];
+        const account = [`--eab-kid=${keyId}`, `--eab-hmac-key=${hmacKey}`, "--register-unsafely-without-email"];
+        await certbot(1, "certonly", "--standalone", "--http-01-address", ADDRESS, "--agree-tos", ...account, "-d", name);
+        const path = file(`p256-config/live/${name}/fullchain.pem`);
+        async function verdict(): Promise<string> {
+          await run("curl", ["-sSf", "--cacert", root(), "-o", file("p256.pem"), `${base(3)}/crl/mesh-p256.pem`]);
+          const checks = ["-x509_strict", "-verify_hostname", name, "-crl_check_all", "-CRLfile", file("p256.pem")];
+          const ran = await run("openssl", ["verify", ...checks, "-CAfile", root(), "-untrusted", path, path]);
+          return ran.stdout + ran.stderr;
+        }
+        expect(await verdict()).to.include(": OK");
+        const key = ["--key-path", file(`p256-config/live/${name}/privkey.pem`), "--no-delete-after-revoke"];
+        await certbot(2, "revoke", "--cert-path", path, ...key);
+        await eventually("the list's twin has it", async () => (await verdict()).includes("certificate revoked") || undefined);
+      });
+    });
+
+    it("A P-256 leaf without a valid twin renews or revokes anything: impossible by EST", () =>
+      estWithTwins(mesh, base, readFileSync(root(), "utf8")));
   });
 });

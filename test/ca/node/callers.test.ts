@@ -17,6 +17,7 @@ import { callerOf, validatorAt } from "../../../src/ca/node/callers.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { NOW, certificateFields, memberFields, meshId, p256Holder, seed, signX509, trust } from "../core/fixtures.js";
 import { context } from "./est/est-world.js";
+import { forgedLeaves, madeTwins, twinOf } from "../core/issuer/made-twins.js";
 import { codeOfCall } from "../../errors.js";
 import { ledgerEvent } from "../../base/ledger/support/events.js";
 
@@ -68,6 +69,15 @@ describe("a validator's client", () => {
     expect(caller(undefined)).to.deep.equal({ kind: "anyone" });
     expect(caller(stranger.certificate)).to.deep.equal({ kind: "anyone" });
     expect(caller(undefined, "swarmkeep/ffffffffffffffff/7")).to.deep.equal({ kind: "anyone" });
+  });
+
+  it("A P-256 leaf without a valid twin renews or revokes anything: impossible on a validator's port", async () => {
+    const { older } = await madeTwins(NOW);
+    const twin = twinOf(deviceCertificate(), older);
+    expect(caller(twin)).to.deep.include({ kind: "device", index: INDEX, by: "certificate" });
+    for (const leaf of forgedLeaves(twin, older)) {
+      expect(codeOfCall(() => caller(leaf))).to.be.oneOf(["bad-signature", "malformed"]);
+    }
   });
 
   it("is a device with its pre-shared key or its certificate, until that expires or the device is revoked or held", () => {

@@ -1,4 +1,8 @@
 /** Originals and twins under issuers with plain keys, for tests. */
+import { derTime } from "../../../../src/base/encoding/der.js";
+import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
+import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
+import { TWIN } from "../../../../src/ca/core/issuer/twin-frame.js";
 import { scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
 import { crlTwinToSign } from "../../../../src/ca/core/issuer/crl-twin.js";
@@ -58,6 +62,16 @@ export function twinOf(original: Uint8Array, issuer: TwinIssuer, options: Partia
 
 export function crlTwinOf(original: Uint8Array, issuer: TwinIssuer): Uint8Array {
   return signedAs(issuer, crlTwinToSign(original, issuer));
+}
+
+/** Returns leaves that only the issuer's key vouches for: with another key, a longer lifetime, and no twin's extension. */
+export function forgedLeaves(twin: Uint8Array, issuer: TwinIssuer): Uint8Array[] {
+  const { tbs, key, notAfter } = decodeX509Certificate(twin, "twin");
+  return [
+    replaced(tbs, subjectPublicKeyInfo(key), subjectPublicKeyInfo(p256Holder("thief").key)),
+    replaced(tbs, derTime(notAfter), derTime(notAfter + 86_400)),
+    replaced(tbs, TWIN, TWIN.with(-1, 0)),
+  ].map((changed) => signedAs(issuer, changed));
 }
 
 /** Returns a copy with the first occurrence of `from` replaced by `to`, of the same length. */

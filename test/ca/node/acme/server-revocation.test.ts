@@ -16,6 +16,7 @@ import {
   NOW,
   certificateFields,
   checks,
+  expectRefusal,
   facts,
   meshId,
   p256Holder,
@@ -23,6 +24,7 @@ import {
   signX509,
   trust,
 } from "../../core/fixtures.js";
+import { forgedLeaves, madeTwins, twinOf } from "../../core/issuer/made-twins.js";
 import { AcmeClient } from "./acme-client.js";
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
@@ -53,6 +55,15 @@ describe("certificates of ACME clients", () => {
     const signature = base64url(holder.sign(Buffer.from(parts.join("."))));
     const body = Buffer.from(JSON.stringify({ protected: parts[0], payload: parts[1], signature }));
     expect(revoke(body)).to.deep.equal({ index: fields.index, reason: 0 });
+  });
+
+  it("A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME", async () => {
+    const { older } = await madeTwins(NOW);
+    const twin = twinOf(certificate, older);
+    expect(revoke(signed({ kid: kidOf(key) }, twin))).to.deep.equal({ index: fields.index, reason: 0 });
+    for (const leaf of forgedLeaves(twin, older)) {
+      expectRefusal(() => revoke(signed({ kid: kidOf(key) }, leaf)), "bad-signature");
+    }
   });
 
   it("are not revoked by others, and neither are other certificates", () => {

@@ -1,0 +1,62 @@
+/**
+ * Processor time of all validators for a certificate with its twin, relative to one without, in the same run: EST clients
+ * enrol at the P-256 port and at the other one, in alternating rounds. The time that the validators use without requests
+ * is subtracted from both, since it would bring the ratio closer to 1.
+ */
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { inParallel } from "../../src/base/runtime/in-parallel.js";
+import { provideIssuer, publicFolder } from "../../src/local/local-issuer.js";
+import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
+import type { OffchainFigure } from "../figure.js";
+import { type EstPort, estRequests } from "./est-requests.js";
+import { silent, withMesh } from "./local-mesh.js";
+import { processorTime } from "./processor-time.js";
+
+const VALIDATORS = 4;
+/** The first round only warms up. */
+const ROUNDS = { number: 4, certificates: 30, clients: 4 } as const;
+const IDLE_MILLISECONDS = 5_000;
+
+async function ratio(local: LocalMesh): Promise<number> {
+  await provideIssuer(local, silent);
+  const root = new X509Certificate(await readFile(join(publicFolder(local.workspace), "p256-root.pem"))).raw;
+  const ports: readonly EstPort[] = [
+    { name: "est", root: local.operator.root.certificate },
+    { name: "estP256", root },
+  ];
+  const requests = await estRequests(local, ports.length * ROUNDS.number * ROUNDS.certificates);
+  const used = async (): Promise<number> =>
+    (await Promise.all(local.running.validators.map(({ pid }) => processorTime(pid)))).reduce((a, b) => a + b);
+  async function timed(work: () => Promise<unknown>): Promise<{ processor: number; clock: number }> {
+    const [processor, clock] = [await used(), performance.now()];
+    await work();
+    return { processor: (await used()) - processor, clock: performance.now() - clock };
+  }
+  const sums = ports.map((port) => ({ port, processor: 0, clock: 0 }));
+  for (let round = 0; round < ROUNDS.number; round++) {
+    for (const sum of sums) {
+      // Requests are repeated until the validators have read the registration, and have their own twins.
+      const { processor, clock } = await timed(() =>
+        inParallel(requests.splice(0, ROUNDS.certificates), ROUNDS.clients, (ask) => patiently(() => ask(sum.port))),
+      );
+      if (round > 0) Object.assign(sum, { processor: sum.processor + processor, clock: sum.clock + clock });
+    }
+  }
+  const idle = await timed(() => sleep(IDLE_MILLISECONDS));
+  const [plain = NaN, twin = NaN] = sums.map(({ processor, clock }) => processor - (clock * idle.processor) / idle.clock);
+  console.error("DEBUG", sums.map(({processor, clock}) => [processor, clock]), idle);
+  return twin / plain;
+}
+
+export const p256TwinOverPlain: OffchainFigure = {
+  operation: "p256TwinOverPlain",
+  unit: `processor time of ${VALIDATORS} validators for a certificate by EST with its P-256 twin, over that for one without`,
+  goal: 1.6,
+  best: undefined,
+  source: "the same validators at their port for Ed25519",
+  measure: async () => ({ p256TwinOverPlain: await withMesh({}, ratio, VALIDATORS) }),
+};
