@@ -48,7 +48,6 @@ async function ratio(local: LocalMesh): Promise<number> {
   }
   const idle = await timed(() => sleep(IDLE_MILLISECONDS));
   const [plain = NaN, twin = NaN] = sums.map(({ processor, clock }) => processor - (clock * idle.processor) / idle.clock);
-  console.error("DEBUG", sums.map(({processor, clock}) => [processor, clock]), idle);
   return twin / plain;
 }
 
