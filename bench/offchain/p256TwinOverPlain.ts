@@ -47,7 +47,9 @@ async function ratio(local: LocalMesh): Promise<number> {
     }
   }
   const idle = await timed(() => sleep(IDLE_MILLISECONDS));
-  const [plain = NaN, twin = NaN] = sums.map(({ processor, clock }) => processor - (clock * idle.processor) / idle.clock);
+  const [plain = NaN, twin = NaN] = sums.map(
+    ({ processor, clock }) => processor - (clock * idle.processor) / idle.clock,
+  );
   return twin / plain;
 }
 

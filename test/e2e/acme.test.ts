@@ -220,7 +220,17 @@ describe("ACME", function () {
         }
         const [{ keyId, hmacKey }, name] = [await credential(3), publish("gate")];
         const account = [`--eab-kid=${keyId}`, `--eab-hmac-key=${hmacKey}`, "--register-unsafely-without-email"];
-        await certbot(1, "certonly", "--standalone", "--http-01-address", ADDRESS, "--agree-tos", ...account, "-d", name);
+        await certbot(
+          1,
+          "certonly",
+          "--standalone",
+          "--http-01-address",
+          ADDRESS,
+          "--agree-tos",
+          ...account,
+          "-d",
+          name,
+        );
         const path = file(`p256-config/live/${name}/fullchain.pem`);
         async function verdict(): Promise<string> {
           await run("curl", ["-sSf", "--cacert", root(), "-o", file("p256.pem"), `${base(3)}/crl/mesh-p256.pem`]);
@@ -231,7 +241,10 @@ describe("ACME", function () {
         expect(await verdict()).to.include(": OK");
         const key = ["--key-path", file(`p256-config/live/${name}/privkey.pem`), "--no-delete-after-revoke"];
         await certbot(2, "revoke", "--cert-path", path, ...key);
-        await eventually("the list's twin has it", async () => (await verdict()).includes("certificate revoked") || undefined);
+        await eventually(
+          "the list's twin has it",
+          async () => (await verdict()).includes("certificate revoked") || undefined,
+        );
       });
     });
 

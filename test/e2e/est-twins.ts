@@ -20,7 +20,9 @@ import type { LocalMesh } from "./harness.js";
 /** @param base returns `https://host:port` of a validator's P-256 port @param ca the P-256 root, PEM */
 export async function estWithTwins(mesh: LocalMesh, base: (validator: number) => string, ca: string): Promise<void> {
   const [own, thief] = [generateDeviceKey(KEY_TYPE.p256), generateDeviceKey(KEY_TYPE.p256)];
-  const fleet = await makeFleet(mesh, [{ join: "identity-key", publicKeys: [softwareIdentity(own).key] }], { quota: 8 });
+  const fleet = await makeFleet(mesh, [{ join: "identity-key", publicKeys: [softwareIdentity(own).key] }], {
+    quota: 8,
+  });
   const { index, enrolment, scope } = await provisioningOf(fleet, 0);
 
   /** Enrols, or renews with the certificate `shown`. @returns the body of the answer */
@@ -28,7 +30,10 @@ export async function estWithTwins(mesh: LocalMesh, base: (validator: number) =>
     const { key, sign } = softwareIdentity(privateKey);
     const attributes = shown === undefined ? [enrolmentAttribute({ index, enrolment, scope })] : [];
     const csr = await makeCertificateRequest({ commonName: `at ${validator}`, key, attributes }, sign);
-    const client = shown && { cert: pem("CERTIFICATE", shown), key: privateKey.export({ format: "pem", type: "pkcs8" }) };
+    const client = shown && {
+      cert: pem("CERTIFICATE", shown),
+      key: privateKey.export({ format: "pem", type: "pkcs8" }),
+    };
     const options = { method: "POST", headers: { "content-type": "application/pkcs10" }, ca, agent: false, ...client };
     const url = `${base(validator)}/.well-known/est/${shown === undefined ? "simpleenroll" : "simplereenroll"}`;
     return new Promise((resolve, reject) => {
@@ -39,14 +44,21 @@ export async function estWithTwins(mesh: LocalMesh, base: (validator: number) =>
   }
   function twinIn(body: string) {
     expect(body).not.to.include("code:");
-    const twin = decodeX509Certificate(decodeCertsOnly(new Uint8Array(Buffer.from(body, "base64")))[0] as Uint8Array, "twin");
+    const twin = decodeX509Certificate(
+      decodeCertsOnly(new Uint8Array(Buffer.from(body, "base64")))[0] as Uint8Array,
+      "twin",
+    );
     expect([isTwin(twin), twin.issuerKeyType]).to.deep.equal([true, KEY_TYPE.p256]);
     return twin;
   }
 
   const first = twinIn(await ask(1, own));
   // Validators ignore the issuer's signature, so this leaf fares as one that f + 1 members have signed.
-  const forged = replaced(first.encoded, subjectPublicKeyInfo(first.key), subjectPublicKeyInfo(softwareIdentity(thief).key));
+  const forged = replaced(
+    first.encoded,
+    subjectPublicKeyInfo(first.key),
+    subjectPublicKeyInfo(softwareIdentity(thief).key),
+  );
   expect(await ask(2, thief, forged)).to.include("code: bad-signature");
   expect(twinIn(await ask(1, own, first.encoded)).serial).not.to.deep.equal(first.serial);
 }

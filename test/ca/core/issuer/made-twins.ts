@@ -70,7 +70,7 @@ export function forgedLeaves(twin: Uint8Array, issuer: TwinIssuer): Uint8Array[]
   return [
     replaced(tbs, subjectPublicKeyInfo(key), subjectPublicKeyInfo(p256Holder("thief").key)),
     replaced(tbs, derTime(notAfter), derTime(notAfter + 86_400)),
-    replaced(tbs, TWIN, TWIN.with(-1, 0)),
+    replaced(tbs, TWIN, TWIN.with(TWIN.length - 1, 0)),
   ].map((changed) => signedAs(issuer, changed));
 }
 
