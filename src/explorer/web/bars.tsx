@@ -5,7 +5,6 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 
 import { theme } from "./settings.js";
-import { useSignal } from "./signal.js";
 
 const HEIGHT = 200;
 const DAY = 86_400;
@@ -30,7 +29,7 @@ export function thousands(value: number): string {
 
 export function Bars({ label, points, step, format, isWhole = false }: BarsProps): JSX.Element {
   const place = useRef<HTMLDivElement>(null);
-  const chosen = useSignal(theme);
+  const chosen = theme.value;
   // Compared by value: callers compute the points anew with each rendering.
   const shown = JSON.stringify(points);
   useEffect(() => {

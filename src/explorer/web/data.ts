@@ -2,7 +2,7 @@
  * Requests data from the server and updates it after notifications. Pages show the previous data until the new answer
  * arrives.
  */
-import { signal } from "./signal.js";
+import { signal } from "@preact/signals";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 
 import { type ListNames, type ListPlace, useListPlace } from "./list-place.js";
@@ -10,6 +10,7 @@ import { memory } from "./navigation.js";
 
 import type { Page } from "../lines.js";
 import type { IndexStatus, News } from "../status.js";
+import { onChange } from "./signal.js";
 
 export class ApiError extends Error {
   readonly code: string;
@@ -66,21 +67,21 @@ const RECONNECT_MILLISECONDS = 3_000;
 export function listen(): void {
   const source = new EventSource("/api/live");
   source.addEventListener("open", () => {
-    serverAway.set(undefined);
+    serverAway.value = undefined;
     askViews();
   });
   source.addEventListener("error", () => {
-    if (serverAway.get() === undefined) serverAway.set(Date.now() / 1000);
+    if (serverAway.value === undefined) serverAway.value = Date.now() / 1000;
     if (source.readyState === EventSource.CLOSED) setTimeout(listen, RECONNECT_MILLISECONDS);
   });
   source.addEventListener("message", ({ data }) => {
     const news = JSON.parse(data as string) as News;
-    const before = status.get();
-    status.set(news.status);
+    const before = status.value;
+    status.value = news.status;
     const isNew = before?.phase !== news.status.phase || before.resets !== news.status.resets;
     if (isNew) askViews();
-    blocks.set(blocks.get() + 1);
-    if (news.events.length > 0 || isNew) events.set(events.get() + 1);
+    blocks.value++;
+    if (news.events.length > 0 || isNew) events.value++;
   });
 }
 
@@ -89,11 +90,11 @@ export const labels = signal<Readonly<Record<string, string>>>({});
 
 function askViews(): void {
   ask<{ labels: Record<string, string> }>("/labels").then(
-    (answer) => labels.set(answer.labels),
+    (answer) => (labels.value = answer.labels),
     () => undefined,
   );
   ask<{ views: string[] }>("/status").then(
-    ({ views }) => presentViews.set(new Set(views)),
+    ({ views }) => (presentViews.value = new Set(views)),
     () => undefined,
   );
 }
@@ -161,7 +162,7 @@ export function useNews(freshness: Freshness, work: () => void): void {
   useEffect(() => {
     if (freshness === "never") return;
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const stop = (freshness === "blocks" ? blocks : events).listen(() => {
+    const stop = onChange(freshness === "blocks" ? blocks : events, () => {
       timer ??= setTimeout(() => {
         timer = undefined;
         latest.current();

@@ -10,7 +10,6 @@ import { Empty, Failed, Loading, Time } from "./parts.js";
 import { type Match, type PageModule, VIEWS, matchPath } from "./registry.js";
 import { Search } from "./search.js";
 import { now, theme, zone } from "./settings.js";
-import { useSignal } from "./signal.js";
 
 const MENU = VIEWS.filter(({ manifest }) => manifest.order !== undefined).toSorted(
   (a, b) => (a.manifest.order ?? 0) - (b.manifest.order ?? 0),
@@ -73,8 +72,8 @@ export function Frame(): JSX.Element {
 }
 
 function Menu({ current, isOpen }: { current: Match | undefined; isOpen: boolean }): JSX.Element {
-  const present = useSignal(presentViews);
-  const state = useSignal(status);
+  const present = presentViews.value;
+  const state = status.value;
   return (
     <nav id="menu" class={isOpen ? "menu open" : "menu"} aria-label="Views">
       <ul>
@@ -119,8 +118,8 @@ const HEADINGS: Readonly<Record<IndexStatus["phase"], string>> = {
  * Status of the index: inconspicuous while it is up to date; otherwise it shows the problem, and the age of the data.
  */
 function StatusBar(): JSX.Element {
-  const state = useSignal(status);
-  const awaySince = useSignal(serverAway);
+  const state = status.value;
+  const awaySince = serverAway.value;
   if (awaySince !== undefined) {
     return (
       <div class="status bad" role="alert" data-phase="server-away">
@@ -180,18 +179,18 @@ function AsOf({ state: { block, blockTime } }: { state: IndexStatus }): JSX.Elem
 }
 
 function Age({ at }: { at: number }): JSX.Element {
-  const time = useSignal(now);
+  const time = now.value;
   return <span class="quiet">, {span(Math.max(0, time - at))} old</span>;
 }
 
 function ZoneChoice(): JSX.Element {
-  const chosen = useSignal(zone);
+  const chosen = zone.value;
   const next = chosen === "local" ? "utc" : "local";
   return (
     <button
       type="button"
       class="small"
-      onClick={() => zone.set(next)}
+      onClick={() => (zone.value = next)}
       aria-label={`Times are ${chosen === "utc" ? "in UTC" : "local"}: show them ${next === "utc" ? "in UTC" : "local"}`}
     >
       {chosen === "utc" ? "UTC" : "Local"}
@@ -203,13 +202,13 @@ const THEMES = ["system", "light", "dark"] as const;
 const SYMBOLS = { system: "◐", light: "☀", dark: "☾" } as const;
 
 function ThemeChoice(): JSX.Element {
-  const chosen = useSignal(theme);
+  const chosen = theme.value;
   const next = THEMES[(THEMES.indexOf(chosen) + 1) % THEMES.length] ?? "system";
   return (
     <button
       type="button"
       class="small"
-      onClick={() => theme.set(next)}
+      onClick={() => (theme.value = next)}
       aria-label={`Colours: ${chosen}; change to ${next}`}
       title={`Colours: ${chosen}`}
     >
@@ -220,7 +219,7 @@ function ThemeChoice(): JSX.Element {
 
 /** The page of a view, loaded when it is first opened. */
 function View({ match }: { match: Match | undefined }): JSX.Element {
-  const present = useSignal(presentViews);
+  const present = presentViews.value;
   const [loaded, setLoaded] = useState<{ readonly view: Match["view"]; readonly Page: PageModule["Page"] }>();
   const [failed, setFailed] = useState(false);
   const view = match?.view;

@@ -1,8 +1,10 @@
 /** The state of the mesh for all pages: the server's judgement, and whether it is still current. */
+import { signal } from "@preact/signals";
+
 import type { Health } from "../views/overview/view.js";
 import { ask, blocks, serverAway } from "./data.js";
 import { now } from "./settings.js";
-import { signal, useSignal } from "./signal.js";
+import { onChange } from "./signal.js";
 
 /** Interval of requests while there are no new blocks. */
 const INTERVAL_MILLISECONDS = 5_000;
@@ -30,11 +32,11 @@ export function keepHealth(): void {
   };
   const request = async (): Promise<void> => {
     const health = await ask<Health>("/health").catch(() => undefined);
-    if (health !== undefined) newest.set({ health, received: Date.now() / 1000 });
+    if (health !== undefined) newest.value = { health, received: Date.now() / 1000 };
     planned = undefined;
     plan(INTERVAL_MILLISECONDS);
   };
-  blocks.listen(() => plan(PAUSE_MILLISECONDS));
+  onChange(blocks, () => plan(PAUSE_MILLISECONDS));
   void request();
 }
 
@@ -48,9 +50,9 @@ export interface KnownHealth {
 
 /** Undefined before the first answer. */
 export function useHealth(): KnownHealth | undefined {
-  const answer = useSignal(newest);
-  const awaySince = useSignal(serverAway);
-  const time = useSignal(now);
+  const answer = newest.value;
+  const awaySince = serverAway.value;
+  const time = now.value;
   if (answer === undefined) return undefined;
   const { health, received } = answer;
   return {

@@ -13,7 +13,6 @@ import { type ApiError, ask, labels, presentViews } from "./data.js";
 import { capital, clock, count, short, span, words } from "./format.js";
 import { useHealth, warningIn } from "./health.js";
 import { now, zone } from "./settings.js";
-import { useSignal } from "./signal.js";
 
 const PATHS: Readonly<Record<LinkKind, string>> = {
   address: "/addresses/",
@@ -57,7 +56,7 @@ export function Link({
 
 /** The operator's name for an address or fleet, after it. */
 export function Name({ of }: { of: string }): JSX.Element | null {
-  const name = useSignal(labels)[of.toLowerCase()];
+  const name = labels.value[of.toLowerCase()];
   return name === undefined ? null : <span class="name"> {name}</span>;
 }
 
@@ -75,7 +74,7 @@ export function Words({ parts }: { parts: Sentence }): JSX.Element {
           ) : (
             part
           )
-        ) : part.kind === "epoch" && presentViews.get()?.has("draws") !== true ? (
+        ) : part.kind === "epoch" && presentViews.value?.has("draws") !== true ? (
           (part.label ?? part.value)
         ) : (
           <Link {...part} />
@@ -87,8 +86,8 @@ export function Words({ parts }: { parts: Sentence }): JSX.Element {
 
 /** A time in the chosen zone, with the other zone as a tooltip. */
 export function Time({ at, ago = false }: { at: number; ago?: boolean }): JSX.Element {
-  const chosen = useSignal(zone);
-  const time = useSignal(now);
+  const chosen = zone.value;
+  const time = now.value;
   const other = chosen === "utc" ? "local" : "utc";
   const date = new Date(1000 * at);
   const iso = Number.isNaN(date.getTime()) ? undefined : date.toISOString();
@@ -101,7 +100,7 @@ export function Time({ at, ago = false }: { at: number; ago?: boolean }): JSX.El
 
 /** Counts down to a deadline. @param isLate whether it is overdue; by default some time after the deadline */
 export function Countdown({ to, isLate }: { to: number; isLate?: boolean }): JSX.Element {
-  const left = to - useSignal(now);
+  const left = to - now.value;
   const late = isLate ?? left < -LATE_SECONDS;
   return <span class={late ? "late" : undefined}>{left < 0 ? `${span(left)} ago` : `in ${span(left)}`}</span>;
 }

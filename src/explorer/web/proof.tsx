@@ -10,7 +10,6 @@ import { useData } from "./data.js";
 import { count } from "./format.js";
 import { judge } from "./judging.js";
 import { now } from "./settings.js";
-import { useSignal } from "./signal.js";
 import { Badge, Copy, Countdown, Empty, Facts, From, Loaded } from "./parts.js";
 import type { Verdict } from "./verdict.js";
 
@@ -64,7 +63,7 @@ export function ProofBox({ index, isRefused }: { index: number; isRefused?: bool
 }
 
 function Fresh({ until }: { until: number }): JSX.Element {
-  const isOver = useSignal(now) > until;
+  const isOver = now.value > until;
   return (
     <>
       {isOver ? <Badge tone="warning">expired</Badge> : "expires"} <Countdown to={until} />

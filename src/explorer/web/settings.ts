@@ -1,5 +1,7 @@
 /** Settings of the reader: colour scheme and time zone, stored in the browser. */
-import { signal } from "./signal.js";
+import { signal } from "@preact/signals";
+
+import { onChange } from "./signal.js";
 
 export type Zone = "local" | "utc";
 export type Theme = "system" | "light" | "dark";
@@ -29,13 +31,13 @@ function applyTheme(value: Theme): void {
   else document.documentElement.dataset["theme"] = value;
 }
 
-applyTheme(theme.get());
-theme.listen((value) => {
+applyTheme(theme.value);
+onChange(theme, (value) => {
   applyTheme(value);
   remember("theme", value);
 });
-zone.listen((value) => remember("zone", value));
+onChange(zone, (value) => remember("zone", value));
 
 /** Current time of the reader's clock, updated every second. */
 export const now = signal(Date.now() / 1000);
-setInterval(() => now.set(Date.now() / 1000), 1000);
+setInterval(() => (now.value = Date.now() / 1000), 1000);

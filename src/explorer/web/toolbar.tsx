@@ -7,7 +7,6 @@ import type { ListFilter } from "../lines.js";
 import { ask, withQuery } from "./data.js";
 import type { ListPlace } from "./list-place.js";
 import { type Zone, zone } from "./settings.js";
-import { useSignal } from "./signal.js";
 
 /** Pause after typing before the list is requested. */
 const TYPING_MILLISECONDS = 300;
@@ -182,7 +181,7 @@ function dayAfter(day: string): string {
 }
 
 function Days({ place, from: name }: { place: ListPlace; from: string }): JSX.Element {
-  const chosen = useSignal(zone);
+  const chosen = zone.value;
   const [from, to] = [Date.parse(place.get("from")) / 1000, Date.parse(place.get("to")) / 1000];
   const today = dayOf(Date.now() / 1000, chosen);
   const isToday = place.get("from") === startOf(today, chosen) && place.get("to") === "";

@@ -4,7 +4,6 @@ import type { JSX } from "preact";
 import { plural, span } from "../../web/format.js";
 import { Badge, Link } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import type { Bar, Duty, Phase, Timeline, TimelineRow } from "./view.js";
 
 const DID: Readonly<Record<Duty, string>> = { accept: "accepted", deal: "dealt", acknowledge: "acknowledged" };
@@ -26,7 +25,7 @@ export function TimelineChart({
   label: string;
   isHandover: boolean;
 }): JSX.Element {
-  const time = useSignal(now);
+  const time = now.value;
   const { start, phases, rows } = timeline;
   const end = Math.max(timeline.end ?? time, start + 1);
   /** Position and width in the chart. */

@@ -7,7 +7,6 @@ import { EVENT_COLUMNS } from "../../web/lines.js";
 import { Badge, Card, Countdown, Facts, Folded, From, Link, Loaded, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import { LATE_SECONDS } from "../../wording.js";
 import { Headline, TimelineChart } from "./chart.js";
@@ -175,7 +174,7 @@ function One({ ceremony }: { ceremony: string }): JSX.Element {
 
 /** Explains why a phase continues long after its deadline. */
 function Overdue({ deadline }: { deadline: number }): JSX.Element | null {
-  if (useSignal(now) <= deadline + LATE_SECONDS) return null;
+  if (now.value <= deadline + LATE_SECONDS) return null;
   return (
     <>
       . Any account can end the phase now, but none has: validators that should do it are down, cannot reach the chain,

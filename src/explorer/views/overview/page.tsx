@@ -20,7 +20,6 @@ import {
   Value,
 } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import { Table } from "../../web/table.js";
 import { Sign, Unbroken } from "./parts.js";
 import { isNobody } from "../../wording.js";
@@ -270,7 +269,7 @@ function State(): JSX.Element {
 function Expiry({ at, isLate }: { at: number; isLate: boolean }): JSX.Element {
   return (
     <>
-      {useSignal(now) > at ? "expired" : "expires"} <Countdown to={at} isLate={isLate} />
+      {now.value > at ? "expired" : "expires"} <Countdown to={at} isLate={isLate} />
     </>
   );
 }
@@ -279,7 +278,7 @@ function Expiry({ at, isLate }: { at: number; isLate: boolean }): JSX.Element {
 const DUE_SECONDS = 60;
 
 function Due({ at, isOverdue }: { at: number; isOverdue: boolean }): JSX.Element {
-  const past = useSignal(now) - at;
+  const past = now.value - at;
   return past > 0 && past < DUE_SECONDS && !isOverdue ? <>due now</> : <Countdown to={at} isLate={isOverdue} />;
 }
 
@@ -299,7 +298,7 @@ function Term({ office }: { office: NonNullable<Overview["office"]> }): JSX.Elem
 }
 
 function Until({ at }: { at: number }): JSX.Element {
-  const isOver = useSignal(now) > at;
+  const isOver = now.value > at;
   return (
     <>
       {isOver ? "its term ended" : "until"} <Time at={at} />
@@ -308,11 +307,11 @@ function Until({ at }: { at: number }): JSX.Element {
 }
 
 function Ago({ at }: { at: number }): JSX.Element {
-  return <>{span(Math.max(0, useSignal(now) - at))} ago</>;
+  return <>{span(Math.max(0, now.value - at))} ago</>;
 }
 
 function HeadAge({ issued }: { issued: number }): JSX.Element {
-  return <>{span(Math.max(0, useSignal(now) - issued))} old</>;
+  return <>{span(Math.max(0, now.value - issued))} old</>;
 }
 
 function Tile({

@@ -5,7 +5,6 @@ import { useHealth } from "../../web/health.js";
 import { span } from "../../web/format.js";
 import { Badge, Countdown, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import type { Level, Overview } from "./view.js";
 
 const SIGNS: Readonly<Record<Level | "stale", string>> = { good: "✓", note: "i", warning: "!", bad: "✕", stale: "?" };
@@ -29,7 +28,7 @@ export function Sign({ level }: { level: Level | "stale" }): JSX.Element {
 /** When the next rotation begins, and how long the last one took. */
 export function Rotation({ office }: { office: NonNullable<Overview["office"]> }): JSX.Element {
   const { until, handoverSeconds: took, epoch } = office;
-  const isOver = useSignal(now) > (until ?? Infinity);
+  const isOver = now.value > (until ?? Infinity);
   return (
     <>
       {until === undefined ? (

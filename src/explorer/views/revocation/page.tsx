@@ -20,7 +20,6 @@ import {
 } from "../../web/parts.js";
 import { ProofBox } from "../../web/proof.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
 import type { ChangeLine, ChangedDevices, HeadLine, RevocationSummary } from "./view.js";
@@ -182,7 +181,7 @@ function Summary({
 }: {
   summary: RevocationSummary;
 }): JSX.Element {
-  const time = useSignal(now);
+  const time = now.value;
   return (
     <Facts
       list={[

@@ -5,7 +5,6 @@ import { CLASSES } from "../../../base/statements/classes.js";
 import { presentViews, useData } from "../../web/data.js";
 import { ether } from "../../web/format.js";
 import { Badge, Card, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
-import { useSignal } from "../../web/signal.js";
 import { type Column, Table } from "../../web/table.js";
 import type { CandidateMeasured, RoundOf, RoundState, SeatMeasured, ServedEpoch, ServiceOf } from "./view.js";
 
@@ -39,7 +38,7 @@ const SERVED: readonly Column<ServedEpoch>[] = [
 
 /** Performance of a validator; absent if the mesh has no measurements. */
 export function Service({ account }: { account: string }): JSX.Element | null {
-  const isPresent = useSignal(presentViews)?.has("service") === true;
+  const isPresent = presentViews.value?.has("service") === true;
   const service = useData<ServiceOf>(isPresent ? `/service-of/${account}` : undefined);
   if (!isPresent) return null;
   return (
@@ -85,7 +84,7 @@ const CANDIDATES: readonly Column<CandidateMeasured>[] = [
 
 /** Measurements of an epoch; absent if the mesh has none. */
 export function Measured({ epoch }: { epoch: string }): JSX.Element | null {
-  const isPresent = useSignal(presentViews)?.has("service") === true;
+  const isPresent = presentViews.value?.has("service") === true;
   const found = useData<RoundOf>(isPresent ? `/rounds/${epoch}` : undefined);
   if (!isPresent) return null;
   return (

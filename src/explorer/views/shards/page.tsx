@@ -7,7 +7,6 @@ import { ContractEvents, EVENT_COLUMNS } from "../../web/lines.js";
 import { Badge, Card, Countdown, Digest, Empty, Facts, From, Hex, Link, Loaded, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import { MEANINGS, MapLink, Status, Subject, Term, VersionLink, inForce, nameOf, pathOf, sharing } from "./parts.js";
 import type {
@@ -36,7 +35,7 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
 }
 
 function Due({ turn }: { turn: Schedule["turn"] }): JSX.Element {
-  const time = useSignal(now);
+  const time = now.value;
   if (turn === undefined) return <Badge tone="warning">due now</Badge>;
   return (
     <>

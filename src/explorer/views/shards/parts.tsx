@@ -6,7 +6,6 @@ import { presentViews, useData } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import { useSignal } from "../../web/signal.js";
 import type { Schedule, ShardsOf, Turn, VersionLine, Whose } from "./view.js";
 
 const TONES: Readonly<Record<MapStatus, "good" | "warning" | "bad" | "note">> = {
@@ -66,7 +65,7 @@ export function sharing({ scheme, threshold, shards, replicas }: VersionLine): s
 }
 
 export function NextTurn({ turn }: { turn: Turn | undefined }): JSX.Element {
-  const time = useSignal(now);
+  const time = now.value;
   if (turn === undefined) return <>the next version is due now, because the newest one was invalidated</>;
   const { kind, version, at, source } = turn;
   if (kind === "begins")
@@ -156,7 +155,7 @@ export function ShardsCard({
   index: number;
   isRefused?: boolean;
 }): JSX.Element | null {
-  const isPresent = useSignal(presentViews)?.has("shards") === true;
+  const isPresent = presentViews.value?.has("shards") === true;
   // Requested again with each block, since validity and limits change with time.
   const shards = useData<ShardsOf>(isPresent ? `/shards-of/${of}/${index}` : undefined, "blocks");
   if (!isPresent) return null;

@@ -7,7 +7,6 @@ import { count, ether } from "../../web/format.js";
 import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Name, Time, Title, Words } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
-import { useSignal } from "../../web/signal.js";
 import type { DrawsOf, Explanation } from "../draws/view.js";
 import { HealthLine, SeatBadge } from "../overview/parts.js";
 import { Class, Service } from "../service/parts.js";
@@ -159,7 +158,7 @@ const DRAWS: readonly Column<Explanation>[] = [
 
 /** Absent if the mesh draws no committees. */
 function Draws({ account }: { account: string }): JSX.Element | null {
-  const isPresent = useSignal(presentViews)?.has("draws") === true;
+  const isPresent = presentViews.value?.has("draws") === true;
   const draws = useData<DrawsOf>(isPresent ? `/draws-of/${account}` : undefined);
   if (!isPresent) return null;
   return (
