@@ -35,10 +35,11 @@ describe("validators that are killed at any point", function () {
       ...NOT_IN_A_VALIDATOR,
       ...ISSUER_FAILPOINTS,
     ]);
+    const inSources = failpointsInSources();
     // The test of a device's commands kills them at each failpoint of theirs.
-    const left = failpointsInSources().filter((name) => !name.startsWith("device.") && !killed.has(name));
+    const left = inSources.filter((name) => !name.startsWith("device.") && !killed.has(name));
     expect(left).to.deep.equal([]);
-    for (const name of killed) expect(failpointsInSources(), "it is in the sources").to.include(name);
+    for (const name of killed) expect(inSources, "it is in the sources").to.include(name);
   });
 
   it("seven validators, killed at 20 points while they found their mesh, generate one key and keep their shares", async () => {
