@@ -15,7 +15,7 @@ import { type AcmeCredential, makeAcmeCredential } from "../../src/ca/client/reg
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { type Fleet, SCOPE, makeFleet } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { estWithTwins } from "./est-twins.js";
 import { type NameServer, startNameServer } from "./name-server.js";
 import { guarded, succeed } from "./processes.js";
@@ -34,7 +34,7 @@ describe("ACME", function () {
     return;
   }
 
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let domain: string;
   const views: NameServer[] = [];
@@ -62,7 +62,7 @@ describe("ACME", function () {
   before(async () => {
     for (let i = 0; i < SIZE; i++) views.push(await startNameServer());
     p256Ports = await freePorts(SIZE);
-    mesh = await LocalMesh.found({
+    mesh = await ScenarioMesh.found({
       validators: SIZE,
       settings: (number) => ({
         p256Listen: `127.0.0.1:${p256Ports[number - 1]}`,

@@ -10,7 +10,7 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -18,14 +18,14 @@ const SESSION = [`--session-key=${"11".repeat(32)}`, `--challenge=${"22".repeat(
 
 describe("anonymous credentials in a swarm of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let device: string;
   let data: string;
   const file = (name: string): string => join(mesh.folder, name);
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 4, parameters: ON_DEMAND });
+    mesh = await ScenarioMesh.found({ validators: 4, parameters: ON_DEMAND });
     const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
     const { agent, path } = await openFrom(fleet, 0);
     await agent.enrol().finally(() => agent.close());

@@ -2,7 +2,7 @@
 import type { Agent } from "../../src/device/agent.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 
 /** Milliseconds between two requests of a device. */
 const PAUSE = 2_500;
@@ -31,7 +31,7 @@ export class AskingDevices {
   }
 
   /** @param lostSeconds time after which a request counts as lost */
-  static async open(mesh: LocalMesh, count: number, lostSeconds: number): Promise<AskingDevices> {
+  static async open(mesh: ScenarioMesh, count: number, lostSeconds: number): Promise<AskingDevices> {
     const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count }], {
       quota: 60_000,
     });

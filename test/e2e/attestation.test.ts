@@ -14,19 +14,19 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { readBatches } from "../../src/attestation/ledger/attestation-log.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 describe("attestation in a swarm of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   const devices: Device[] = [];
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 4 });
+    mesh = await ScenarioMesh.found({ validators: 4 });
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 2 }]);
     for (let i = 0; i < 2; i++) {
       const device = await openFrom(fleet, i);

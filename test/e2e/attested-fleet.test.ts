@@ -10,13 +10,13 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { expectFailure } from "../device/device-fixture.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 describe("a fleet with an appraisal policy", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let device: Device;
   let machine: DemoMachine;

@@ -16,7 +16,7 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -27,13 +27,13 @@ const GATEWAY = 2;
 
 describe("a mesh that requires attested validators", function () {
   this.timeout(900_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let image: string;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: SEATS, parameters: ON_DEMAND });
+    mesh = await ScenarioMesh.found({ validators: SEATS, parameters: ON_DEMAND });
     image = join(mesh.folder, "image");
     await writeFile(image, "validator 1.0");
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: SEATS }], {}, GATEWAY);

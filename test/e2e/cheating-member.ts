@@ -27,7 +27,7 @@ import { callOf } from "../../src/committee/node/office/ceremony-calls.js";
 import { ensureRegistered } from "../../src/committee/node/office/membership.js";
 import { meshContext } from "../../src/committee/node/mesh-context.js";
 import { openKeys, readSettings } from "../../src/daemon/settings.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE } from "./waiting.js";
 
@@ -47,7 +47,7 @@ export interface RunningCheat {
   stop(): Promise<void>;
 }
 
-export async function startCheat(mesh: LocalMesh, { place }: ValidatorProcess, cheat: Cheat): Promise<RunningCheat> {
+export async function startCheat(mesh: ScenarioMesh, { place }: ValidatorProcess, cheat: Cheat): Promise<RunningCheat> {
   const folder = await openDataFolder(place.folder, "validator");
   const keys = await openKeys(folder, PASSPHRASE);
   const settings = await readSettings(place.folder);

@@ -7,7 +7,7 @@ import { encodeDealing } from "../../src/base/crypto/dealing.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Cheat, type RunningCheat, startCheat, withBadShare } from "./cheating-member.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 
 const OFFENCE = { badDealing: 0n, badComplaint: 1n, missingDealing: 2n } as const;
@@ -31,12 +31,12 @@ const badEdShare: Cheat = { deals: (honest, _, seat) => [withBadShare(honest, vi
 
 describe("a key generation with f dishonest members", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   const cheats: RunningCheat[] = [];
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({
+    mesh = await ScenarioMesh.found({
       validators: HONEST + 3,
       parameters: { phaseSeconds: 12 },
       async start(local) {

@@ -44,7 +44,7 @@ import { type CoapOutcome, buildExample, coapClient, posting, withHeaders, withM
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run, withTool } from "../tools.js";
 import { type Fleet, makeFleet, provisioningOf } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
 import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -55,7 +55,7 @@ const [BY_OPENSSL, BY_GNUTLS, IN_C, VICTIM, BYSTANDER] = [0, 1, 2, 3, 4];
 
 describe("a CoAP gateway", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let keys: ReadonlyMap<number, Uint8Array>;
   tellLogsOnFailure(() => mesh);

@@ -10,7 +10,7 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { LeaseBook } from "../../src/committee/node/signing/lease-book.js";
 import { SETTINGS_FILE } from "../../src/daemon/settings.js";
 import { type Device, type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { type Health, ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
@@ -19,7 +19,7 @@ const SKEWED_CLOCK = fileURLToPath(new URL("./skewed-clock.mjs", import.meta.url
 
 describe("an additional or old process of a validator", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let original: ValidatorProcess;
   let fleet: Fleet;
   let device: Device;

@@ -13,13 +13,13 @@ import {
   failpointsInSources,
 } from "./crashes.js";
 import { type Fleet, askOne, makeFleet, messageOf, openFrom, provisioningOf } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { ISSUER_FAILPOINTS } from "../ca/node/issuer/key/failpoints.js";
 import { codeOf } from "../errors.js";
 
 describe("validators that are killed at any point", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   tellLogsOnFailure(() => mesh);
 

@@ -2,7 +2,7 @@
 import { readFileSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 
 /** Places at which each of seven validators is killed in sequence, from its first start to its first heads. */
@@ -56,7 +56,7 @@ export function allDied(): Promise<unknown> {
   return rounds;
 }
 
-export async function startWithCrashes(mesh: LocalMesh): Promise<void> {
+export async function startWithCrashes(mesh: ScenarioMesh): Promise<void> {
   const all = mesh.validators.map((validator, i) => dieAt(validator, FOUNDING_FAILPOINTS[i] ?? []));
   rounds = Promise.all(all);
   rounds.catch(() => undefined);

@@ -35,7 +35,7 @@ import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { COSE_ALG, JOIN_METHOD } from "../../src/base/statements/cose.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 export const checks = { bls: blstBls, device: nativeSignatures };
@@ -52,14 +52,14 @@ const POLICY: FleetPolicy = {
 let batches = 0;
 
 export interface Fleet extends Registered {
-  readonly mesh: LocalMesh;
+  readonly mesh: ScenarioMesh;
   /** Number of running validators that got the keys of devices which join by a pre-shared key. */
   readonly keysGiven: number;
 }
 
 /** Creates devices and registers them as a fleet. Resolves when every running validator has read the registration. */
 export async function makeFleet(
-  mesh: LocalMesh,
+  mesh: ScenarioMesh,
   lots: readonly DeviceLot[],
   policy: Partial<FleetPolicy> = {},
   deviceClass = 0,
@@ -104,7 +104,7 @@ export async function makeFleet(
 }
 
 /** Resolves when all running validators have the events of a block. */
-export async function untilRead(mesh: LocalMesh, block: number): Promise<void> {
+export async function untilRead(mesh: ScenarioMesh, block: number): Promise<void> {
   const running = mesh.validators.filter(({ isUp }) => isUp);
   await Promise.all(
     running.map((validator) =>

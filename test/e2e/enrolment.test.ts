@@ -21,13 +21,13 @@ import {
   openFrom,
   provisioningOf,
 } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
 describe("enrolment in a swarm of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let verifier: OfflineVerifier;
   const devices: Device[] = [];

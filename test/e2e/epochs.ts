@@ -7,7 +7,7 @@ import { toBeHex, toQuantity } from "ethers";
 
 import { OFFICE_SLOTS } from "../../src/base/ledger/storage-layout.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 import { eventually } from "./waiting.js";
 
 /** Parameters of such a mesh. A probation ends with its heads, so its length matters only if a committee fails. */
@@ -17,7 +17,7 @@ export const ON_DEMAND = { epochSeconds: 86_400, probationSeconds: 300, probatio
 const SINCE = ((1n << 64n) - 1n) << 8n;
 
 /** Starts the next rotation, unless one is under way or the committee in office is on probation. */
-export async function endEpoch({ ledger, registrar }: LocalMesh): Promise<void> {
+export async function endEpoch({ ledger, registrar }: ScenarioMesh): Promise<void> {
   const { groupKeys, registry, rotation } = ledger.contracts;
   if ((await rotation.isFrozen()) || (await groupKeys.inProbation())) return;
   const { endpoint, addresses } = ledger;
@@ -38,7 +38,7 @@ export async function endEpoch({ ledger, registrar }: LocalMesh): Promise<void> 
 }
 
 /** Ends one epoch after the other until `isSo`, which is checked all the time. */
-export async function rotateUntil(mesh: LocalMesh, what: string, isSo: () => Promise<boolean>): Promise<void> {
+export async function rotateUntil(mesh: ScenarioMesh, what: string, isSo: () => Promise<boolean>): Promise<void> {
   const look = async (): Promise<true | undefined> => {
     if (await isSo()) return true;
     await endEpoch(mesh);
@@ -48,7 +48,7 @@ export async function rotateUntil(mesh: LocalMesh, what: string, isSo: () => Pro
 }
 
 /** Resolves when the next committee is in office. */
-export async function rotate(mesh: LocalMesh): Promise<void> {
+export async function rotate(mesh: ScenarioMesh): Promise<void> {
   const { groupKeys } = mesh.ledger.contracts;
   const epoch = await groupKeys.epoch();
   await rotateUntil(mesh, `epoch ${epoch + 1n} has begun`, async () => (await groupKeys.epoch()) > epoch);

@@ -15,10 +15,10 @@ import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
 import { replaced } from "../ca/core/issuer/made-twins.js";
 import { makeFleet, provisioningOf } from "./devices.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 
 /** @param base returns `https://host:port` of a validator's P-256 port @param ca the P-256 root, PEM */
-export async function estWithTwins(mesh: LocalMesh, base: (validator: number) => string, ca: string): Promise<void> {
+export async function estWithTwins(mesh: ScenarioMesh, base: (validator: number) => string, ca: string): Promise<void> {
   const [own, thief] = [generateDeviceKey(KEY_TYPE.p256), generateDeviceKey(KEY_TYPE.p256)];
   const fleet = await makeFleet(mesh, [{ join: "identity-key", publicKeys: [softwareIdentity(own).key] }], {
     quota: 8,

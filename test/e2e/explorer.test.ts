@@ -27,7 +27,7 @@ import {
 } from "../explorer/browser.js";
 import { Proxy } from "../base/ledger/support/proxy.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
@@ -36,7 +36,7 @@ const BUDGET = 300 * 1024;
 
 describe("the explorer over a live swarm", function () {
   this.timeout(300_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let device: Device | undefined;
   let base: number;

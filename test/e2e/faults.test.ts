@@ -43,7 +43,7 @@ import {
   provisioningOf,
   requestOf,
 } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
@@ -52,7 +52,7 @@ const now = (): number => Math.floor(Date.now() / 1000);
 
 describe("a swarm with failing members", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   const open: Device[] = [];
   tellLogsOnFailure(() => mesh);

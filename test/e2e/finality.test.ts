@@ -15,7 +15,7 @@ import { fittingTimes } from "../../src/base/statements/mesh-times.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { EXIT } from "../cli/command-line.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
 import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -27,11 +27,11 @@ const VALIDATORS = 4;
 
 describe("a mesh on a chain with slow finality", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({
+    mesh = await ScenarioMesh.found({
       validators: VALIDATORS,
       // Finality by the chain's own tag, as on public chains. The command that deploys the mesh measures the chain and
       // sets the parameters.

@@ -11,7 +11,7 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -19,13 +19,13 @@ import { codeOf } from "../errors.js";
 
 describe("governance of a swarm of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let newcomer: ValidatorProcess;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
     // Not a shared mesh: its keys are replaced, and it ends with a successor.
-    mesh = await LocalMesh.found({ validators: 4 });
+    mesh = await ScenarioMesh.found({ validators: 4 });
     newcomer = await mesh.makeValidator(mesh.size + 1, await freePorts(3));
     await mesh.fund([newcomer.place.account]);
   });

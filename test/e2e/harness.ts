@@ -53,10 +53,10 @@ export interface MeshOptions {
   /** Further settings of a validator, by its number. */
   readonly settings?: (number: number) => Partial<ValidatorSettings>;
   /** Starts the processes. By default, all start without a failpoint. */
-  readonly start?: (mesh: LocalMesh) => Promise<void>;
+  readonly start?: (mesh: ScenarioMesh) => Promise<void>;
 }
 
-export class LocalMesh {
+export class ScenarioMesh {
   readonly folder: string;
   readonly registrar = Wallet.createRandom();
   node!: LocalNode;
@@ -73,10 +73,10 @@ export class LocalMesh {
   }
 
   /** Founds a mesh, up to the certified group keys and the first committee list. */
-  static async found(options: MeshOptions): Promise<LocalMesh> {
+  static async found(options: MeshOptions): Promise<ScenarioMesh> {
     // Removed by the mesh itself: scratch folders are removed after the test file that created them, and others share
     // this mesh.
-    const local = new LocalMesh(await mkdtemp(join(tmpdir(), "swarmkeep-test-")));
+    const local = new ScenarioMesh(await mkdtemp(join(tmpdir(), "swarmkeep-test-")));
     open.add(local);
     try {
       await local.#deploy(options);
@@ -286,7 +286,7 @@ export class LocalMesh {
   }
 }
 
-const open = new Set<LocalMesh>();
+const open = new Set<ScenarioMesh>();
 
 /** Meshes that scenarios share. Seven validators tolerate two faults, and found their mesh while they are killed. */
 const SHARED = {
@@ -294,20 +294,20 @@ const SHARED = {
   seven: { validators: 7, parameters: { phaseSeconds: 180, headLifetimeSeconds: 60 }, start: startWithCrashes },
   four: { validators: 4 },
 } satisfies Record<string, MeshOptions>;
-const shared = new Map<keyof typeof SHARED, Promise<LocalMesh>>();
+const shared = new Map<keyof typeof SHARED, Promise<ScenarioMesh>>();
 
 /**
  * Returns a mesh that is founded once in a process. scripts/test.mjs gives files that name the same one to the same
  * process. A test that changes the mesh restores it, or founds its own.
  */
-export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<LocalMesh> {
-  const mesh = shared.get(name) ?? LocalMesh.found(SHARED[name]);
+export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<ScenarioMesh> {
+  const mesh = shared.get(name) ?? ScenarioMesh.found(SHARED[name]);
   shared.set(name, mesh);
   return mesh;
 }
 
 /** Adds the validators' last log lines to the message of a failed test. */
-export function tellLogsOnFailure(mesh: () => LocalMesh | undefined): void {
+export function tellLogsOnFailure(mesh: () => ScenarioMesh | undefined): void {
   afterEach(async function () {
     const { currentTest: test } = this;
     const local = mesh();

@@ -41,7 +41,7 @@ import { openKeys } from "../../src/daemon/settings.js";
 import { CERTMONGER_CSR } from "../ca/core/certmonger-csr.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { type Fleet, SCOPE, makeFleet, openFrom } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { guarded } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
@@ -52,7 +52,7 @@ const COUNT = 6;
 
 describe("interoperability", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let folder: string;
   tellLogsOnFailure(() => mesh);

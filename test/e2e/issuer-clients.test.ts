@@ -24,7 +24,7 @@ import { readPublicKeys } from "../../src/ca/client/registrar/public-keys.js";
 import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { type Fleet, SCOPE, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { type NameServer, startNameServer } from "./name-server.js";
 import { type Command, command, succeed } from "./processes.js";
 import { type PeerFiles, TlsPeer, withStacks } from "./tls-peers.js";
@@ -38,7 +38,7 @@ const [SERVER, CLIENT, STOLEN, FOLLOWER, SHOP, FIRMWARE] = [0, 1, 2, 3, 4, 5];
 
 describe("other TLS software with the P-256 issuer", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let names: NameServer;
   let ports: readonly number[];
@@ -85,7 +85,7 @@ describe("other TLS software with the P-256 issuer", function () {
     names = await startNameServer();
     ports = await freePorts(4);
     const acme = { acmeNetworks: [ACME_ADDRESS], acmeResolvers: [names.endpoint] };
-    mesh = await LocalMesh.found({
+    mesh = await ScenarioMesh.found({
       validators: 4,
       settings: (number) => ({ ...acme, p256Listen: `127.0.0.1:${ports[number - 1]}` }),
     });

@@ -13,20 +13,20 @@ import { decodeCrlTwin } from "../../src/ca/core/issuer/crl-twin.js";
 import { TWIN_PATH, crlTwinPath, decodeTwinAnswer, encodeTwinRequest } from "../../src/ca/core/issuer/twin-api.js";
 import type { IssuerStatus } from "../../src/ca/node/issuer/signing.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
 describe("the P-256 issuer in a mesh of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   /** The certificates of the issuers, by number. */
   const issuers = new Map<number, X509Certificate>();
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 5, parameters: { ...ON_DEMAND, committeeSize: 4 } });
+    mesh = await ScenarioMesh.found({ validators: 5, parameters: { ...ON_DEMAND, committeeSize: 4 } });
   });
   after(() => mesh?.close());
 

@@ -15,7 +15,7 @@ import { expect } from "chai";
 import { encodeProvisioning } from "../../src/ca/client/device/provisioning.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import type { Host } from "./network/host.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { type Running, Segments, addressOf } from "./network/segments.js";
@@ -35,7 +35,7 @@ interface Device {
 }
 
 let network: Segments;
-let mesh: LocalMesh;
+let mesh: ScenarioMesh;
 let fleet: Fleet;
 let [sensor, gateway, lamp, hub, meter]: Device[] = [];
 let liar: Running;
@@ -85,7 +85,7 @@ describeInNamespace({
     before(async () => {
       network = await Segments.open();
       await network.add(HOST.site, [1]);
-      mesh = await LocalMesh.found({
+      mesh = await ScenarioMesh.found({
         validators: 4,
         parameters: { headLifetimeSeconds: 600 },
         settings: (number) => ({

@@ -31,13 +31,13 @@ import {
   provisioningOf,
   untilRead,
 } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
 describe("a swarm with outages", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   const open: Device[] = [];
   tellLogsOnFailure(() => mesh);

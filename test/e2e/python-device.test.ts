@@ -19,7 +19,7 @@ import { CA_PATH } from "../../src/ca/core/paths.js";
 import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { type Ran, run } from "../tools.js";
 import { type Fleet, OfflineVerifier, SCOPE, makeFleet, openFrom } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";
 
 const CLIENT = fileURLToPath(new URL("../../examples/python", import.meta.url));
@@ -47,7 +47,7 @@ describe("a device in Python", function () {
   });
 
   describe("in a mesh", () => {
-    let mesh: LocalMesh;
+    let mesh: ScenarioMesh;
     let fleet: Fleet;
     tellLogsOnFailure(() => mesh);
 

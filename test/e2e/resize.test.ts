@@ -6,7 +6,7 @@ import { expect } from "chai";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -22,11 +22,11 @@ const PARAMETERS = {
 
 describe("a committee that changes its size", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 7, parameters: PARAMETERS });
+    mesh = await ScenarioMesh.found({ validators: 7, parameters: PARAMETERS });
   });
   after(() => mesh?.close());
 

@@ -7,13 +7,13 @@ import { withSender } from "../../src/committee/client/ledger.js";
 import { holdDevices, revokeDevices } from "../../src/ca/client/registrar/revocation.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
 describe("revocation in a swarm of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let verifier: OfflineVerifier;
   const devices: Device[] = [];

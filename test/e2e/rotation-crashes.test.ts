@@ -5,18 +5,21 @@ import { expect } from "chai";
 
 import { ROTATION_FAILPOINTS } from "./crashes.js";
 import { ON_DEMAND, rotate, rotateUntil } from "./epochs.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { soak } from "./soaking.js";
 import type { ValidatorProcess } from "./validator-process.js";
 
 describe("rotation with members that are killed", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
     // The others wait a whole phase for a member that stays dead.
-    mesh = await LocalMesh.found({ validators: 7, parameters: { ...ON_DEMAND, committeeSize: 4, phaseSeconds: 30 } });
+    mesh = await ScenarioMesh.found({
+      validators: 7,
+      parameters: { ...ON_DEMAND, committeeSize: 4, phaseSeconds: 30 },
+    });
   });
   after(() => mesh?.close());
 

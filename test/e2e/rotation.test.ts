@@ -12,7 +12,7 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { swarmkeep } from "../cli/command-line.js";
 import { DESK, EPOCH_SHOWN, noBrowser, openPage, picture, settled, startBrowser, until } from "../explorer/browser.js";
 import { makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
@@ -32,12 +32,12 @@ const PAID = 10n ** 16n;
 
 describe("rotation of the committee", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let watching: { explorer: RunningExplorer; browser: Browser; page: Page } | undefined;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await LocalMesh.found({ validators: 7, parameters: ROTATING });
+    mesh = await ScenarioMesh.found({ validators: 7, parameters: ROTATING });
   });
 
   after(async () => {

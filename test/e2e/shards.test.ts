@@ -16,13 +16,13 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { parseNetworkKey, startIpfsNode } from "../../src/shards/store/ipfs-node.js";
 import { shardTopic } from "../../src/shards/store/ipfs-store.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
-import { type LocalMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { command, daemon, succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 describe("keys in shards in a swarm of processes", function () {
   this.timeout(600_000);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   let fleet: Fleet;
   let fleetId = "";
   let registrar = "";

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, makeFleet, openFrom } from "./devices.js";
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { SlowNetwork, noSlowNetwork } from "./network/slow-network.js";
 import { type Ended, command } from "./processes.js";
@@ -23,7 +23,7 @@ const TIMES = { tickSeconds: 4, headSeconds: 12, headLifetimeSeconds: 60 };
 const LINKS = { roundTripMilliseconds: 150, lossPercent: 2 };
 
 let network: SlowNetwork;
-let mesh: LocalMesh;
+let mesh: ScenarioMesh;
 let fleet: Fleet;
 /** Position of the next new device in the fleet. */
 let position = 0;
@@ -60,7 +60,12 @@ describeInNamespace({
     tellLogsOnFailure(() => mesh);
     before(async () => {
       network = await SlowNetwork.open(HOSTS, LINKS);
-      mesh = await LocalMesh.found({ validators: VALIDATORS, parameters: TIMES, pace: { blockSeconds: 2 }, network });
+      mesh = await ScenarioMesh.found({
+        validators: VALIDATORS,
+        parameters: TIMES,
+        pace: { blockSeconds: 2 },
+        network,
+      });
       fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: DEVICES }]);
     });
     after(async () => {

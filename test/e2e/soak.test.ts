@@ -4,7 +4,7 @@
  */
 import { expect } from "chai";
 
-import { LocalMesh, tellLogsOnFailure } from "./harness.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { soakBusy } from "./soaking-busy.js";
 import { soak } from "./soaking.js";
 
@@ -22,14 +22,14 @@ const SMALL_FINE = 1;
 
 describe("soak", function () {
   this.timeout(600_000 + EPOCHS * 240_000 + 2_000 * LOAD);
-  let mesh: LocalMesh;
+  let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 
   before(async function () {
     if (EPOCHS + LOAD === 0) this.skip();
     const rotating = { committeeSize: COMMITTEE, epochSeconds: 20, phaseSeconds: 10, headSeconds: 6 };
     const parameters = { ...rotating, probationSeconds: 60, probationHeads: 1 };
-    mesh = await LocalMesh.found({ validators: CANDIDATES, parameters });
+    mesh = await ScenarioMesh.found({ validators: CANDIDATES, parameters });
   });
 
   after(() => mesh?.close());

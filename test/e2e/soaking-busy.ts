@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 
 import { AskingDevices, type Requests } from "./asking-devices.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 import { guarded } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -28,7 +28,7 @@ export interface BusySoakReport extends Requests {
   readonly slashed: readonly { readonly account: string; readonly times: number; readonly percent: number }[];
 }
 
-export async function soakBusy(mesh: LocalMesh, busySeconds: number, devices: number): Promise<BusySoakReport> {
+export async function soakBusy(mesh: ScenarioMesh, busySeconds: number, devices: number): Promise<BusySoakReport> {
   const { groupKeys } = mesh.ledger.contracts;
   const key = await groupKeys.edKey();
   const first = await groupKeys.epoch();
@@ -69,7 +69,7 @@ function keepCoresBusy(): ChildProcess[] {
   });
 }
 
-async function slashedIn({ ledger }: LocalMesh): Promise<BusySoakReport["slashed"]> {
+async function slashedIn({ ledger }: ScenarioMesh): Promise<BusySoakReport["slashed"]> {
   const { registry } = ledger.contracts;
   const events = (await registry.queryFilter(registry.filters.Slashed())).map(({ args }) => args);
   return [...new Set(events.map(({ account }) => account))].map((account) => {

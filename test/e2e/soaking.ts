@@ -11,7 +11,7 @@ import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { AskingDevices, type Requests } from "./asking-devices.js";
 import { ISSUING_FAILPOINTS, ROTATION_FAILPOINTS } from "./crashes.js";
 import { rotateUntil } from "./epochs.js";
-import type { LocalMesh } from "./harness.js";
+import type { ScenarioMesh } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
@@ -54,7 +54,10 @@ export interface SoakReport extends Requests {
 }
 
 /** Runs `epochs` rotations of a mesh whose committee has four seats. */
-export async function soak(mesh: LocalMesh, { epochs, seed, devices, isOnDemand }: SoakOptions): Promise<SoakReport> {
+export async function soak(
+  mesh: ScenarioMesh,
+  { epochs, seed, devices, isOnDemand }: SoakOptions,
+): Promise<SoakReport> {
   const choose = choices(seed);
   const { groupKeys } = mesh.ledger.contracts;
   const key = await groupKeys.edKey();
@@ -103,7 +106,7 @@ export async function soak(mesh: LocalMesh, { epochs, seed, devices, isOnDemand 
 
 /** Changes the committee; one member of the old and one of the new are killed, and restarted afterwards. */
 async function rotateWithDeaths(
-  mesh: LocalMesh,
+  mesh: ScenarioMesh,
   epoch: bigint,
   choose: Choose,
   meanwhile: () => Promise<void>,
@@ -123,7 +126,7 @@ async function rotateWithDeaths(
   await Promise.all([...killed].map(comeBack));
 }
 
-async function hasEnded({ ledger: { contracts } }: LocalMesh, epoch: bigint): Promise<boolean> {
+async function hasEnded({ ledger: { contracts } }: ScenarioMesh, epoch: bigint): Promise<boolean> {
   return (await contracts.rotation.isFrozen()) || (await contracts.groupKeys.epoch()) > epoch;
 }
 
@@ -151,7 +154,7 @@ function residentMegabytes({ pid }: ValidatorProcess): number {
 }
 
 /** Returns whether the next ceremony after the committee of `epoch` has fixed its seats, or is complete. */
-async function isSeated({ ledger: { contracts } }: LocalMesh, epoch: bigint): Promise<true | undefined> {
+async function isSeated({ ledger: { contracts } }: ScenarioMesh, epoch: bigint): Promise<true | undefined> {
   const { ceremony, groupKeys } = contracts;
   const [office, current] = await Promise.all([groupKeys.office(), ceremony.current()]);
   if (office.epoch > epoch) return true;
@@ -160,7 +163,10 @@ async function isSeated({ ledger: { contracts } }: LocalMesh, epoch: bigint): Pr
 }
 
 /** Returns the members of the committee in office, or of the ceremony for the next one. */
-async function seatedIn({ ledger, validators }: LocalMesh, where: "office" | "ceremony"): Promise<ValidatorProcess[]> {
+async function seatedIn(
+  { ledger, validators }: ScenarioMesh,
+  where: "office" | "ceremony",
+): Promise<ValidatorProcess[]> {
   const { ceremony, groupKeys } = ledger.contracts;
   const isThere = async ({ place: { account } }: ValidatorProcess): Promise<boolean> =>
     where === "office" ? (await groupKeys.seatOf(account)) > 0n : ceremony.isSeated(account);
