@@ -61,7 +61,13 @@ export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKe
   const policy = new KeyPolicy({ ...base, book });
   const seats = new Seats({ ...base, policy });
   const keeper = new KeyKeeper({ ...base, book, seats });
-  const signatures = new Signatures({ ...base, book, policy, seats });
+  const signatures = new Signatures({
+    ...base,
+    book,
+    policy,
+    seats,
+    onHolders: (...report) => keeper.noteHolders(...report),
+  });
   const now = (): number => clock.now();
   const requests = new TokenBuckets({ ...REQUEST_QUOTA, now });
   const blames = new TokenBuckets({ ...BLAME_QUOTA, now });

@@ -13,7 +13,7 @@ import {
   verifyIssuerRecord,
 } from "../../../core/issuer/record.js";
 import { keyPending, wrongOrder } from "./errors.js";
-import type { KeyFiles } from "./key-files.js";
+import type { HeldShare, KeyFiles } from "./key-files.js";
 import type { Terms } from "./terms.js";
 
 export interface KeyBookOptions {
@@ -125,13 +125,14 @@ export class KeyBook {
   async erase(): Promise<void> {
     const { files, log } = this.#options;
     const settled = this.#settledEpochs();
-    for (const share of files.shares()) {
-      const { record } = share;
-      if (!this.#isOver(record, settled) && !(await this.isOverdue(record))) continue;
+    const erase = async (share: HeldShare): Promise<void> => {
       await files.eraseShare(share);
-      log.info({ number: record.number, epoch: record.epoch }, "share of the P-256 issuer's key erased");
-    }
+      log.info({ number: share.record.number, epoch: share.record.epoch }, "share of the P-256 issuer's key erased");
+    };
+    for (const share of files.shares()) if (this.#isOver(share.record, settled)) await erase(share);
     for (const record of files.records()) if (this.#isOver(record, settled)) await files.forgetRecord(record);
+    // Last, since a deadline may have to be read from the ledger.
+    for (const share of files.shares()) if (await this.isOverdue(share.record)) await erase(share);
   }
 
   /** Needs evidence: a validator whose ledger or chain is behind its files erases nothing. */

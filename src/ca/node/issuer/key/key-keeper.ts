@@ -31,6 +31,8 @@ interface Task {
   running: Promise<void> | undefined;
   /** Whether a search has found only records whose shares are erased. */
   isLost: boolean;
+  /** Whether this member's last signature found too few holders of each record. */
+  isShort?: boolean;
 }
 
 export class KeyKeeper {
@@ -38,6 +40,8 @@ export class KeyKeeper {
   readonly #tasks = new Map<number, Task>();
   #keys: readonly IssuerKeyStatus[] = [];
   #erasing: Promise<void> | undefined;
+  /** Whether the last erasure failed, which is logged once. */
+  #hasFailed = false;
 
   constructor(options: KeyKeeperOptions) {
     this.#options = options;
@@ -45,16 +49,12 @@ export class KeyKeeper {
 
   /** Starts the work that is due, and resolves when all work under way has ended. Never rejects. */
   async advance(): Promise<void> {
-    const { book, terms, seats, metrics, log } = this.#options;
+    const { book, terms, seats, metrics } = this.#options;
     const office = terms.current;
     if (office === undefined) return;
-    this.#erasing ??= book
-      .erase()
-      .catch((error: unknown) => log.warn({ error }, "old shares of the P-256 issuer's key are not erased yet"))
-      .finally(() => {
-        seats.sweep();
-        this.#erasing = undefined;
-      });
+    // Also while an erasure waits for the ledger: nonces must not.
+    seats.sweep();
+    this.#erasing ??= this.#erase().finally(() => (this.#erasing = undefined));
     const numbers = book.numbers();
     for (const number of this.#tasks.keys()) if (!numbers.includes(number)) this.#tasks.delete(number);
     for (const number of numbers) this.#start(office, number);
@@ -63,6 +63,15 @@ export class KeyKeeper {
     metrics.keys.reset();
     for (const { state } of keys) metrics.keys.inc({ state });
     await this.idle();
+  }
+
+  /**
+   * Makes this member propose a handover although it has a share, or ends that. A dishonest proposer can give each honest member
+   * a share of some record, so that none asks for a repair, and no record t honest holders.
+   */
+  noteHolders(number: number, areEnough: boolean): void {
+    const task = this.#tasks.get(number);
+    if (task !== undefined) task.isShort = !areEnough;
   }
 
   async idle(): Promise<void> {
@@ -87,6 +96,18 @@ export class KeyKeeper {
       oldShares,
       warnings: this.#keys.flatMap((key) => this.#warningOf(office, key, now) ?? []),
     };
+  }
+
+  async #erase(): Promise<void> {
+    const { book, seats, log } = this.#options;
+    try {
+      await book.erase();
+      this.#hasFailed = false;
+    } catch (error) {
+      if (!this.#hasFailed) log.warn({ error }, "old shares of the P-256 issuer's key are not erased yet");
+      this.#hasFailed = true;
+    }
+    seats.sweep();
   }
 
   #stateOf(office: IssuerTerm, number: number): IssuerKeyState {
@@ -139,7 +160,7 @@ export class KeyKeeper {
     const maySign =
       signingStatus.signer !== undefined && signingStatus.silence === undefined && signingStatus.doubts() === undefined;
     if (office.seat !== undefined && maySign) {
-      if (book.held(number).length > 0) return undefined;
+      if (this.#isServed(task, number)) return undefined;
       return {
         place: placeInTurn(office.seat, office.epoch + number, office.sharing.n),
         work: () => this.#obtain(task, number),
@@ -151,10 +172,15 @@ export class KeyKeeper {
     return { place: 1, work: () => fetchRecords(this.#options, office, number) };
   }
 
+  #isServed({ isShort }: Task, number: number): boolean {
+    return isShort !== true && this.#options.book.held(number).length > 0;
+  }
+
   async #obtain(task: Task, number: number): Promise<void> {
     const { book } = this.#options;
     try {
-      await obtainKey(this.#options, task.office, number);
+      await obtainKey(this.#options, task.office, number, () => this.#isServed(task, number));
+      task.isShort = false;
     } finally {
       task.isLost = book.records(number).length > 0 && !(await book.hasKey(number));
     }

@@ -67,9 +67,15 @@ export async function fetchRecords(
 /**
  * Returns once this member has a share and its signed record. It starts from the newest record and goes back, since a committee
  * that failed its probation may have taken the newest one with it.
+ * @param isServed returns whether the records found make a proposal needless
  * @throws the error of the last proposal; SwarmkeepError `issuer-key-pending` if the committee changes
  */
-export async function obtainKey(options: ProposingOptions, office: IssuerTerm, number: number): Promise<void> {
+export async function obtainKey(
+  options: ProposingOptions,
+  office: IssuerTerm,
+  number: number,
+  isServed: () => boolean,
+): Promise<void> {
   const { book, terms, seats, nowSeconds } = options;
   const { signal } = seats;
   const [asked, tried] = [new Set<string>(), new Set<string>()];
@@ -77,7 +83,7 @@ export async function obtainKey(options: ProposingOptions, office: IssuerTerm, n
   for await (const term of terms.recent(nowSeconds())) {
     signal.throwIfAborted();
     await fetchRecords(options, term, number, asked);
-    if (book.held(number).length > 0) return;
+    if (isServed()) return;
     // A former member may be the only one with the record of a later committee.
     for (const previous of book.sources(number)) {
       if (previous.epoch < term.epoch || tried.has(idOf(previous))) continue;

@@ -13,6 +13,7 @@ import type { SignedIssuerRecord } from "../../../core/issuer/record.js";
 import type { IssuerKind, IssuerSignature } from "../signing.js";
 import { keyPending, uncertified, wrongOrder } from "./errors.js";
 import type { KeyBook } from "./key-book.js";
+import type { KeyFiles } from "./key-files.js";
 import type { KeyMetrics } from "./metrics.js";
 import { type KeyPolicy, SIGNING_QUOTA, sharedKeyOf } from "./policy.js";
 import type { Seats } from "./seats.js";
@@ -27,6 +28,9 @@ export interface SignaturesOptions {
   readonly nowSeconds: () => number;
   readonly clock: Clock;
   readonly metrics: KeyMetrics;
+  readonly files: KeyFiles;
+  /** Called with false if no record of a number had enough holders, and with true after each signature. */
+  readonly onHolders: (number: number, areEnough: boolean) => void;
 }
 
 /** Own signatures under way. More would only wait at the signers, while their nonces age. */
@@ -35,13 +39,18 @@ const AT_ONCE = 8;
 const OWN_QUOTA = { perSecond: 0.8 * SIGNING_QUOTA.perSecond, burst: SIGNING_QUOTA.burst / 2 } as const;
 /** Repetitions for members that are slightly behind, and the milliseconds before each. */
 const BEHIND = { attempts: 4, milliseconds: 250 } as const;
-/** Records that one signature tries. */
-const RECORDS_TRIED = 4;
 
-function hasFault(error: unknown, ...codes: readonly string[]): boolean {
+interface Order {
+  readonly kind: IssuerKind;
+  readonly request: Uint8Array;
+  /** As built by this member's topic. */
+  readonly message: Uint8Array;
+}
+
+function hasFault(error: unknown, code: string): boolean {
   return (
     error instanceof TooFewMembers &&
-    error.faults.some(({ cause }) => cause instanceof SwarmkeepError && codes.includes(cause.code))
+    error.faults.some(({ cause }) => cause instanceof SwarmkeepError && cause.code === code)
   );
 }
 
@@ -49,9 +58,8 @@ export class Signatures {
   readonly #options: SignaturesOptions;
   readonly #queue = new WorkQueue(AT_ONCE, () => overloaded(1));
   readonly #quota: TokenBuckets;
-  /** For each record that had too few holders, the number of its last failure among all. */
-  readonly #failed = new WeakMap<SignedIssuerRecord, number>();
-  #failures = 0;
+  /** Records of the last signatures, by issuer number. */
+  readonly #working = new Map<number, SignedIssuerRecord>();
 
   constructor(options: SignaturesOptions) {
     this.#options = options;
@@ -99,30 +107,52 @@ export class Signatures {
     }
   }
 
-  /** A proposer may have left out honest members, who then hold only the record of their repair: so records take turns. */
-  async #collect(
+  /**
+   * Returns the records to try, the one that signed last and then the newest of each proposer. A proposer may have left out
+   * honest members, and cannot displace the repair of another one with many records.
+   */
+  #candidates(number: number): SignedIssuerRecord[] {
+    const { book, files } = this.#options;
+    const held = book.held(number);
+    const newest = new Map(held.toReversed().map((record) => [files.shareOf(record)?.proposer, record]));
+    const isFirst = (record: SignedIssuerRecord): boolean => record === this.#working.get(number);
+    const others = held.filter((record) => !isFirst(record) && newest.get(files.shareOf(record)?.proposer) === record);
+    return [...held.filter(isFirst), ...others];
+  }
+
+  async #collect(office: IssuerTerm, number: number, order: Order, signal: AbortSignal): Promise<Uint8Array> {
+    const { onHolders } = this.#options;
+    let failure: unknown = keyPending(`share of P-256 issuer ${number} any more`);
+    for (const record of this.#candidates(number)) {
+      try {
+        const signature = await this.#signWith(office, record, order, signal);
+        this.#working.set(number, record);
+        onHolders(number, true);
+        return signature;
+      } catch (error) {
+        if (!hasFault(error, "issuer-key-pending")) throw error;
+        failure = error;
+      }
+    }
+    onHolders(number, false);
+    throw failure;
+  }
+
+  async #signWith(
     office: IssuerTerm,
-    number: number,
-    { message, ...order }: { readonly kind: IssuerKind; readonly request: Uint8Array; readonly message: Uint8Array },
+    record: SignedIssuerRecord,
+    { message, ...order }: Order,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
-    const { book, seats, clock } = this.#options;
-    const rank = (record: SignedIssuerRecord): number => this.#failed.get(record) ?? 0;
-    for (let [tried, waited] = [1, 0]; ;) {
+    const { seats, clock } = this.#options;
+    const wanted = { key: sharedKeyOf(office, record), subject: encodeSigningSubject({ ...order, record }), message };
+    for (let waited = 0; ; waited++) {
       signal.throwIfAborted();
-      const records = book.held(number).sort((a, b) => rank(a) - rank(b));
-      const [record] = records;
-      if (record === undefined) throw keyPending(`share of P-256 issuer ${number} any more`);
       expectToken(this.#quota.take(""), "for signatures of the P-256 issuer");
-      const subject = encodeSigningSubject({ ...order, record });
       try {
-        return (await sign(seats.reach(office).sharing, { key: sharedKeyOf(office, record), subject, message }, signal))
-          .signature;
+        return (await sign(seats.reach(office).sharing, wanted, signal)).signature;
       } catch (error) {
-        const lacksHolders = hasFault(error, "issuer-key-pending");
-        if (lacksHolders) this.#failed.set(record, ++this.#failures);
-        if (lacksHolders && tried++ < Math.min(records.length, RECORDS_TRIED)) continue;
-        if (!hasFault(error, "statement-unknown") || waited++ === BEHIND.attempts) throw error;
+        if (!hasFault(error, "statement-unknown") || waited === BEHIND.attempts) throw error;
         await clock.sleep(BEHIND.milliseconds, signal);
       }
     }

@@ -159,21 +159,44 @@ describe("the P-256 issuer's key with faults", function () {
     await honest[0]?.sign();
   });
 
-  it("signs with an earlier record if a proposer's later one leaves out an honest member", async () => {
+  /** Has member 4 propose a handover that leaves out another member, while nobody else acts. */
+  async function proposeWithout(mesh: KeyMesh, left: number): Promise<void> {
+    const proposer = mesh.at(4);
+    for (const name of readdirSync(proposer.folder)) writeFileSync(join(proposer.folder, name), "");
+    await proposer.start();
+    mesh.link = ({ from, to }, deliver) => (from === 4 && to === left ? lost() : deliver());
+    await proposer.keys.advance();
+    await mesh.clock.advance(15_000);
+    await proposer.keys.advance();
+    expect(proposer.states).to.deep.equal(["ready"]);
+  }
+
+  it("signs with an earlier record if a proposer's later ones leave out an honest member", async () => {
     const mesh = await open();
-    // Member 4 proposes without member 3, and then is silent.
-    const { folder } = mesh.at(4);
-    for (const name of readdirSync(folder)) writeFileSync(join(folder, name), "");
-    await mesh.at(4).start();
-    mesh.link = ({ from, to }, deliver) => (from === 4 && to === 3 ? lost() : deliver());
-    await mesh.untilHeld();
-    expect(shareFiles(mesh)).to.deep.equal([2, 2, 1, 1]);
+    for (let i = 0; i < 5; i++) await proposeWithout(mesh, 3);
+    expect(shareFiles(mesh)).to.deep.equal([6, 6, 1, 1]);
     await mesh.at(4).kill();
-    await mesh.at(1).sign();
     let orders = 0;
     mesh.link = ({ kind }, deliver) => ((orders += Number(kind === "dealNonce")), deliver());
     await mesh.at(1).sign();
-    expect(orders, "the record that worked stays first").to.equal(2);
+    expect(orders, "two signers for each of two records").to.equal(4);
+    await mesh.at(1).sign();
+    expect(orders, "the record that worked comes first").to.equal(6);
+  });
+
+  it("is repaired by an owner if each honest member has a share, but no record has t honest holders", async () => {
+    const mesh = await open();
+    mesh.rotate([1, 2, 3, 4]);
+    await proposeWithout(mesh, 3);
+    await proposeWithout(mesh, 1);
+    await mesh.at(4).kill();
+    await mesh.run(30);
+    for (const id of [1, 2, 3]) expect(mesh.at(id).states).to.deep.equal(["ready"]);
+    const before = mesh.at(2).shareFiles;
+    expect(await codeOf(mesh.at(2).sign())).to.equal("issuer-signing-failed");
+    await mesh.run(60);
+    for (const id of [1, 2, 3]) await mesh.at(id).sign();
+    expect(mesh.at(2).shareFiles, "one repair").to.equal(before + 1);
   });
 
   it("uses no nonce after the wall clock has jumped, as when a machine resumes from a snapshot", async () => {
