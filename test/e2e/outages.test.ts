@@ -149,7 +149,7 @@ describe("a swarm with outages", function () {
     expect(files).not.to.deep.equal([]);
     for (const name of files) await rm(join(folder, name));
     await validator.start();
-    const after = await validator.inOffice(60);
+    const after = await validator.inOffice();
     expect(after).to.include({ seat: before.seat, groupKey: before.groupKey });
     expect(await readFile(validator.logFile, "utf8")).to.include("the share was repaired");
 

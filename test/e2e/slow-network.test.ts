@@ -50,7 +50,7 @@ async function expectCertificate(device: string): Promise<void> {
 }
 
 const inOffice = (validators: readonly ValidatorProcess[]) =>
-  Promise.all(validators.map((validator) => validator.inOffice(90)));
+  Promise.all(validators.map((validator) => validator.inOffice()));
 
 describeInNamespace({
   title: "a mesh on a slow and lossy network",

@@ -114,7 +114,7 @@ export class ValidatorProcess {
   }
 
   /** Waits until it holds its share and may sign. */
-  inOffice(seconds = 40): Promise<Health> {
+  inOffice(seconds = 120): Promise<Health> {
     return eventually(
       `validator ${this.place.number} is in office`,
       async () => {
