@@ -18,7 +18,12 @@ const SIGNER = { seat: 1, wipe: nothing } as unknown as Signer;
 
 function committeeOf(epoch: number): Committee {
   const accounts = new Map([1, 2, 3, 4].map((seat) => [seat, address(seat)]));
-  return { epoch, accounts, quorum: quorumOf(accounts.size), blsKey: { verificationKeys: accounts } } as unknown as Committee;
+  return {
+    epoch,
+    accounts,
+    quorum: quorumOf(accounts.size),
+    blsKey: { verificationKeys: accounts },
+  } as unknown as Committee;
 }
 
 describe("other parts in a term of office", () => {
