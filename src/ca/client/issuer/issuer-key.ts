@@ -4,8 +4,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { blstBls } from "../../../base/runtime/blst.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { ISSUER_KEY_PATH } from "../../core/issuer/key-messages.js";
 import {
-  RECORDS_PATH,
   type IssuerRecord,
   type RecordTrust,
   type SignedIssuerRecord,
@@ -71,5 +71,5 @@ export async function handoverWarnings(
 }
 
 async function recordsOf(member: DocumentHolder, number: number): Promise<SignedIssuerRecord[]> {
-  return decodeIssuerRecords(await member.request(`${RECORDS_PATH}/${number}`));
+  return decodeIssuerRecords(await member.request(`${ISSUER_KEY_PATH.records}/${number}`));
 }

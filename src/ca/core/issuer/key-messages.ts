@@ -4,17 +4,11 @@
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { type Reader, bytes, nullable, tuple, uint } from "../../../base/encoding/reader.js";
-import {
-  MAXIMUM_RECORD_LENGTH,
-  RECORDS_PATH,
-  type SignedIssuerRecord,
-  decodeIssuerRecord,
-  encodeIssuerRecord,
-} from "./record.js";
+import { MAXIMUM_RECORD_LENGTH, type SignedIssuerRecord, decodeIssuerRecord, encodeIssuerRecord } from "./record.js";
 
 export const ISSUER_KEY_PATH = {
-  /** POST: a member passes on a signed record. */
-  records: RECORDS_PATH,
+  /** GET, with `/<issuer number>`: a validator's signed records, the newest first; for anyone. POST: a member passes one on. */
+  records: "/v1/issuer/records",
   /** POST, with `/<epoch>`: a request of threshold ECDSA to the receiver's seat in that epoch. */
   step: "/v1/issuer/step",
 } as const;

@@ -13,8 +13,6 @@ import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { MAXIMUM_COMMITTEE, quorumOf } from "../../../base/statements/quorum.js";
 import { type GenerationTrust, checkGeneration } from "../../../committee/core/succession.js";
 
-/** GET, with `/<issuer number>`: the signed records that a validator has, the one to certify first. Open to anyone. */
-export const RECORDS_PATH = "/v1/issuer/records";
 export const MAXIMUM_RECORD_LENGTH = 1_024;
 /** Records in one answer. */
 export const MAXIMUM_RECORDS = 16;
@@ -86,7 +84,7 @@ export function decodeIssuerRecord(encoded: Uint8Array): SignedIssuerRecord {
   return { ...decodeRecordPayload(payload), signature };
 }
 
-/** The body of `RECORDS_PATH`; an empty list until a key is generated. */
+/** The answer of `ISSUER_KEY_PATH.records`; an empty list until a key is generated. */
 export function encodeIssuerRecords(records: readonly SignedIssuerRecord[]): Uint8Array {
   return encodeCbor(records.map(encodeIssuerRecord));
 }

@@ -36,7 +36,7 @@ export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
   step(epoch: number, caller: string, body: Uint8Array): Promise<Uint8Array>;
   /** Takes a record that a member passes on. */
   takeRecord(caller: string, body: Uint8Array): Promise<void>;
-  /** Answers `RECORDS_PATH`. */
+  /** Answers a GET of `ISSUER_KEY_PATH.records`. */
   records(number: number): Uint8Array;
   /** Epochs for which this process has term keys. */
   termKeys(): readonly number[];
