@@ -21,12 +21,14 @@ const ofParts = readdirSync(join(project, "src"))
   .filter((page) => existsSync(join(project, page)));
 const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => join("docs", name)), ...ofParts];
 
-/** Returns the values of all tables of paths in the cores of the parts: constants named `PATH` or `..._PATH`. */
+/** Returns all paths and tables of paths in the cores of the parts: constants named `PATH` or `..._PATH`. */
 function pathsOfRoutes(): string[] {
   return readdirSync(join(project, "src"), { recursive: true, encoding: "utf8" })
     .filter((name) => /^\w+[\\/]core[\\/].*\.ts$/.test(name))
-    .flatMap((name) => [...read(join("src", name)).matchAll(/^export const (?:\w+_)?PATH = \{(.*?)\} as const/gms)])
-    .flatMap(([, table = ""]) => [...table.matchAll(/: "(\/[^"]*)"/g)].map(([, path = ""]) => path));
+    .flatMap((name) => [
+      ...read(join("src", name)).matchAll(/^export const (?:\w+_)?PATH( = ".*?"| = \{.*?\} as const)/gms),
+    ])
+    .flatMap(([, table = ""]) => [...table.matchAll(/[:=] "(\/[^"]*)"/g)].map(([, path = ""]) => path));
 }
 
 const read = (page: string): string => readFileSync(join(project, page), "utf8");
