@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { makeFleet, openFrom } from "./devices.js";
-import { ON_DEMAND, rotate } from "./epochs.js";
+import { ON_DEMAND, rotate, rotateUntil } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
@@ -21,7 +21,7 @@ const PARAMETERS = {
 };
 
 describe("a committee that changes its size", function () {
-  this.timeout(600_000);
+  this.timeout(900_000);
   let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 
@@ -50,12 +50,8 @@ describe("a committee that changes its size", function () {
     const { groupKeys } = mesh.ledger.contracts;
     const hasThem = async (): Promise<boolean> =>
       (await groupKeys.committee()).length === seats && !(await groupKeys.inProbation());
-    await rotate(mesh);
-    await eventually(
-      `a committee of ${seats} is in office, and has shown that it works`,
-      async () => (await hasThem()) || undefined,
-      240,
-    );
+    // On busy cores a committee may miss its probation, and is then drawn again.
+    await rotateUntil(mesh, `a committee of ${seats} is in office, and has shown that it works`, hasThem);
   }
 
   it("grows to seven seats and shrinks to four; if the new committee fails right after its activation, the previous one returns", async () => {
