@@ -15,11 +15,8 @@ export async function twinTargets(): Promise<FuzzTarget[]> {
   const message = <T>(name: string, sample: T, decode: (bytes: Uint8Array) => T, encode: (value: T) => Uint8Array) =>
     fuzzTarget(name, [encode(sample)], decode, encode);
   return [
-    fuzzTarget("decodeOriginal", leaves, decodeOriginal),
-    fuzzTarget(
-      "judgedCertificate",
-      leaves.map((leaf) => twinOf(leaf, older)),
-      judgedCertificate,
+    fuzzTarget("decodeOriginal", [...leaves, ...leaves.map((leaf) => twinOf(leaf, older))], (bytes) =>
+      decodeOriginal(judgedCertificate(bytes)),
     ),
     fuzzTarget("decodeCrlTwin", lists, decodeCrlTwin),
     message("decodeTwinRequest", { certificate }, api.decodeTwinRequest, api.encodeTwinRequest),
