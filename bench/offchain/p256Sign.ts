@@ -63,7 +63,7 @@ function overFrost(n: number): OffchainFigure[] {
 
 const p256ConstantTimeOverBigInt: OffchainFigure = {
   operation: "p256ConstantTimeOverBigInt",
-  unit: "times the processor time of a signature by 5 of 7 with big integers in place of HACL*",
+  unit: "times the processor time of a signature by 5 of 7 with big integers, converted from and to bytes in each operation",
   goal: undefined,
   best: undefined,
   source: undefined,

@@ -1,7 +1,7 @@
 /** Dishonest members, owners and networks. A member with a lying engine signs its own lies, as a real cheater would. */
 import { expect } from "chai";
 
-import { equalBytes } from "../../../../src/base/crypto/bytes.js";
+import { concatBytes, equalBytes } from "../../../../src/base/crypto/bytes.js";
 import { CURVES, type Point, sumOfCommitments } from "../../../../src/base/crypto/ecdsa/curve.js";
 import { commitmentsOfDealing, dealingDigest } from "../../../../src/base/crypto/ecdsa/dealing.js";
 import { type Engine, WIDE_BYTES } from "../../../../src/base/crypto/ecdsa/engine.js";
@@ -28,10 +28,14 @@ export function flipped(bytes: Uint8Array, at = bytes.length - 1): Uint8Array {
   return bytes.map((byte, i) => (i === at ? byte ^ 1 : byte));
 }
 
-/** Changes one share in all that it seals: 0 is that of the key or the nonce, 1 the blind's, 2 the hider's. */
+/**
+ * Replaces one share in all that it seals: 0 is that of the key or the nonce, 1 the blind's. The values are random, since
+ * the same change for all receivers would only be another valid blind.
+ */
 export const dealsWrong = (share: number): Engine => ({
   ...engine,
-  seal: (key, plain) => engine.seal(key, flipped(plain, 32 * share + 31)),
+  seal: (key, plain) =>
+    engine.seal(key, concatBytes(plain.subarray(0, 32 * share), random(32), plain.subarray(32 * share + 32))),
 });
 
 export const sealsGarbage: Engine = { ...engine, seal: (_, plain) => random(plain.length + 16) };
