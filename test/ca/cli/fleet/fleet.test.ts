@@ -61,6 +61,12 @@ describe("fleet and revoke", () => {
     expect((await hostNames("--drop", "--refuse")).code).not.to.equal(0);
   });
 
+  it("refuse an unknown issuer, and an unknown choice about the URI name", async () => {
+    for (const option of ["--default=rsa", "--uri-name=yes"]) {
+      expectSentence(await swarmkeep(["fleet", "issuer", "1", "--data", registrar, option]), "usage", "bad-choice");
+    }
+  });
+
   it("refuse key files without keys, naming the line", async () => {
     const path = join(folder, "keys.txt");
     await writeFile(path, `${"ab".repeat(31)}\n`);
