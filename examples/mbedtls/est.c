@@ -67,14 +67,17 @@ static void request(const struct server *server, struct credentials *own, const 
   read_certificates(certificates, der, der + length);
 }
 
-/* The swarm chooses subject and names, so the request needs nothing but the key. */
-static void write_request(char *text, size_t capacity, mbedtls_pk_context *key) {
-  unsigned char der[512];
+/* The swarm chooses subject and names. A renewal repeats the subject (RFC 7030, section 4.2.2). */
+static void write_request(char *text, size_t capacity, struct credentials *own) {
+  unsigned char der[768];
+  char subject[384] = "CN=device";
+  if (own->chain.raw.len > 0 && mbedtls_x509_dn_gets(subject, sizeof subject, &own->chain.subject) < 0)
+    fail("certificate request", "the subject is too long");
   mbedtls_x509write_csr csr;
   mbedtls_x509write_csr_init(&csr);
   mbedtls_x509write_csr_set_md_alg(&csr, MBEDTLS_MD_SHA256);
-  mbedtls_x509write_csr_set_key(&csr, key);
-  expect(mbedtls_x509write_csr_set_subject_name(&csr, "CN=device"), "subject");
+  mbedtls_x509write_csr_set_key(&csr, &own->key);
+  expect(mbedtls_x509write_csr_set_subject_name(&csr, subject), "subject");
   int length = mbedtls_x509write_csr_der(&csr, der, sizeof der, random_bytes, NULL);
   if (length < 0) expect(length, "certificate request");
   mbedtls_x509write_csr_free(&csr);
@@ -87,11 +90,11 @@ static int is_equal(const mbedtls_x509_buf *a, const mbedtls_x509_buf *b) {
 }
 
 void est_certify(const struct server *server, struct credentials *own, const char *login) {
-  char body[768], secret[160], headers[256] = "Content-Type: application/pkcs10\r\n";
+  char body[1032], secret[160], headers[256] = "Content-Type: application/pkcs10\r\n";
   mbedtls_x509_crt issued, authorities;
   mbedtls_x509_crt_init(&issued);
   mbedtls_x509_crt_init(&authorities);
-  write_request(body, sizeof body, &own->key);
+  write_request(body, sizeof body, own);
   if (login != NULL) {
     encode(secret, sizeof secret, login, strlen(login));
     sprintf(headers + strlen(headers), "Authorization: Basic %s\r\n", secret);
