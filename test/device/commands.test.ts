@@ -80,7 +80,7 @@ describe("commands of a device", function () {
   /** Expects one sentence and one line of advice, without a stack. */
   async function fail(args: readonly string[], code: number, name: string): Promise<string> {
     const outcome = await run(args);
-    expect(outcome.stderr).to.match(/^error: [^\n]+[^.\n] \([a-z-]+\)\n {2}[^\n]+\n$/);
+    expect(outcome.stderr).to.match(/^error: [^\n]+[^.\n] \([a-z0-9-]+\)\n {2}[^\n]+\n$/);
     expect(outcome.stderr).to.contain(`(${name})`);
     expect(outcome.code).to.equal(code);
     return outcome.stderr;

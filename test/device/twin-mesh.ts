@@ -1,4 +1,6 @@
 /** The test mesh with a P-256 issuer whose keys are plain ones. */
+import { setImmediate } from "node:timers/promises";
+
 import type { Transport } from "../../src/ca/client/device/transport.js";
 import { CHAIN_PATH, type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
 import { ISSUER_HEADER } from "../../src/ca/core/issuer/issuer-name.js";
@@ -68,9 +70,13 @@ export class TwinMesh {
         }
         this.requests.push(path);
         try {
-          const answer = this.lie(seat, path, this.#answer(path, body as Uint8Array));
+          const honest = this.#answer(path, body as Uint8Array);
+          const answer = this.lie(seat, path, honest);
+          // Dishonest members are the fastest.
+          if (answer === honest) await setImmediate(undefined, { signal: request.signal });
           return { status: 200, body: answer, channelBinding: new Uint8Array(32), serverKey: undefined };
         } catch (error) {
+          request.signal?.throwIfAborted();
           throw decodeError(404, undefined, encodeError(error as ReturnType<typeof refused>));
         }
       },
