@@ -76,7 +76,7 @@ describe("trust in custodians", () => {
   it("forgets: an old experience counts less than a new one", () => {
     const seen = after("me", "a", times(100, answered));
     const old = { ...seen, time: NOW - 120 * 24 * HOUR };
-    expect(score("a", [old])).to.be.closeTo(NEWCOMER.plain, 0.01);
+    expect(score("a", [old])).to.be.within(NEWCOMER.plain - 0.01, NEWCOMER.plain + 0.01);
   });
 
   it("is a number from 0 to 1 for any observations and seeds, in any order", () => {
@@ -85,7 +85,7 @@ describe("trust in custodians", () => {
         const unique = [...new Map(all.map((one) => [`${one.by}/${one.of}`, one])).values()];
         const value = score("a", unique, seeds);
         expect(value).to.be.within(0, 1);
-        expect(score("a", unique.toReversed(), seeds)).to.be.closeTo(value, 0.001);
+        expect(score("a", unique.toReversed(), seeds)).to.be.within(value - 0.001, value + 0.001);
       }),
     );
   });
