@@ -35,13 +35,16 @@ export class TooFewMembers extends SwarmkeepError {
 
   constructor(needed: number, left: number, faults: readonly Fault[]) {
     const reasons = faults.map(({ seat, reason }) => `seat ${seat}: ${reason}`).join("; ");
-    super(`threshold ECDSA needs ${needed} members, and ${left} can take part (${reasons})`, {
+    // One literal, from which docs/errors.md takes the message.
+    const { message, ...options } = {
+      message: `threshold ECDSA needs ${needed} members, and ${left} can take part (${reasons})`,
       kind: "network",
       code: "ecdsa-too-few",
       advice: "Check the health of the named members, and try again.",
       details: { needed, left, seats: faults.map(({ seat }) => seat) },
       cause: faults.find(({ cause }) => cause !== undefined)?.cause,
-    });
+    } as const;
+    super(message, options);
     this.faults = faults;
   }
 }
