@@ -45,7 +45,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "gives no weight and no seat while the device is held, and permanently once it is revoked",
       "is the only way to an operator of this form, which is otherwise refused",
     ],
-    "committee/node/office/candidacy.test.ts": [
+    "ca/node/candidacy.test.ts": [
       "unless the device is revoked, the connection another one, the expiry too late, or the member may not sign",
     ],
     "ca/core/candidacy.test.ts": [
@@ -277,6 +277,36 @@ const LINES: Readonly<Record<string, Tries>> = {
       "contain no vote that could not be stored, also when it is repeated",
     ],
     "ca/client/device/keystore.test.ts": ["returns identity and further keys after a restart"],
+  },
+  "a nonce of the P-256 issuer signs twice, or an owner's split view or substitution reveals the key": {
+    "base/crypto/ecdsa/impossible.test.ts": [
+      "signs once, also if the first use failed",
+      "does not sign after a restart, or after 30 s",
+      "does not with masks, and does without",
+      "fails the check of an honest signer with another R",
+      "opens for the thief of a TLS key only a seed that reads nothing of a recorded handover",
+    ],
+  },
+  "members sign under an uncertified P-256 key, or deal, change, lose or keep it against the rules": {
+    "ca/node/issuer/key/impossible.test.ts": [
+      "refuses an owner whose chain certifies a key that its own does not",
+      "refuses a new key for a number that has one, and a record that is unsigned or of another number",
+      "gives up a handover that hangs when the next committee takes office, which gets the key",
+      "keeps the shares of the committee that returns, although the failed one has signed a record and is gone",
+      "deals only for a member in office, and only to the committee in office",
+      "erases shares and term keys seven days after the term, also without new blocks or after a stop",
+    ],
+  },
+  "a signature of the P-256 issuer alone counts under the first root, or at a validator": {
+    "ca/core/issuer/twin.test.ts": [
+      "A twin verifies under the first root, or differs in serial, DNS names, key or lifetime: impossible",
+    ],
+    "ca/node/callers.test.ts": [
+      "A P-256 leaf without a valid twin renews or revokes anything: impossible on a validator's port",
+    ],
+    "ca/node/acme/server-revocation.test.ts": [
+      "A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME",
+    ],
   },
 };
 
