@@ -178,7 +178,7 @@ export async function readInput(path: string, maximumBytes = 1 << 20): Promise<U
   return new Uint8Array(await readStream(process.stdin, maximumBytes, tooLarge));
 }
 
-const HEX = /^(0x)?([0-9a-fA-F]{2})*$/;
+const HEX = /^([0-9a-fA-F]{2})*$/;
 
 /** Parses hexadecimal text, with or without `0x`. @throws SwarmkeepError `bad-hex` */
 export function parseHex(text: string, what: string, length?: number): Uint8Array {
