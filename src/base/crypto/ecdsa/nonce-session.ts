@@ -103,7 +103,9 @@ export class NonceSession {
     const { curve, field } = secrets;
     const { seat } = keyring.own;
     this.#expectAll(relayed);
-    if (!equalBytes(relayed[this.#place]?.digest as Uint8Array, this.#digest)) {
+    const own = relayed[this.#place];
+    // An order can be repeated, and its earlier shares still unseal with their salts: they would give the same nonce again.
+    if (own === undefined || !equalBytes(own.salt, this.dealing.salt) || !equalBytes(own.digest, this.#digest)) {
       throw badRequest(`the dealing of seat ${seat} is missing or changed`);
     }
     const nonce = curve.points(commitments, this.#key.term.f + 1, "commitments");
@@ -132,7 +134,7 @@ export class NonceSession {
       h: this.#h,
       nonce,
       order: this.#order,
-      dealings: dealings.map(({ digest }) => digest),
+      dealings,
       commitments,
     });
     const weighted = field.multiply(blind, scalarBytes(weightOf(round, seat)));

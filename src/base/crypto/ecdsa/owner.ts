@@ -60,7 +60,8 @@ export async function sign(peers: Peers, wanted: SigningOrder, signal?: AbortSig
 
     const nonce = sumOfCommitments(dealers.map(({ commitments }) => commitments));
     const commitments = CURVES[term.curve].encode(...nonce);
-    const [seats, dealings] = [keys.map(({ seat }) => seat), dealers.map((dealer) => dealer.digest)];
+    const seats = keys.map(({ seat }) => seat);
+    const dealings = dealers.map((dealer) => ({ salt: dealer.dealing.salt, digest: dealer.digest }));
     const round = roundOf(engine, { key: wanted.key, seats, h, nonce, order: orderDigest, dealings, commitments });
     const answered = await secondRound(run, dealers, commitments);
     if (answered === undefined) continue;

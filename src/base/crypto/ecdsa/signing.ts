@@ -36,8 +36,11 @@ export interface Round {
 
 export interface RoundOptions extends Pick<Round, "key" | "seats" | "h" | "nonce"> {
   readonly order: Uint8Array;
-  /** Digests of the t dealings. */
-  readonly dealings: readonly Uint8Array[];
+  /**
+   * Of the t dealings. A signer cannot check another's digest: only the salt, which selects the sealing key, ties the shares
+   * that it unseals to c.
+   */
+  readonly dealings: readonly { readonly salt: Uint8Array; readonly digest: Uint8Array }[];
   /** The encoding of `nonce`. */
   readonly commitments: Uint8Array;
 }
@@ -45,7 +48,13 @@ export interface RoundOptions extends Pick<Round, "key" | "seats" | "h" | "nonce
 export function roundOf(engine: PublicEngine, options: RoundOptions): Round {
   const { key, seats, h, nonce, order, dealings, commitments } = options;
   const curve = CURVES[key.term.curve];
-  const context = hash(engine, "context", order, commitments, ...dealings);
+  const context = hash(
+    engine,
+    "context",
+    order,
+    commitments,
+    ...dealings.flatMap(({ salt, digest }) => [salt, digest]),
+  );
   const shift = curve.reduce(expand(engine, "shift", 1, context)[0] as Uint8Array);
   const { x, y } = (nonce[0] as Point).add(curve.base(engine, shift)).toAffine();
   const r = x % curve.order;

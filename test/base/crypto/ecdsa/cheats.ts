@@ -194,7 +194,7 @@ export class Attempt {
       h: curve.reduce(this.order.digest),
       nonce: curve.points(commitments, term.f + 1, "commitments"),
       order: this.orderDigest,
-      dealings: dealings.map(({ digest }) => digest),
+      dealings,
       commitments,
     });
   }

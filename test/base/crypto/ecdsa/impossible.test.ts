@@ -93,6 +93,44 @@ for (const name of BOTH_CURVES) {
         for (const seat of [1, 2, 3]) await expectRefusal(attempt.sign(seat), GONE, "was used");
       });
 
+      /** The second round of `attempt` with the shares that the dealers `old` made for an earlier copy of its order. */
+      function withEarlier(attempt: Attempt, earlier: Attempt, seat: number, old: readonly number[]): Request<"sign"> {
+        const [request, { dealings }] = [attempt.request(seat), earlier.request(seat)];
+        const mixed = request.dealings.map((one, i) =>
+          old.includes(i + 1) ? { ...(dealings[i] as typeof one), digest: one.digest } : one,
+        );
+        return { ...request, dealings: mixed };
+      }
+
+      it("does not sign again if its order is repeated, under the digests of the new dealings", async () => {
+        const earlier = await Attempt.begin(committee);
+        const attempt = await Attempt.begin(committee, earlier.order);
+        const { commitments } = earlier.request(1);
+        for (const seat of [1, 2, 3]) {
+          expect((await earlier.sign(seat)).kind).to.equal("part");
+          const request = { ...withEarlier(attempt, earlier, seat, [1, 2, 3]), commitments };
+          await expectRefusal(attempt.sign(seat, request), BAD, `seat ${seat} is missing or changed`);
+        }
+      });
+
+      it("splits the view if one signer gets another's earlier shares, with commitments that all accept", async () => {
+        const earlier = await Attempt.begin(committee);
+        const attempt = await Attempt.begin(committee, earlier.order);
+        // Seat 1 is the owner's, and seat 3 gets the earlier dealing of seat 2. K is the line through the values of 2 and 3.
+        const mixed = new Attempt(committee, attempt.order, attempt.dealings.with(1, earlier.dealings[1] as Dealing));
+        const second = curve.commitmentAt(attempt.nonce, 2);
+        const slope = curve.commitmentAt(mixed.nonce, 3).subtract(second);
+        const commitments = curve.encode(second.subtract(slope.double()), slope);
+        const requests = [attempt.request(2), withEarlier(attempt, earlier, 3, [2])].map((one) => ({
+          ...one,
+          commitments,
+        }));
+        for (const [i, request] of requests.entries())
+          expect((await attempt.sign(i + 2, request)).kind).to.equal("part");
+        const [one, other] = requests.map((request) => attempt.roundOf(request).context);
+        expect(one).not.to.deep.equal(other);
+      });
+
       it("signs only for its owner", async () => {
         const attempt = await Attempt.begin(committee);
         await expectRefusal(ask(committee, 1, "sign", attempt.request(1), "another"), GONE, "for this caller");
