@@ -26,13 +26,14 @@ import {
   syncFolder,
   writeAtomically,
 } from "../base/runtime/atomic-file.js";
-import { type Clock, systemClock } from "../base/runtime/clock.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
 import type { Agent } from "./agent.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
 import { failureOf, runShell } from "../ca/client/device/programs.js";
 import {
   type IssuerOptions,
+  type PartialTlsMaterial,
   type TlsMaterial,
   chosenIssuer,
   completeTlsMaterial,
@@ -51,6 +52,8 @@ const MODES = {
 export type TlsFileName = keyof typeof MODES;
 
 const HOOK_MILLISECONDS = 60_000;
+/** Limits the checks before the end of a list that the swarm does not replace. */
+const SHORTEST_PAUSE_SECONDS = 2;
 const MAXIMUM_FILE_LENGTH = 1 << 27;
 
 /** A further file with the key and its certificate. */
@@ -73,7 +76,7 @@ export interface TlsFolderOptions extends IssuerOptions {
   readonly forms?: readonly TlsForm[];
   /** Shell command; SWARMKEEP_FOLDER has the folder, and SWARMKEEP_CHANGED the names of new files, if any. */
   readonly hook?: string | undefined;
-  /** Seconds between checks for a newer revocation list; the certificate has its own schedule. */
+  /** Seconds between checks for a newer revocation list, fewer before it expires; the certificate has its own schedule. */
   readonly intervalSeconds: number;
   readonly clock?: Clock;
   readonly random?: () => number;
@@ -92,8 +95,11 @@ export type TlsFolderEvent =
  * ```
  */
 export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSignal): Promise<TlsFileName[]> {
+  return writeMaterial(options, await partialTlsMaterial(options, signal));
+}
+
+async function writeMaterial(options: TlsFolderOptions, partial: PartialTlsMaterial): Promise<TlsFileName[]> {
   const { folder, forms = [] } = options;
-  const partial = await partialTlsMaterial(options, signal);
   const material = completeTlsMaterial(
     partial,
     partial.key === undefined ? await storedPair(folder, partial.chain) : undefined,
@@ -174,10 +180,13 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   const { onEvent = () => undefined } = options;
   const settled = { ...options, issuer: await chosenIssuer(options) };
   let isTold = false;
+  let crlEnds: readonly number[] = [];
   const untold = new Set<TlsFileName>();
   while (!signal.aborted) {
     try {
-      const files = await writeTlsFolder(settled, signal);
+      const material = await partialTlsMaterial(settled, signal);
+      const files = await writeMaterial(settled, material);
+      crlEnds = material.crlEnds;
       if (files.length > 0) onEvent({ event: "written", files });
       for (const name of files) untold.add(name);
       if (hook !== undefined && (!isTold || untold.size > 0)) {
@@ -189,9 +198,19 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
       if (signal.aborted) return;
       onEvent({ event: "failed", error });
     }
+    const pause = pauseSeconds(intervalSeconds, crlEnds, seconds(clock));
     // With jitter, so that the devices of a fleet do not send requests at the same time.
-    await clock.sleep(1000 * intervalSeconds * (0.75 + random() / 2), signal).catch(() => undefined);
+    await clock.sleep(1000 * pause * (0.75 + random() / 2), signal).catch(() => undefined);
   }
+}
+
+/**
+ * Returns the interval, or half the time until a list expires: TLS software refuses all peers after that. Expired lists
+ * do not count, so that a fleet does not flood validators during an outage.
+ */
+function pauseSeconds(intervalSeconds: number, crlEnds: readonly number[], now: number): number {
+  const halves = crlEnds.filter((end) => end > now).map((end) => Math.max((end - now) / 2, SHORTEST_PAUSE_SECONDS));
+  return Math.min(intervalSeconds, ...halves);
 }
 
 /**

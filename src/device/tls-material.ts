@@ -7,6 +7,7 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
 import { derOfPem } from "../ca/client/device/x509-files.js";
 import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../ca/core/issuer/issuer-name.js";
+import { readCrlFrame } from "../ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
 import type { Agent } from "./agent.js";
 
@@ -37,8 +38,12 @@ export interface TlsSource extends IssuerOptions {
   readonly keystore: Pick<SealedKeystore, "privateKey">;
 }
 
-/** Material that lacks the key if the device has replaced it, and the new one has no twin yet. */
-export type PartialTlsMaterial = Omit<TlsMaterial, "key"> & { readonly key: KeyObject | undefined };
+export interface PartialTlsMaterial extends Omit<TlsMaterial, "key"> {
+  /** Undefined if the device has replaced it, and the new one has no twin yet. */
+  readonly key: KeyObject | undefined;
+  /** The nextUpdate of each list that the swarm signs, in seconds since 1970. */
+  readonly crlEnds: readonly number[];
+}
 
 /** @throws SwarmkeepError `issuer-unknown` */
 export async function chosenIssuer({ agent, issuer }: Pick<TlsSource, "agent" | "issuer">): Promise<IssuerName> {
@@ -74,10 +79,10 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
     });
     return { ...twins, key };
   }
-  const crl = pem("X509 CRL", await agent.crl(signal));
+  const list = await agent.crl(signal);
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
   const key = await keystore.privateKey(decodeDeviceCertificate(certificate).key);
-  return { key, chain: files.chain, ca: files.ca, crl };
+  return { key, chain: files.chain, ca: files.ca, crl: pem("X509 CRL", list), crlEnds: [readCrlFrame(list).nextUpdate] };
 }
 
 /** @param previous its key and chain stay if `material` has no key. @throws SwarmkeepError `no-twin` */
@@ -86,7 +91,8 @@ export function completeTlsMaterial(
   previous?: Pick<TlsMaterial, "key" | "chain">,
 ): TlsMaterial {
   const { key, chain } = material.key === undefined && previous !== undefined ? previous : material;
-  if (key !== undefined) return { ...material, key, chain };
+  const { ca, crl, root } = material;
+  if (key !== undefined) return { key, chain, ca, crl, ...(root !== undefined && { root }) };
   throw new SwarmkeepError("this device's new key has no P-256 certificate yet", {
     kind: "network",
     code: "no-twin",

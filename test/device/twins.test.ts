@@ -13,8 +13,9 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import { CHAIN_PATH, type CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
 import { TWIN_PATH, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
+import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls.js";
-import { COMBINED_PEM, type TlsFolderOptions, writeTlsFolder } from "../../src/device/tls-folder.js";
+import { COMBINED_PEM, type TlsFolderOptions, keepTlsFolder, writeTlsFolder } from "../../src/device/tls-folder.js";
 import { pkcs12Form } from "../../src/device/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { meshId } from "../ca/core/fixtures.js";
@@ -253,6 +254,21 @@ describe("a device with the P-256 issuer", () => {
   });
 
   for (const issuer of ["ed25519", "p256"] as const) {
+    it(`checks for a list of ${issuer} before the last one expires, and at its interval afterwards`, async () => {
+      const [stop, pauses] = [new AbortController(), [] as number[]];
+      const { nextUpdate } = decodeCrl(mesh.crl());
+      const left = [800, 100, 3, -1];
+      const next = (): void => {
+        const seconds = left.shift();
+        if (seconds === undefined) stop.abort();
+        else mesh.clock.milliseconds = 1000 * (nextUpdate - seconds);
+      };
+      next();
+      const clock = { now: mesh.clock.now, sleep: async (pause: number) => (pauses.push(pause / 1000), next()) };
+      await keepTlsFolder({ ...device, folder, issuer, intervalSeconds: 300, clock, random: () => 0.5 }, stop.signal);
+      expect(pauses).to.deep.equal([300, 50, 2, 300]);
+    });
+
     describe(`further forms, with the issuer ${issuer}`, () => {
       const PASSWORD = "open sesame 7!";
       const written = (password = PASSWORD) => write({ issuer, forms: [COMBINED_PEM, pkcs12Form(password)] });

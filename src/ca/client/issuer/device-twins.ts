@@ -47,6 +47,8 @@ export interface TwinFiles {
   readonly root: string;
   /** The list of each issuer, and that of the root. */
   readonly crl: string;
+  /** The nextUpdate of each issuer's list, in seconds since 1970. */
+  readonly crlEnds: readonly number[];
 }
 
 export interface TwinFilesOptions {
@@ -65,6 +67,7 @@ interface StoredCrl {
   /** Name, DER. */
   readonly issuer: Uint8Array;
   readonly thisUpdate: number;
+  readonly nextUpdate: number;
 }
 
 const TWIN_FILE = "twin.pem";
@@ -112,6 +115,7 @@ export class DeviceTwins {
         ca: certificatesPem([...usable.filter(hasCrl).map((each) => each.certificate.encoded), chain.root.encoded]),
         root: certificatesPem([chain.root.encoded]),
         crl: crlsPem([...crls, chain.rootCrl]),
+        crlEnds: crls.map(({ nextUpdate }) => nextUpdate),
       };
     });
   }
@@ -208,12 +212,12 @@ export class DeviceTwins {
     const { mesh, clock, checks } = this.#context;
     const read = (encoded: Uint8Array): StoredCrl => {
       const trust = { issuers: [issuer], authority: meshAuthority(mesh.trust), groupKey: mesh.trust.keys.ed25519 };
-      const { thisUpdate, base } = verifyCrlTwin(encoded, trust, seconds(clock), checks.device).original;
+      const { thisUpdate, nextUpdate, base } = verifyCrlTwin(encoded, trust, seconds(clock), checks.device).original;
       if (base !== undefined) throw new Refusal("wrong-kind", `the list contains only the changes since list ${base}`);
       if (known === undefined || thisUpdate >= known.thisUpdate) {
         const isKnown = known !== undefined && equalBytes(decodeCrlTwin(known.encoded).tbs, decodeCrlTwin(encoded).tbs);
         // Members may have different signatures of the same list, and each change makes servers reload.
-        return isKnown ? known : { encoded, issuer: issuer.certificate.subject, thisUpdate };
+        return isKnown ? known : { encoded, issuer: issuer.certificate.subject, thisUpdate, nextUpdate };
       }
       const seen = `that of ${when(known.thisUpdate)}, which was seen before`;
       throw new Refusal("head-rollback", `the revocation list of ${when(thisUpdate)} is older than ${seen}`);
