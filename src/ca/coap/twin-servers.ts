@@ -64,8 +64,9 @@ export class TwinServers {
     const chain = this.#servers.askAny({ path: CHAIN_PATH.chain }, (body) => {
       const found = verifyIssuerChain(body, this.#trust, nativeSignatures);
       if (found.sequence < this.#sequence) throw new Error("its issuer chain is older than one seen before");
-      if (found.issuers.length === 0) throw new Error("its issuer chain has no certified issuer");
+      // Also of a chain without issuers, which follows the revocation of the only one.
       this.#sequence = found.sequence;
+      if (found.issuers.length === 0) throw new Error("its issuer chain has no certified issuer");
       return found;
     });
     this.#cached = { until: performance.now() + CHAIN_MILLISECONDS, chain };

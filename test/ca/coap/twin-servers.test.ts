@@ -1,0 +1,21 @@
+import { expect } from "chai";
+
+import { TwinServers } from "../../../src/ca/coap/twin-servers.js";
+import { createIssuerChain } from "../../../src/ca/core/issuer/chain.js";
+import { NOW, meshId } from "../core/fixtures.js";
+import { madeChain } from "../core/issuer/made-chain.js";
+
+describe("the issuer chain in a CoAP gateway", () => {
+  it("does not go back to a revoked issuer after a chain without any", async () => {
+    const { chain, first, trust } = await madeChain({ meshId, now: NOW });
+    const revoked = await createIssuerChain({ ...chain, sequence: 2, issuers: [] }, first.sign);
+    const restored = await createIssuerChain({ ...chain, sequence: 3 }, first.sign);
+    let served = revoked;
+    const twins = new TwinServers({ askAny: async (_, check) => check(served.encoded) as never }, trust);
+    expect(await twins.authorities().catch(String)).to.include("has no certified issuer");
+    served = chain;
+    expect(await twins.authorities().catch(String)).to.include("older than one seen before");
+    served = restored;
+    expect(await twins.authorities()).to.have.length(2);
+  });
+});
