@@ -3,7 +3,7 @@
  * chain, so it can be repeated after it was killed or has stopped for an external signature. Experimental.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
@@ -85,7 +85,7 @@ export class IssuerOperator {
       const rootCrl = await rootList(second, root, {
         number: sequence,
         time,
-        entries: [],
+        entries: known === undefined ? [] : inherited(known, root, time),
         lifetime: lifetimeOf(undefined),
       });
       return { root, rootCrl, lastNumber: number, wanted: number, issuers: [] };
@@ -207,7 +207,7 @@ export class IssuerOperator {
     keys: CertifiedKeys,
     publicKey: Uint8Array,
   ): Promise<IssuerChain> {
-    const { keeper, mesh } = this.#options;
+    const { keeper, mesh, now } = this.#options;
     const { root, lastNumber: number } = chain;
     const { generation, hosts, crlUrl } = keys;
     return this.#sign(chain, async (sequence, time) => {
@@ -230,8 +230,10 @@ export class IssuerOperator {
 
       // Within a CRL's lifetime each verifier fetches the lists again, and with them that of the new issuer.
       const isSlow = [keeper.root, second].some(({ keptIn }) => keptIn === "elsewhere");
-      const delay = kept.length === 0 ? 0 : 2 * mesh.crlLifetime + (isSlow ? DRAFT_SECONDS : 0);
-      const issuers = [...kept, { number, generation, leavesFrom: time + delay, certificate }];
+      // `time` is that of the first attempt, which may have failed days ago, as with a wrong PIN.
+      const published = isSlow ? time + DRAFT_SECONDS : now();
+      const leavesFrom = kept.length === 0 ? time : published + 2 * mesh.crlLifetime;
+      const issuers = [...kept, { number, generation, leavesFrom, certificate }];
       return { ...chain, rootCrl, wanted: undefined, issuers };
     });
   }
@@ -290,6 +292,15 @@ function isRootOf(second: RootAuthority | undefined, { root }: IssuerChain): boo
 /** Returns the entries to keep. RFC 5280, section 3.3, lets one go once a list has had it after its certificate's end. */
 function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
   return rootCrl.entries.filter(({ revoked }) => rootCrl.thisUpdate <= revoked + ISSUER_LIFETIME);
+}
+
+/**
+ * Returns the first entries of a root that replaces the chain's. A new certificate for the same key, as from a token or
+ * an external CA, still vouches for the former issuers, and an empty list would undo their revocations.
+ */
+function inherited(chain: IssuerChain, root: X509Certificate, time: number): RevokedIssuer[] {
+  if (!equalBytes(root.key.bytes, chain.root.key.bytes)) return [];
+  return [...stillListed(chain), ...chain.issuers.map((each) => replacedAt(each, time))];
 }
 
 function replacedAt({ certificate }: CertifiedIssuer, time: number): RevokedIssuer {

@@ -6,6 +6,7 @@ import { expect } from "chai";
 
 import { pem } from "../../../../src/base/encoding/pem.js";
 import type { X509Certificate } from "../../../../src/base/encoding/x509/x509.js";
+import { createRootCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { handoverWarnings } from "../../../../src/ca/client/issuer/issuer-key.js";
@@ -18,6 +19,7 @@ import {
 } from "../../../../src/ca/client/issuer/issuer-report.js";
 import { renewFirstRootCrl } from "../../../../src/ca/client/issuer/root-lists.js";
 import { leafIssuer, usableIssuers } from "../../../../src/ca/core/issuer/chain.js";
+import { isListed } from "../../../../src/ca/core/issuer/root-crl.js";
 import { rootWarnings } from "../../../../src/ca/core/issuer/root-deadlines.js";
 import { adoptRoot, openRoot } from "../../../../src/committee/client/mesh/root-ca.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
@@ -191,6 +193,33 @@ describe("the operator of the P-256 issuer", () => {
     await world.operator().add({ replaceRoot: true });
     expect(numbers()).to.deep.equal([2]);
     expect(world.served().root.key).not.to.deep.equal(chain.root.key);
+  });
+
+  it("keeps former issuers revoked under a new certificate for the same root key", async () => {
+    const { chain } = await world.operator().add();
+    const { issuers } = (await world.operator().renew(true)).chain;
+    await world.operator().revoke(1, "compromised");
+    const path = join(world.path, "p256");
+    const second = await openRoot(path, world.keeper.sealer);
+    const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign("root", tbs);
+    const fields = { ...chain.root, commonName: "Renewed", serial: new Uint8Array(16).fill(2), sign };
+    await writeFile(join(path, "root.pem"), pem("CERTIFICATE", await createRootCertificate(fields)));
+    const { rootCrl } = (await world.operator().add({ replaceRoot: true })).chain;
+    expect(numbers()).to.deep.equal([3]);
+    expect(issuers.map(({ certificate }) => isListed(rootCrl, certificate))).to.deep.equal([true, true]);
+    expect(rootCrl.entries.map(({ reason }) => reason)).to.deep.equal(["compromised", "replaced"]);
+  });
+
+  it("gives verifiers time for a new issuer's CRL also if its certification failed a day before", async () => {
+    await world.operator().add();
+    const { root } = world.keeper;
+    const sign: typeof root.sign = (name, message) =>
+      name === "issuer-chain-4" ? Promise.reject(new Error("wrong PIN")) : root.sign(name, message);
+    const failing = world.operator({ ...world.keeper, root: { ...root, sign } });
+    expect(await failing.renew(true).catch(String)).to.include("wrong PIN");
+    world.state.now += DAY;
+    const { issuers } = (await world.operator().renew()).chain;
+    expect(issuers[1]?.leavesFrom).to.equal(world.state.now + 2 * CRL_LIFETIME);
   });
 
   it("reports the state, and a committee without a record of its epoch", async () => {
