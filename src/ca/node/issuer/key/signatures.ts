@@ -10,7 +10,7 @@ import { type SigningStatus, notInOffice } from "../../../../committee/node/publ
 import { type CertifiedIssuer, leafIssuer } from "../../../core/issuer/chain.js";
 import { MAXIMUM_ISSUER_REQUEST, encodeSigningSubject } from "../../../core/issuer/key-messages.js";
 import type { SignedIssuerRecord } from "../../../core/issuer/record.js";
-import type { IssuerKind, IssuerSignature } from "../signing.js";
+import { ISSUER_KIND, type IssuerKind, type IssuerSignature } from "../signing.js";
 import { keyPending, uncertified, wrongOrder } from "./errors.js";
 import type { KeyBook } from "./key-book.js";
 import type { KeyFiles } from "./key-files.js";
@@ -35,7 +35,10 @@ export interface SignaturesOptions {
 
 /** Own signatures under way. More would only wait at the signers, while their nonces age. */
 const AT_ONCE = 8;
-/** Below the signers' quota, so that a flood from devices is refused here and makes no member look silent. */
+/**
+ * Below the signers' quota, so that a flood from devices is refused here and makes no member look silent. Lists do not
+ * count: only heads cause them, and the flood of one fleet must not let the CRLs of all expire.
+ */
 const OWN_QUOTA = { perSecond: 0.8 * SIGNING_QUOTA.perSecond, burst: SIGNING_QUOTA.burst / 2 } as const;
 /** Repetitions for members that are slightly behind, and the milliseconds before each. */
 const BEHIND = { attempts: 4, milliseconds: 250 } as const;
@@ -148,7 +151,7 @@ export class Signatures {
     const wanted = { key: sharedKeyOf(office, record), subject: encodeSigningSubject({ ...order, record }), message };
     for (let waited = 0; ; waited++) {
       signal.throwIfAborted();
-      expectToken(this.#quota.take(""), "for signatures of the P-256 issuer");
+      if (order.kind !== ISSUER_KIND.crl) expectToken(this.#quota.take(""), "for signatures of the P-256 issuer");
       try {
         return (await sign(seats.reach(office).sharing, wanted, signal)).signature;
       } catch (error) {

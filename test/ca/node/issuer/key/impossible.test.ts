@@ -22,6 +22,7 @@ import {
   encodeIssuerRecord,
   publicKeyOfRecord,
 } from "../../../../../src/ca/core/issuer/record.js";
+import { ISSUER_KIND } from "../../../../../src/ca/node/issuer/signing.js";
 import { SIGNING_QUOTA } from "../../../../../src/ca/node/issuer/key/policy.js";
 import { KEEP_SECONDS } from "../../../../../src/ca/node/issuer/key/terms.js";
 import { MAXIMUM_PROPOSALS } from "../../../../../src/committee/core/proposal-limit.js";
@@ -307,7 +308,7 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       for (const id of [1, 2, 3]) await mesh.at(id).sign();
     });
 
-    it("from devices are refused by the owner, so that no member looks silent", async () => {
+    it("from devices are refused by the owner, so that no member looks silent and lists are still signed", async () => {
       const mesh = await open();
       const results = await Promise.all(
         Array.from({ length: 150 }, () =>
@@ -319,6 +320,8 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       );
       expect(results.filter((result) => result === 1)).to.have.length(SIGNING_QUOTA.burst / 2);
       expect(new Set(results)).to.deep.equal(new Set([1, "too-many-requests"]));
+      const list = mesh.at(1).keys.sign(ISSUER_KIND.crl, randomBytes(8), new AbortController().signal);
+      expect([await codeOf(list), await codeOf(mesh.at(1).sign())]).to.deep.equal(["done", "too-many-requests"]);
       expect(await mesh.at(1).metric('swarmkeep_issuer_faults_total{kind="silent"}')).to.equal(0);
       expect(await codeOf(mesh.at(2).sign(1, new Uint8Array(8_193)))).to.equal("issuer-order");
     });

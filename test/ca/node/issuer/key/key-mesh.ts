@@ -112,7 +112,7 @@ export class Validator {
       externalAad: EXTERNAL_AAD,
       chain: () => this.chain ?? mesh.chain,
       blockTime: async (number) => mesh.blockTimes[number] as number,
-      topics: new Map([[ISSUER_KIND.leaf, (...order) => this.topic(...order)]]),
+      topics: new Map(Object.values(ISSUER_KIND).map((kind) => [kind, (...order) => this.topic(...order)])),
       connect({ accounts, seat: own }) {
         const send = (seat: number, path: string, body?: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> =>
           life.isDead ? lost() : mesh.send(id, mesh.idOf(accounts.get(seat) as string), path, body, signal);
