@@ -82,7 +82,13 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
   const list = await agent.crl(signal);
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
   const key = await keystore.privateKey(decodeDeviceCertificate(certificate).key);
-  return { key, chain: files.chain, ca: files.ca, crl: pem("X509 CRL", list), crlEnds: [readCrlFrame(list).nextUpdate] };
+  return {
+    key,
+    chain: files.chain,
+    ca: files.ca,
+    crl: pem("X509 CRL", list),
+    crlEnds: [readCrlFrame(list).nextUpdate],
+  };
 }
 
 /** @param previous its key and chain stay if `material` has no key. @throws SwarmkeepError `no-twin` */

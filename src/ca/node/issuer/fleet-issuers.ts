@@ -42,12 +42,15 @@ export interface FleetIssuersOptions {
 export class FleetIssuers {
   readonly #options: FleetIssuersOptions;
   #newest: ReadonlyMap<number, FleetIssuer>;
+  /** `#newest` as in the file: anyone may ask for it, and encoding it takes up to 10,000 steps. */
+  #encoded: Uint8Array;
   #learned: { readonly peers: unknown; readonly at: number } | undefined;
   readonly #writes = new WorkQueue(1, () => overloaded(1));
 
   private constructor(options: FleetIssuersOptions, stored: readonly FleetIssuer[]) {
     this.#options = options;
     this.#newest = new Map(stored.map((choice) => [choice.fleetId, choice]));
+    this.#encoded = encodeFleetIssuers(stored);
   }
 
   /** @throws Refusal `malformed` for a damaged file */
@@ -101,7 +104,6 @@ export class FleetIssuers {
 
   /** @param limited throws for too many requests */
   routes(limited: (exchange: Exchange) => void): Route[] {
-    const answer = (choices: Iterable<FleetIssuer>) => ({ body: encodeFleetIssuers([...choices]), maximumAge: 1 });
     return [
       {
         method: "POST",
@@ -112,13 +114,13 @@ export class FleetIssuers {
           return { body: encodeCbor((await this.take(exchange.body)).issued) };
         },
       },
-      { method: "GET", path: FLEET_ISSUER_PATH.choices, handle: () => answer(this.#newest.values()) },
+      { method: "GET", path: FLEET_ISSUER_PATH.choices, handle: () => ({ body: this.#encoded, maximumAge: 1 }) },
       {
         method: "GET",
         path: `${FLEET_ISSUER_PATH.choices}/:fleet`,
         handle: ({ parameters }) => {
           const found = this.#newest.get(indexParameter(parameters["fleet"]));
-          return answer(found === undefined ? [] : [found]);
+          return { body: encodeFleetIssuers(found === undefined ? [] : [found]), maximumAge: 1 };
         },
       },
     ];
@@ -141,8 +143,9 @@ export class FleetIssuers {
           "Name the issuer on each device instead, with `device run --issuer`.",
         );
       }
-      await writeAtomically(this.#options.path, encodeFleetIssuers([...all.values()]));
-      this.#newest = all;
+      const encoded = encodeFleetIssuers([...all.values()]);
+      await writeAtomically(this.#options.path, encoded);
+      [this.#newest, this.#encoded] = [all, encoded];
     });
   }
 

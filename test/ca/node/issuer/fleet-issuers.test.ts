@@ -5,6 +5,7 @@ import { Wallet } from "ethers";
 
 import { fromHex0x } from "../../../../src/base/encoding/hex.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
+import type { Exchange, Route } from "../../../../src/base/net/server.js";
 import {
   type FleetIssuer,
   encodeFleetIssuer,
@@ -52,6 +53,18 @@ describe("fleets' choices of issuer in a validator", () => {
     ]);
     await take(signed({ issued: NOW + 1, issuer: "ed25519" }));
     expect((await take(signed())).issuer).to.equal("ed25519");
+  });
+
+  it("are encoded once for all who ask, and again after a change or a restart", async () => {
+    const all = async (): Promise<Uint8Array> => {
+      const route = book.routes(() => undefined).find((one) => one.method === "GET" && !one.path.includes(":"));
+      return (await (route as Route).handle({} as Exchange)).body;
+    };
+    await take(signed());
+    expect(await all()).to.equal(await all());
+    expect(await all()).to.deep.equal(encodeFleetIssuers([signed()]));
+    book = await open();
+    expect(await all()).to.deep.equal(encodeFleetIssuers([signed()]));
   });
 
   it("are the same in all members if two have the same time", async () => {
