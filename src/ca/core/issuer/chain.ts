@@ -6,6 +6,7 @@
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { Signer } from "../../../base/encoding/cose.js";
+import { normalizeP256Signature } from "../../../base/encoding/public-key-info.js";
 import { bytes, expectAscending, list, tuple, uint } from "../../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
@@ -78,7 +79,7 @@ export interface IssuerChainFields {
 
 /** A verified chain. */
 export interface IssuerChain extends IssuerChainFields {
-  /** As signed by the first root. */
+  /** As signed by the first root, with the low s. */
   readonly encoded: Uint8Array;
 }
 
@@ -202,5 +203,6 @@ export function verifyIssuerChain(encoded: Uint8Array, trust: ChainTrust, signat
     }
     return { ...issuer, certificate };
   });
-  return { ...read, root, rootCrl, wanted, issuers, encoded: Uint8Array.from(encoded) };
+  // Anyone can negate s, and the operator counts only validators that have the same bytes.
+  return { ...read, root, rootCrl, wanted, issuers, encoded: encodeCbor([body, normalizeP256Signature(signature)]) };
 }

@@ -136,7 +136,8 @@ export function verifyRootCrl(encoded: Uint8Array, root: X509Certificate, signat
   if (!signatures.verifyP256(root.key.bytes, tbs, signature)) {
     throw new Refusal("bad-signature", "the revocation list is not signed by its root", { field: FIELD });
   }
-  return { ...fields, encoded };
+  // With the low s: anyone can negate it, and the operator counts only validators that have the same bytes.
+  return { ...fields, encoded: encodeX509Certificate(tbs, KEY_TYPE.p256, signature) };
 }
 
 /** Whether the list contains the certificate. */

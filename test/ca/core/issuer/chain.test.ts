@@ -1,7 +1,10 @@
 /** Verification of the issuer chain and of a root's CRL. */
+import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 
 import { decodeCbor, encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { derBitString, derSequence } from "../../../../src/base/encoding/der.js";
+import { signatureAlgorithm } from "../../../../src/base/encoding/public-key-info.js";
 import { isIssuedBy } from "../../../../src/base/encoding/x509/x509.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import {
@@ -34,6 +37,24 @@ describe("the issuer chain", () => {
     for (const certificate of [made.chain.root, issuer.certificate]) {
       expect(isIssuedBy(certificate, made.first.certificate, nativeSignatures)).to.equal(false);
     }
+  });
+
+  it("and a root's CRL keep their bytes if a third party negates s", async () => {
+    const negated = (signature: Uint8Array) => {
+      const { r, s } = p256.Signature.fromBytes(signature);
+      return new p256.Signature(r, p256.Point.Fn.neg(s));
+    };
+    const other = await createIssuerChain(made.chain, (message) => negated(made.first.sign(message)).toBytes());
+    expect(verifyIssuerChain(other.encoded, made.trust, nativeSignatures).encoded).to.deep.equal(made.chain.encoded);
+
+    const { root, rootCrl } = made.chain;
+    let list: Uint8Array = new Uint8Array();
+    await createRootCrl(rootCrl, root, (tbs) => {
+      const signature = made.second.sign(tbs);
+      list = derSequence(tbs, signatureAlgorithm(root.key.type), derBitString(negated(signature).toBytes("der")));
+      return signature;
+    });
+    expect(verifyRootCrl(list, root, nativeSignatures).encoded).to.deep.equal(rootCrl.encoded);
   });
 
   it("is refused with any byte changed, of another mesh, and with a signature of another key or purpose", async () => {
