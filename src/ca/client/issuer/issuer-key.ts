@@ -10,18 +10,21 @@ import {
   type RecordTrust,
   type SignedIssuerRecord,
   decodeIssuerRecords,
+  encodeIssuerRecord,
   publicKeyOfRecord,
   verifyIssuerRecord,
 } from "../../core/issuer/record.js";
 import type { DocumentHolder } from "./document-holders.js";
+import type { OperatedMesh } from "./operated-mesh.js";
 
 /**
  * Returns a key (SEC 1, compressed) whose record the swarm has signed, so that t members hold shares of it. Of several,
- * it is the one that most members name first.
+ * it is the one that most members name first. f + 1 members have to store the record: a dishonest proposer could show it
+ * only to the operator, and no honest member could then sign with the key or hand it over.
  * @throws SwarmkeepError `issuer-key-missing`
  */
 export async function generatedKey(
-  holders: readonly DocumentHolder[],
+  { holders, quorum }: Pick<OperatedMesh, "holders" | "quorum">,
   number: number,
   trust: RecordTrust,
 ): Promise<Uint8Array> {
@@ -36,6 +39,7 @@ export async function generatedKey(
     try {
       if (record.number !== number) throw new RangeError(`a member sent the record of issuer ${record.number}`);
       verifyIssuerRecord(record, trust, blstBls);
+      await handOut(record, members, quorum.f + 1);
       return p256.Point.fromBytes(publicKeyOfRecord(record)).toBytes(true);
     } catch (error) {
       problem = error instanceof Error ? error.message : String(error);
@@ -68,6 +72,13 @@ export async function handoverWarnings(
     return `${state}: unless they have just taken office, its handover failed; see their /health`;
   };
   return (await Promise.all(numbers.map(warningOf))).flat();
+}
+
+async function handOut(record: SignedIssuerRecord, members: readonly DocumentHolder[], needed: number): Promise<void> {
+  const body = encodeIssuerRecord(record);
+  const answers = await Promise.allSettled(members.map((member) => member.request(ISSUER_KEY_PATH.records, body)));
+  const stored = answers.filter(({ status }) => status === "fulfilled").length;
+  if (stored < needed) throw new RangeError(`only ${stored} members have stored its record, but ${needed} are needed`);
 }
 
 async function recordsOf(member: DocumentHolder, number: number): Promise<SignedIssuerRecord[]> {

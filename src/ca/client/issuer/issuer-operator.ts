@@ -194,7 +194,7 @@ export class IssuerOperator {
     const deadline = performance.now() + 1_000 * patience;
     const isPending = (error: unknown): boolean =>
       error instanceof SwarmkeepError && error.code === "issuer-key-missing";
-    return retry(() => generatedKey(mesh.holders, number, keys), {
+    return retry(() => generatedKey(mesh, number, keys), {
       attempts: Math.ceil((1_000 * patience) / POLL_MILLISECONDS),
       delayAfter: (error) => (isPending(error) && performance.now() < deadline ? POLL_MILLISECONDS : undefined),
       signal,

@@ -7,7 +7,7 @@ import { type Reader, bytes, nullable, tuple, uint } from "../../../base/encodin
 import { MAXIMUM_RECORD_LENGTH, type SignedIssuerRecord, decodeIssuerRecord, encodeIssuerRecord } from "./record.js";
 
 export const ISSUER_KEY_PATH = {
-  /** GET, with `/<issuer number>`: a validator's signed records, the newest first; for anyone. POST: a member passes one on. */
+  /** GET, with `/<issuer number>`: a validator's signed records, the newest first; for anyone. POST: passes one on. */
   records: "/v1/issuer/records",
   /** POST, with `/<epoch>`: a request of threshold ECDSA to the receiver's seat in that epoch. */
   step: "/v1/issuer/step",

@@ -20,6 +20,7 @@ import {
 import { renewFirstRootCrl } from "../../../../src/ca/client/issuer/root-lists.js";
 import { leafIssuer, usableIssuers } from "../../../../src/ca/core/issuer/chain.js";
 import { isListed } from "../../../../src/ca/core/issuer/root-crl.js";
+import { decodeIssuerRecord, encodeIssuerRecords } from "../../../../src/ca/core/issuer/record.js";
 import { rootWarnings } from "../../../../src/ca/core/issuer/root-deadlines.js";
 import { adoptRoot, openRoot } from "../../../../src/committee/client/mesh/root-ca.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
@@ -82,6 +83,22 @@ describe("the operator of the P-256 issuer", () => {
     world.state.records = (_, position) => recordsOf(1, 1, position < 3 ? forged : {});
     await world.operator().add();
     expect(world.served().issuers[0]?.certificate.key).to.deep.equal(issuerKey(1).key);
+  });
+
+  it("certifies a key that only its proposer names once another member has stored the record", async () => {
+    world.state.records = (_, position) => (position === 0 ? recordsOf(1, 1) : encodeIssuerRecords([]));
+    const stored = new Map<number, Uint8Array>();
+    let reachable = 1;
+    world.state.onRecord = (position, record) => {
+      if (position >= reachable) throw new Error("refused");
+      stored.set(position, record);
+    };
+    expect(await world.operator().add().catch(String)).to.include("only 1 members have stored its record");
+    expect(numbers()).to.deep.equal([]);
+    reachable = 2;
+    await world.operator().add();
+    expect(numbers()).to.deep.equal([1]);
+    expect(encodeIssuerRecords([decodeIssuerRecord(stored.get(1) as Uint8Array)])).to.deep.equal(recordsOf(1, 1));
   });
 
   it("names the validators that lack the chain, and needs t of them for a key", async () => {

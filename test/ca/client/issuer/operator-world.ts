@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { p256 } from "@noble/curves/nist.js";
 
+import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
@@ -16,6 +17,7 @@ import { IssuerOperator } from "../../../../src/ca/client/issuer/issuer-operator
 import type { OperatedMesh } from "../../../../src/ca/client/issuer/operated-mesh.js";
 import { CHAIN_PATH, type IssuerChain } from "../../../../src/ca/core/issuer/chain.js";
 import { chainKind, firstRootCrlKind } from "../../../../src/ca/core/issuer/document-kinds.js";
+import { ISSUER_KEY_PATH } from "../../../../src/ca/core/issuer/key-messages.js";
 import { encodeIssuerRecords, recordToSign } from "../../../../src/ca/core/issuer/record.js";
 import { RootDocument } from "../../../../src/ca/node/issuer/root-document.js";
 import { type RootAuthority, createRoot } from "../../../../src/committee/client/mesh/root-ca.js";
@@ -52,6 +54,8 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
     /** Positions of the validators that do not answer. */
     down: new Set<number>(),
     records: (number: number, _position: number): Uint8Array => recordsOf(number, state.generation),
+    /** Receives each record that the operator sends to a validator, and refuses it by throwing. */
+    onRecord: (_position: number, _record: Uint8Array): void => undefined,
     /** Called before each request, and before and after each signature of the first root. */
     onEffect: (): void => undefined,
   };
@@ -78,6 +82,10 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
     async request(route, body) {
       state.onEffect();
       if (state.down.has(position)) throw new Error("no connection");
+      if (route === ISSUER_KEY_PATH.records) {
+        state.onRecord(position, body as Uint8Array);
+        return encodeCbor(null);
+      }
       const store = { [CHAIN_PATH.chain]: chain, [CHAIN_PATH.firstRootCrl]: list }[route];
       if (store === undefined) {
         const number = Number(route.split("/").at(-1));

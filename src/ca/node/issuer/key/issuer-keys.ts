@@ -7,7 +7,7 @@ import { expectToken } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
 import { MAXIMUM_RECORDS, decodeIssuerRecord, encodeIssuerRecords } from "../../../core/issuer/record.js";
 import type { IssuerSigning } from "../signing.js";
-import { openAdmission } from "./errors.js";
+import { openAdmission, wrongOrder } from "./errors.js";
 import { KeyBook, type KeyBookOptions } from "./key-book.js";
 import { KeyFiles, type KeyFilesOptions } from "./key-files.js";
 import { KeyKeeper } from "./key-keeper.js";
@@ -36,6 +36,11 @@ export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
   step(epoch: number, caller: string, body: Uint8Array): Promise<Uint8Array>;
   /** Takes a record that a member passes on. */
   takeRecord(caller: string, body: Uint8Array): Promise<void>;
+  /**
+   * Takes the record that the operator is about to certify, from any client. Its proposer may have shown it to nobody else.
+   * @throws SwarmkeepError `issuer-order` unless its number is wanted and its shares may still exist; those of `KeyBook.take`
+   */
+  takeCandidate(body: Uint8Array): Promise<void>;
   /** Answers a GET of `ISSUER_KEY_PATH.records`. */
   records(number: number): Uint8Array;
   /** Epochs for which this process has term keys. */
@@ -96,6 +101,16 @@ export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKe
     async takeRecord(caller, body) {
       expectToken(passed.take(caller), "with records of the P-256 issuer from this member");
       await book.take(decodeIssuerRecord(body));
+    },
+    async takeCandidate(body) {
+      expectAdmission();
+      const record = decodeIssuerRecord(body);
+      if (!book.isWanted(record.number)) {
+        given.onBehind();
+        throw wrongOrder(`this validator's issuer chain does not want key ${record.number}`);
+      }
+      if (await book.isOverdue(record)) throw wrongOrder(`the shares of epoch ${record.epoch} are erased`);
+      await book.take(record);
     },
     records(number) {
       expectAdmission();

@@ -37,9 +37,10 @@ export function keyRoutes(keys: () => IssuerKeys | undefined, onBehind: () => vo
       method: "POST",
       path: ISSUER_KEY_PATH.records,
       bodyBytes: MAXIMUM_RECORD_LENGTH,
-      admit,
+      admit: (exchange, caller) => (caller.kind === "validator" ? admit(exchange, caller) : undefined),
       async handle({ body }, caller) {
-        await expectKeys().takeRecord(accountOf(caller), body);
+        if (caller.kind === "validator") await expectKeys().takeRecord(accountOf(caller), body);
+        else await expectKeys().takeCandidate(body);
         return { body: encodeCbor(null) };
       },
     },
