@@ -38,8 +38,9 @@ export interface Signed {
 }
 
 /**
- * Returns a verified signature. Each failed attempt removes a seat from the run, or renews a term key for the only time.
- * @throws TooFewMembers
+ * Returns a verified signature. Each failed attempt removes a seat from the run, renews a term key for the only time, or
+ * follows the blame of a concurrent run.
+ * @throws TooFewMembers; the error of `PeersOptions.admitBlame`
  */
 export async function sign(peers: Peers, wanted: SigningOrder, signal?: AbortSignal): Promise<Signed> {
   const { engine, term } = peers;
@@ -51,6 +52,7 @@ export async function sign(peers: Peers, wanted: SigningOrder, signal?: AbortSig
   const run = new Run(peers, signal);
   const renewed = new Set<number>();
   for (let attempts = 1; ; attempts++) {
+    const { blames } = peers;
     const keys = await chooseSigners(run);
     const signers = keys.map(({ encoded }) => encoded);
     const order = { key: keyIdOf(wanted.key), digest, subject: wanted.subject, signers };
@@ -67,7 +69,7 @@ export async function sign(peers: Peers, wanted: SigningOrder, signal?: AbortSig
     if (answered === undefined) continue;
     const signed = combine(round, answered);
     if (signed !== undefined && isValid(engine, wanted, signed.signature)) return { ...signed, attempts };
-    await blame(run, orderDigest, round, answered);
+    await peers.blameOnce(blames, () => blame(run, orderDigest, round, answered));
   }
 }
 

@@ -18,6 +18,8 @@ export interface PeersOptions {
   /** The seat that is asked first, usually the own one; the following seats come next. */
   readonly first?: number | undefined;
   onFault?(fault: Fault): void;
+  /** Throws to end a run instead of its blame. An owner has to stay below the signers' limit, whose refusals would hide the cheater. */
+  admitBlame?(): void;
 }
 
 /** Kept for a term, and shared by concurrent runs. */
@@ -30,6 +32,9 @@ export class Peers {
   readonly #options: PeersOptions;
   readonly #cheaters = new Map<number, Fault>();
   readonly #demotedUntil = new Map<number, number>();
+  /** Settles when the blame under way has ended; never rejects. */
+  #blame: Promise<void> | undefined;
+  #blames = 0;
 
   constructor(options: PeersOptions) {
     this.engine = options.engine;
@@ -51,6 +56,27 @@ export class Peers {
     return Array.from({ length: n }, (_, i) => (((this.#options.first ?? 1) - 1 + i) % n) + 1)
       .filter((seat) => !this.#cheaters.has(seat))
       .sort((one, other) => rank(one) - rank(other));
+  }
+
+  /** Number of the blames that have ended. */
+  get blames(): number {
+    return this.#blames;
+  }
+
+  /**
+   * Runs a blame, unless another one is under way or has ended since: concurrent runs fail for the same cheater, which that one
+   * removes from the preferred seats.
+   * @param since `blames` before the signers were chosen
+   */
+  async blameOnce(since: number, blame: () => Promise<void>): Promise<void> {
+    if (this.#blame !== undefined || this.#blames !== since) return this.#blame;
+    this.#options.admitBlame?.();
+    const running = blame().finally(() => {
+      this.#blame = undefined;
+      this.#blames++;
+    });
+    this.#blame = running.catch(() => undefined);
+    return running;
   }
 
   record(fault: Fault): void {

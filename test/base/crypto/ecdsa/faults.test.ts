@@ -111,6 +111,22 @@ for (const curve of BOTH_CURVES) {
         expect(peers.preferred()).to.deep.equal([1, 3, 4]);
       });
 
+      it("blames once for concurrent signatures, also for one that fails after that blame", async () => {
+        let [parts, blames] = [0, 0];
+        const late: Interception = async (request, deliver) => {
+          if (++parts === 3) await runs[0];
+          return wrongPart(request, deliver);
+        };
+        const mute: Interception = () => (blames++, Promise.reject(new Error("timed out")));
+        const peers = committee.peers(
+          intercepting(intercepting(committee.deliver, 2, "sign", late), 2, "testify", mute),
+        );
+        const runs: Promise<{ attempts: number }>[] = [1, 2, 3].map(() => expectSigns(committee, peers));
+        expect((await Promise.all(runs)).map(({ attempts }) => attempts)).to.deep.equal([2, 2, 2]);
+        expect(blames).to.equal(1);
+        expectNamed(peers.faults, 2);
+      });
+
       it("signs after a member reports spoilt shares and proves a part instead", async () => {
         const spoilt = answering("sign", () => ({ kind: "spoilt", value: {} }));
         expectConvicted(

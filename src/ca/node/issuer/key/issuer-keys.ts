@@ -12,7 +12,7 @@ import { KeyBook, type KeyBookOptions } from "./key-book.js";
 import { KeyFiles, type KeyFilesOptions } from "./key-files.js";
 import { KeyKeeper } from "./key-keeper.js";
 import { keyMetrics } from "./metrics.js";
-import { KeyPolicy, type PolicyOptions, SIGNING_QUOTA } from "./policy.js";
+import { BLAME_QUOTA, KeyPolicy, type PolicyOptions, SIGNING_QUOTA } from "./policy.js";
 import { Seats, type SeatsOptions } from "./seats.js";
 import { Signatures } from "./signatures.js";
 import { Terms, type TermsOptions } from "./terms.js";
@@ -50,8 +50,6 @@ export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
 
 /** Requests of each member: a signature takes two, and five with blame. */
 const REQUEST_QUOTA = { perSecond: 3 * SIGNING_QUOTA.perSecond, burst: 4 * SIGNING_QUOTA.burst } as const;
-/** Steps of blame for each owner. They cost many signatures' time, and a correct owner needs them only until it knows the cheaters. */
-const BLAME_QUOTA = { perSecond: 1, burst: 128 } as const;
 const BLAME_STEPS: ReadonlySet<Step> = new Set(["testify", "account", "dispute"]);
 /** Records that each member passes on: one for each of its proposals. */
 const RECORD_QUOTA = { perSecond: 1, burst: 32 } as const;

@@ -32,6 +32,8 @@ export interface PolicyOptions {
 
 /** Orders of each owner. They are counted apart, so that one member's flood costs no other member anything. */
 export const SIGNING_QUOTA = { perSecond: 100, burst: 256 } as const;
+/** Steps of blame for each owner. They cost many signatures' time, and a correct owner needs them only until it knows the cheaters. */
+export const BLAME_QUOTA = { perSecond: 1, burst: 128 } as const;
 /** Dealings for each proposer, and as many proposals of it. A correct one repeats once for each dishonest member and each key. */
 const SHARING_QUOTA = { perSecond: 1 / 5, burst: 24 } as const;
 

@@ -5,7 +5,9 @@ import type { Engine } from "../../../../base/crypto/ecdsa/engine.js";
 import { Member } from "../../../../base/crypto/ecdsa/member.js";
 import { Peers as SharingPeers } from "../../../../base/crypto/ecdsa/peers.js";
 import { ANSWER_TIMEOUT_MS, type Fault, MAXIMUM_MESSAGE, type Transport } from "../../../../base/crypto/ecdsa/types.js";
+import { expectToken } from "../../../../base/net/server-errors.js";
 import type { TlsIdentity } from "../../../../base/net/tls-identity.js";
+import { TokenBuckets } from "../../../../base/net/token-buckets.js";
 import type { Clock } from "../../../../base/runtime/clock.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import type { Peers, SigningStatus } from "../../../../committee/node/published.js";
@@ -13,7 +15,7 @@ import { ISSUER_KEY_PATH } from "../../../core/issuer/key-messages.js";
 import { keyPending } from "./errors.js";
 import type { KeyFiles } from "./key-files.js";
 import type { KeyMetrics } from "./metrics.js";
-import type { KeyPolicy } from "./policy.js";
+import { BLAME_QUOTA, type KeyPolicy } from "./policy.js";
 import { type IssuerTerm, type Terms, signAsSeat } from "./terms.js";
 
 export interface SeatsOptions {
@@ -41,6 +43,8 @@ export interface Reach {
 }
 
 const LIMITS = { maximumAnswerBytes: MAXIMUM_MESSAGE, timeoutMilliseconds: ANSWER_TIMEOUT_MS } as const;
+/** Own blames, of up to three steps each. Below the signers' quota, and above one a minute for each of 10 cheaters. */
+export const OWN_BLAMES = { perSecond: BLAME_QUOTA.perSecond / 4, burst: BLAME_QUOTA.burst / 4 } as const;
 /** Shorter steps of the wall clock are left out, whose rounding would add up. In milliseconds. */
 const CLOCK_STEP = 5_000;
 
@@ -62,11 +66,13 @@ export class Seats {
   readonly #options: SeatsOptions;
   readonly #members = new Map<IssuerTerm, Member>();
   readonly #reaches = new Map<IssuerTerm, Reach>();
+  readonly #blames: TokenBuckets;
   #office: IssuerTerm | undefined;
   #stop = new AbortController();
 
   constructor(options: SeatsOptions) {
     this.#options = options;
+    this.#blames = new TokenBuckets({ ...OWN_BLAMES, now: () => options.clock.now() });
   }
 
   /** Aborted when another committee takes office, or the validator stops. */
@@ -120,6 +126,7 @@ export class Seats {
       ask,
       now: monotonic,
       onFault,
+      admitBlame: () => expectToken(this.#blames.take(""), "for blame after wrong signatures of the P-256 issuer"),
       ...(own && { first: own }),
     });
     const reach = { peers, sharing };

@@ -5,6 +5,7 @@ import { expect } from "chai";
 
 import { SwarmkeepError } from "../../../../../src/base/statements/errors.js";
 import { publicKeyOfRecord } from "../../../../../src/ca/core/issuer/record.js";
+import { OWN_BLAMES } from "../../../../../src/ca/node/issuer/key/seats.js";
 import { seeded } from "../../../../base/crypto/ceremony-fixture.js";
 import { codeOf } from "../../../../errors.js";
 import { ISSUER_FAILPOINTS } from "./failpoints.js";
@@ -197,6 +198,24 @@ describe("the P-256 issuer's key with faults", function () {
     await mesh.run(60);
     for (const id of [1, 2, 3]) await mesh.at(id).sign();
     expect(mesh.at(2).shareFiles, "one repair").to.equal(before + 1);
+  });
+
+  it("blames less often than the signers allow, so that a cheater cannot hide behind their refusals", async () => {
+    const mesh = await open();
+    let [isDown, blames] = [true, 0];
+    // While member 4 is down, each signature needs member 2, which sends wrong parts and no testimony.
+    mesh.link = async ({ to, kind }, deliver) => {
+      if (to === 3 && kind === "testify") blames++;
+      if ((to === 4 && isDown) || (to === 2 && kind === "testify")) return lost();
+      return to === 2 && kind === "sign" ? altered(await deliver()) : deliver();
+    };
+    for (let i = 0; i < OWN_BLAMES.burst; i++)
+      expect(await codeOf(mesh.at(1).sign())).to.equal("issuer-signing-failed");
+    expect(await codeOf(mesh.at(1).sign())).to.equal("too-many-requests");
+    expect(blames).to.equal(OWN_BLAMES.burst);
+    isDown = false;
+    await mesh.clock.advance(1_000 / OWN_BLAMES.perSecond);
+    await mesh.at(1).sign();
   });
 
   it("uses no nonce after the wall clock has jumped, as when a machine resumes from a snapshot", async () => {

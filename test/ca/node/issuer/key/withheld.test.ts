@@ -9,7 +9,10 @@ import { KeyMesh, type Validator, keyMeshes, lost, newest } from "./key-mesh.js"
 
 /** Posts a record as the operator does, without a client certificate. */
 async function post(member: Validator, record: SignedIssuerRecord): Promise<void> {
-  const routes = keyRoutes(() => member.keys, () => undefined);
+  const routes = keyRoutes(
+    () => member.keys,
+    () => undefined,
+  );
   const route = routes.find(({ method, path }) => method === "POST" && path === ISSUER_KEY_PATH.records);
   route?.admit?.({} as never, { kind: "anyone" });
   await route?.handle({ body: encodeIssuerRecord(record) } as never, { kind: "anyone" });
