@@ -12,12 +12,12 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 
 /**
- * Runs `work` with a function that requests one certificate.
+ * Runs `work` with a function that requests one certificate; without TLS also from another server, at the port given.
  * @param isTls whether each request opens a TLS connection; otherwise one HTTP connection is kept
  */
 export async function withCfssl<T>(
   isTls: boolean,
-  work: (ask: () => Promise<void>, pid: number) => Promise<T>,
+  work: (ask: (otherPort?: number) => Promise<void>, pid: number) => Promise<T>,
 ): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "swarmkeep-cfssl-"));
   let server: ChildProcess | undefined;
@@ -54,10 +54,10 @@ export async function withCfssl<T>(
         sent.once("error", reject).once("response", (response) => text(response).then(resolve, reject));
         sent.end(body);
       });
-    const plain = async (): Promise<string> =>
-      (await fetch(`http://127.0.0.1:${port}${path}`, { method: "POST", body })).text();
-    const ask = async (): Promise<void> => {
-      const { success } = JSON.parse(await (isTls ? overTls() : plain())) as { success: boolean };
+    const plain = async (at: number): Promise<string> =>
+      (await fetch(`http://127.0.0.1:${at}${path}`, { method: "POST", body })).text();
+    const ask = async (at = port): Promise<void> => {
+      const { success } = JSON.parse(await (isTls ? overTls() : plain(at))) as { success: boolean };
       if (!success) throw new Error("cfssl returned no certificate");
     };
     for (let tries = 0; ; tries++) {

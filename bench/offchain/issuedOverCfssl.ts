@@ -1,7 +1,7 @@
 /**
  * Certificates of a committee of processes relative to those of `cfssl serve`, in the same run: devices open their
- * connections, request a certificate and store it. Compared by the processor time of servers and clients together, which
- * limits both once all cores are busy, and which other programs on this machine affect least.
+ * connections, request a certificate and store it. Compared by the processor time of the servers, since clients have machines of
+ * their own.
  */
 import { type Agent, createAgent } from "../../src/device/agent.js";
 import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
@@ -16,7 +16,7 @@ import { makeFolder } from "../../src/base/runtime/atomic-file.js";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import type { OffchainFigure } from "../figure.js";
-import { type Measured, timeOf } from "./processor-time.js";
+import { type Measured, serversTime } from "./processor-time.js";
 import { withCfssl } from "./cfssl.js";
 import { withMesh } from "./local-mesh.js";
 import { provisionDevices } from "./provisioned-devices.js";
@@ -88,15 +88,15 @@ function measure(validators: number): Promise<Record<string, number>> {
       {},
       async (local) => {
         const turn = await devicesOf(local);
-        const timeOfSwarm = timeOf(local.running.validators.map((validator) => validator.pid));
-        const timeOfCfssl = timeOf([pid]);
+        const timeOfSwarm = await serversTime(local.running.validators.map((validator) => validator.pid));
+        const timeOfCfssl = await serversTime([pid]);
         const values: Record<string, number> = {};
         // Warm-up.
         await turn(LOADS[0], "x509", timeOfSwarm);
         for (const form of ["x509", "compact"] as const) {
           for (const load of LOADS) {
             const swarm = await turn(load, form, timeOfSwarm);
-            const other = await timeOfCfssl(() => inParallel(range(load.count), load.clients, ask));
+            const other = await timeOfCfssl(() => inParallel(range(load.count), load.clients, () => ask()));
             values[operationOf(form, load.clients, validators)] = other / swarm;
           }
         }
@@ -112,7 +112,7 @@ export const issuedOverCfssl: readonly OffchainFigure[] = (["x509", "compact"] a
     LOADS.map(({ clients }) => ({
       operation: operationOf(form, clients, validators),
       requires: "cfssl",
-      unit: `${WHAT[form]} for each certificate of \`cfssl serve\` in the same processor time of servers and clients: ${validators} validators, ${clients} at a time, over TLS, consecutive device indexes`,
+      unit: `${WHAT[form]} for each certificate of \`cfssl serve\` in the same processor time of the servers: ${validators} validators, ${clients} at a time, over TLS, scattered devices`,
       goal: 1,
       atLeast: true,
       best: undefined,

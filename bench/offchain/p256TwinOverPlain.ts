@@ -6,7 +6,6 @@
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { provideIssuer, publicFolder } from "../../src/local/local-issuer.js";
@@ -14,12 +13,11 @@ import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
 import type { OffchainFigure } from "../figure.js";
 import { type EstPort, estRequests } from "./est-requests.js";
 import { silent, withMesh } from "./local-mesh.js";
-import { processorTime } from "./processor-time.js";
+import { serversTime } from "./processor-time.js";
 
 const VALIDATORS = 4;
 /** The first round only warms up. */
 const ROUNDS = { number: 4, certificates: 30, clients: 4 } as const;
-const IDLE_MILLISECONDS = 5_000;
 
 async function ratio(local: LocalMesh): Promise<number> {
   await provideIssuer(local, silent);
@@ -29,27 +27,18 @@ async function ratio(local: LocalMesh): Promise<number> {
     { name: "estP256", root },
   ];
   const requests = await estRequests(local, ports.length * ROUNDS.number * ROUNDS.certificates);
-  const used = async (): Promise<number> =>
-    (await Promise.all(local.running.validators.map(({ pid }) => processorTime(pid)))).reduce((a, b) => a + b);
-  async function timed(work: () => Promise<unknown>): Promise<{ processor: number; clock: number }> {
-    const [processor, clock] = [await used(), performance.now()];
-    await work();
-    return { processor: (await used()) - processor, clock: performance.now() - clock };
-  }
-  const sums = ports.map((port) => ({ port, processor: 0, clock: 0 }));
+  const timed = await serversTime(local.running.validators.map(({ pid }) => pid));
+  const sums = ports.map((port) => ({ port, processor: 0 }));
   for (let round = 0; round < ROUNDS.number; round++) {
     for (const sum of sums) {
       // Requests are repeated until the validators have read the registration, and have their own twins.
-      const { processor, clock } = await timed(() =>
+      const processor = await timed(() =>
         inParallel(requests.splice(0, ROUNDS.certificates), ROUNDS.clients, (ask) => patiently(() => ask(sum.port))),
       );
-      if (round > 0) Object.assign(sum, { processor: sum.processor + processor, clock: sum.clock + clock });
+      if (round > 0) sum.processor += processor;
     }
   }
-  const idle = await timed(() => sleep(IDLE_MILLISECONDS));
-  const [plain = NaN, twin = NaN] = sums.map(
-    ({ processor, clock }) => processor - (clock * idle.processor) / idle.clock,
-  );
+  const [plain = NaN, twin = NaN] = sums.map(({ processor }) => processor);
   return twin / plain;
 }
 

@@ -1,4 +1,5 @@
 import { readFile, readdir } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { seconds } from "../ratio.js";
 
@@ -40,5 +41,29 @@ export function timeOf(pids: readonly number[]): Measured {
     const before = await now();
     await work();
     return (await now()) - before;
+  };
+}
+
+/** Validators work at each block, a second apart, and at each head. */
+const IDLE_SECONDS = 5;
+
+/** Returns a function that measures the processor time of these processes alone, less that which they use when idle. */
+export async function serversTime(pids: readonly number[]): Promise<Measured> {
+  const now = async (): Promise<number> =>
+    (await Promise.all(pids.map(processorTime))).reduce((sum, time) => sum + time);
+  const during = async (work: () => Promise<unknown>): Promise<{ used: number; took: number }> => {
+    const before = await now();
+    const took = await seconds(async () => void (await work()));
+    return { used: (await now()) - before, took };
+  };
+  // The least of three, since a server may still be busy with its start.
+  let idle = Infinity;
+  for (let turn = 0; turn < 3; turn++) {
+    const { used, took } = await during(() => sleep(IDLE_SECONDS * 1_000));
+    idle = Math.min(idle, used / took);
+  }
+  return async (work) => {
+    const { used, took } = await during(work);
+    return used - idle * took;
   };
 }

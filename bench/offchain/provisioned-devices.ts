@@ -1,5 +1,5 @@
 /** Devices of a new fleet with all data that they need to enrol. */
-import type { KeyObject } from "node:crypto";
+import { type KeyObject, randomBytes } from "node:crypto";
 import { join } from "node:path";
 
 import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
@@ -22,15 +22,19 @@ export interface ProvisionedDevice {
   readonly provisioning: Provisioning;
 }
 
-/** Registers a batch of `count` devices with P-256 keys. */
+/** Devices in a word of the revocation list. Validators prove a word once for all of them, which real fleets seldom allow. */
+const WORD = 256;
+
+/** Registers a batch with `count` devices with P-256 keys, each in another word of the revocation list. */
 export async function provisionDevices(local: LocalMesh, count: number): Promise<readonly ProvisionedDevice[]> {
-  return (await provisionFleet(local, count)).devices;
+  return (await provisionFleet(local, count, WORD)).devices;
 }
 
-/** The same, with the batch and its registrar. */
+/** Registers devices whose indexes are `distance` apart, and also returns the batch and its registrar. */
 export async function provisionFleet(
   local: LocalMesh,
   count: number,
+  distance = 1,
 ): Promise<{ devices: readonly ProvisionedDevice[]; batch: BatchFolder; registrar: RegistrarFolder }> {
   const { workspace, ledger, mesh } = local;
   const registrar = await grantRegistrar(local, FLEET_POLICY.scopes, silent);
@@ -41,9 +45,12 @@ export async function provisionFleet(
     validators: members.map(({ endpoint }) => endpoint),
   };
   const keys = range(count).map(() => generateDeviceKey(KEY_TYPE.p256));
+  const positions = range(count).map((i) => i * distance);
+  // Devices between them never enrol.
+  const others = () => range(distance - 1).map(() => ({ type: KEY_TYPE.ed25519, bytes: randomBytes(32) }));
   const provisioned = await provisionBatch(join(batchesFolder(registrar), "clients"), {
     ...context,
-    lots: [{ join: "identity-key", publicKeys: keys.map((key) => softwareIdentity(key).key) }],
+    lots: [{ join: "identity-key", publicKeys: keys.flatMap((key) => [softwareIdentity(key).key, ...others()]) }],
     base: await nextBase(ledger),
     deviceClass: 0,
     scope: DEVICE_SCOPE,
@@ -52,15 +59,15 @@ export async function provisionFleet(
     devicePassphrase: workspace.passphrase,
     sealer: registrar.sealer,
     deviceCost: LIGHT_KDF,
-    deliveries: count,
+    deliveries: distance === 1 ? count : 0,
   });
   const { batch } = await withSender(ledger.endpoint, registrar.wallet, (sender) =>
     registerFleet(ledger, sender, provisioned, { policy: FLEET_POLICY }),
   );
-  await writeProvisioning(batch.file, await batch.records(), batch.facts, context, range(count));
+  await writeProvisioning(batch.file, await batch.records(), batch.facts, context, positions);
   const devices = await Promise.all(
-    keys.map(async (privateKey, position) => {
-      const path = batch.file("devices", String(position), "provisioning.json");
+    keys.map(async (privateKey, i) => {
+      const path = batch.file("devices", String(positions[i]), "provisioning.json");
       return { privateKey, provisioning: await readProvisioning(path) };
     }),
   );
