@@ -7,7 +7,7 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^x509IssuedOverCfssl/,
-    "libsodium takes four fifths of the time, for 24 multiplications and the 30 subgroup checks that RFC 9591 requires, and cannot multiply several points at once",
+    "five signers and the combiner make 24 multiplications and the 30 subgroup checks that RFC 9591 requires, where cfssl signs once",
   ],
   [
     /^(issued|renewed)OverCfssl/,
