@@ -50,6 +50,7 @@ export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
 
 /** Requests of each member: a signature takes two, and five with blame. */
 const REQUEST_QUOTA = { perSecond: 3 * SIGNING_QUOTA.perSecond, burst: 4 * SIGNING_QUOTA.burst } as const;
+const PROPOSAL_STEPS: ReadonlySet<Step> = new Set(["termKey", "dealKey", "takeKey"]);
 const BLAME_STEPS: ReadonlySet<Step> = new Set(["testify", "account", "dispute"]);
 /** Records that each member passes on: one for each of its proposals. */
 const RECORD_QUOTA = { perSecond: 1, burst: 32 } as const;
@@ -92,8 +93,9 @@ export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKe
       expectToken(requests.take(caller), "about the P-256 issuer's key from this member");
     },
     async step(epoch, caller, body) {
-      if (BLAME_STEPS.has(decodeEcdsaRequest(body).kind))
-        expectToken(blames.take(caller), "for blame from this member");
+      const { kind } = decodeEcdsaRequest(body);
+      if (BLAME_STEPS.has(kind)) expectToken(blames.take(caller), "for blame from this member");
+      if (PROPOSAL_STEPS.has(kind)) keeper.noteProposal();
       return seats.answer(epoch, caller, body);
     },
     async takeRecord(caller, body) {

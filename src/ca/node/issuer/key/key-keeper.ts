@@ -17,6 +17,11 @@ export interface KeyKeeperOptions extends ProposingOptions {
 
 /** Seconds between the turns of two members. */
 export const TURN_SECONDS = 3;
+/**
+ * Seconds for which a member lets its turn wait after a step of another's proposal, and in all. On busy machines a proposal
+ * outlasts a turn, and each further one slows all others down. The limit keeps a dishonest proposer from holding it back.
+ */
+export const YIELD_SECONDS = { afterStep: 6, atMost: 20 } as const;
 /** Longest pause between two attempts of a member, and between two questions of a former one, in seconds. */
 export const LONGEST_PAUSE = 300;
 /** Seconds after which a missing share is reported: all turns of the largest committee, and one more attempt. */
@@ -29,6 +34,8 @@ interface Task {
   readonly turns: Turns;
   attempts: number;
   running: Promise<void> | undefined;
+  /** Time at which the turn for the next attempt came. */
+  turnCame?: number | undefined;
   /** Whether a search has found only records whose shares are erased. */
   isLost: boolean;
   /** Whether this member's last signature found too few holders of each record. */
@@ -42,6 +49,7 @@ export class KeyKeeper {
   #erasing: Promise<void> | undefined;
   /** Whether the last erasure failed, which is logged once. */
   #hasFailed = false;
+  #lastStepOfOthers = -Infinity;
 
   constructor(options: KeyKeeperOptions) {
     this.#options = options;
@@ -72,6 +80,11 @@ export class KeyKeeper {
   noteHolders(number: number, areEnough: boolean): void {
     const task = this.#tasks.get(number);
     if (task !== undefined) task.isShort = !areEnough;
+  }
+
+  /** Notes a step of another member's proposal. */
+  noteProposal(): void {
+    this.#lastStepOfOthers = this.#options.nowSeconds();
   }
 
   async idle(): Promise<void> {
@@ -145,6 +158,12 @@ export class KeyKeeper {
     if (due === undefined) return task.turns.rest();
     const pause = Math.min(2 ** task.attempts, LONGEST_PAUSE);
     if (!task.turns.hasCome(String(task.attempts), pause + due.place * TURN_SECONDS, nowSeconds())) return;
+    const until = Math.min(
+      this.#lastStepOfOthers + YIELD_SECONDS.afterStep,
+      (task.turnCame ??= nowSeconds()) + YIELD_SECONDS.atMost,
+    );
+    if (nowSeconds() < until) return;
+    task.turnCame = undefined;
     task.attempts++;
     task.running = due
       .work()

@@ -1,8 +1,10 @@
 import { expect } from "chai";
 
+import { encodeEcdsaRequest } from "../../../../../src/base/crypto/ecdsa/messages.js";
+import { ISSUER_KEY_PATH } from "../../../../../src/ca/core/issuer/key-messages.js";
 import { publicKeyOfRecord, verifyIssuerRecord } from "../../../../../src/ca/core/issuer/record.js";
 import { blstBls } from "../../../../../src/base/runtime/blst.js";
-import { LATE_SECONDS, LONGEST_PAUSE } from "../../../../../src/ca/node/issuer/key/key-keeper.js";
+import { LATE_SECONDS, LONGEST_PAUSE, YIELD_SECONDS } from "../../../../../src/ca/node/issuer/key/key-keeper.js";
 import type { Committee } from "../../../../../src/committee/node/office/committee.js";
 import { codeOf } from "../../../../errors.js";
 import { DAY, EXTERNAL_AAD, KeyMesh, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
@@ -28,6 +30,23 @@ describe("the life of a key of the P-256 issuer", () => {
     await mesh.run(1);
     expect(await mesh.at(1).metric('swarmkeep_issuer_keys_count{state="ready"}')).to.equal(1);
     expect(await mesh.at(1).metric('swarmkeep_issuer_signatures_total{result="signed"}')).to.equal(1);
+  });
+
+  it("waits with its own proposal while another one goes on, for a limited time", async () => {
+    const mesh = await open(KeyMesh.start());
+    const step = `${ISSUER_KEY_PATH.step}/${mesh.epoch}`;
+    const proposeFor = async (seconds: number): Promise<void> => {
+      for (let i = 0; i < seconds; i++) {
+        for (const id of [1, 2, 3, 4]) {
+          await mesh.deliver((id % 4) + 1, id, step, encodeEcdsaRequest("termKey", {}));
+        }
+        await mesh.run(1);
+      }
+    };
+    await proposeFor(YIELD_SECONDS.atMost);
+    expect(shareFiles(mesh)).to.deep.equal([0, 0, 0, 0]);
+    await proposeFor(3);
+    expect(shareFiles(mesh)).to.deep.equal([1, 1, 1, 1]);
   });
 
   it("sends nothing while all members have their shares", async () => {
