@@ -22,7 +22,7 @@ import { KEY_TYPE } from "../base/statements/cose.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { type DemoMachine, createDemoMachine } from "./demo-machine.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet } from "./fleet-story.js";
-import { type LocalMesh, type Running, until } from "../local/local-mesh.js";
+import { type LocalMesh, type Running, patiently, until } from "../local/local-mesh.js";
 import { ORDER } from "./shard-story.js";
 import type { Workspace } from "../local/workspace.js";
 import { deviceRoot } from "../shards/keys/derivation.js";
@@ -137,7 +137,7 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
       const shardFolder = await folder.folder("shards");
       const places = { folder: shardFolder, batches: batchesFolder(registrar) };
       const generator = { ledger, sender, wallet, sealer, ...places, source: master, nowSeconds };
-      await generateShards(generator, { ...ORDER, fleetId });
+      await patiently(() => generateShards(generator, { ...ORDER, fleetId }));
     });
     const delivered = (name: string): string => made.file("devices", "0", name);
     const secret = await readDelivery(delivered, passphrase);

@@ -24,7 +24,7 @@ import { SCHEME } from "../shards/keys/splitting.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import type { Progress } from "../cli/shared/progress.js";
 import type { Fleet } from "./fleet-story.js";
-import { type LocalMesh, until } from "../local/local-mesh.js";
+import { type LocalMesh, patiently, until } from "../local/local-mesh.js";
 
 export const ORDER: Omit<ShardOrder, "fleetId"> = {
   scheme: SCHEME.shamir,
@@ -64,7 +64,7 @@ export async function tellShardStory(local: LocalMesh, fleet: Fleet, progress: P
 
 async function generate(generator: Generator, order: ShardOrder, progress: Progress): Promise<Run> {
   return progress.step("shards", async () => {
-    const run = await generateShards(generator, order);
+    const run = await patiently(() => generateShards(generator, order));
     const kept = decodeHolders(fromHex0x(run.holders)).length;
     const detail = `keys of ${countOf(run)} devices, ${run.threshold} of ${run.shards} shards each, ${run.replicas} copies with ${kept} holders; one root on the ledger`;
     return { detail, value: run };
@@ -128,7 +128,7 @@ async function rotate(
   progress: Progress,
 ): Promise<void> {
   const next = await progress.step("rotate keys", async () => {
-    const run = await generateShards(generator, order);
+    const run = await patiently(() => generateShards(generator, order));
     await awaitVersion(local, shards, run.version);
     const version = await shards.withSeed((_, { terms }) => terms.version);
     return { detail: `version ${version} of all shards; the lamp uses it`, value: run };
