@@ -29,6 +29,8 @@ import { ISSUER_HEADER } from "../../core/issuer/issuer-name.js";
 import { decodeRequest } from "../../core/request.js";
 
 const LEARN_SECONDS = 300;
+/** Maximum number of one registrar's fleets with a choice, so that it cannot use up the places of the others. */
+export const MAXIMUM_OF_REGISTRAR = 250;
 
 export interface FleetIssuersOptions {
   /** The file with all choices; it exists once there is one. */
@@ -73,7 +75,13 @@ export class FleetIssuers {
   async take(encoded: Uint8Array): Promise<FleetIssuer> {
     const choice = this.#verified(decodeFleetIssuer(encoded));
     await this.#store([choice]);
-    return this.#newest.get(choice.fleetId) as FleetIssuer;
+    const newest = this.#newest.get(choice.fleetId);
+    if (newest !== undefined) return newest;
+    throw refused(
+      "too-many-fleet-issuers",
+      `fleet ${choice.fleetId} cannot choose an issuer: the limit is ${MAXIMUM_OF_REGISTRAR} fleets of one registrar, and ${MAXIMUM_FLEET_ISSUERS} in all`,
+      "Name the issuer on each device instead, with `device run --issuer`.",
+    );
   }
 
   /** Returns the headers that tell a device its fleet's choice. @param request an issuance request that was granted */
@@ -97,7 +105,7 @@ export class FleetIssuers {
       const theirs = decodeFleetIssuers(await peers.get(seat, FLEET_ISSUER_PATH.choices, limits));
       // One for each fleet, and none after an invalid one: that bounds the signatures that a member can have checked.
       const news = new Map(theirs.filter((choice) => this.#isNew(choice)).map((choice) => [choice.fleetId, choice]));
-      await this.#store([...news.values()].map((choice) => this.#verified(choice)));
+      await this.#store(this.#withRoom([...news.values()]).map((choice) => this.#verified(choice)));
     };
     await Promise.allSettled(peers.seats.map(ask));
   }
@@ -131,18 +139,30 @@ export class FleetIssuers {
     return known === undefined || isLater(choice, known);
   }
 
+  /** Returns the choices within the limits. One that replaces its fleet's earlier choice needs no further place. */
+  #withRoom(choices: readonly FleetIssuer[]): readonly FleetIssuer[] {
+    const hasPlace = ({ fleetId }: FleetIssuer): boolean => this.#newest.has(fleetId);
+    if (choices.every(hasPlace)) return choices;
+    const counts = new Map<string | undefined, number>();
+    const count = (fleetId: number): number => {
+      const registrar = this.#options.projection.fleets.get(BigInt(fleetId))?.registrar.toLowerCase();
+      const places = (counts.get(registrar) ?? 0) + 1;
+      counts.set(registrar, places);
+      return places;
+    };
+    for (const fleetId of this.#newest.keys()) count(fleetId);
+    let free = MAXIMUM_FLEET_ISSUERS - this.#newest.size;
+    return choices.filter(
+      (choice) => hasPlace(choice) || (count(choice.fleetId) <= MAXIMUM_OF_REGISTRAR && free-- > 0),
+    );
+  }
+
+  /** Leaves out choices beyond the limits, so that they do not block the others of a member's list. */
   #store(choices: readonly FleetIssuer[]): Promise<void> {
     return this.#writes.run(async () => {
-      const news = choices.filter((choice) => this.#isNew(choice));
+      const news = this.#withRoom(choices.filter((choice) => this.#isNew(choice)));
       if (news.length === 0) return;
       const all = new Map([...this.#newest, ...news.map((choice) => [choice.fleetId, choice] as const)]);
-      if (all.size > MAXIMUM_FLEET_ISSUERS) {
-        throw refused(
-          "too-many-fleet-issuers",
-          `${MAXIMUM_FLEET_ISSUERS} fleets have chosen an issuer, which is the limit`,
-          "Name the issuer on each device instead, with `device run --issuer`.",
-        );
-      }
       const encoded = encodeFleetIssuers([...all.values()]);
       await writeAtomically(this.#options.path, encoded);
       [this.#newest, this.#encoded] = [all, encoded];

@@ -1,3 +1,4 @@
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -12,7 +13,7 @@ import {
   encodeFleetIssuers,
   fleetIssuerDigest,
 } from "../../../../src/ca/core/issuer/fleet-issuer.js";
-import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
+import { FleetIssuers, MAXIMUM_OF_REGISTRAR } from "../../../../src/ca/node/issuer/fleet-issuers.js";
 import { registerFleet } from "../../../base/ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
@@ -31,12 +32,13 @@ describe("fleets' choices of issuer in a validator", () => {
   registerFleet(projection, { fleetId: 1, base: 256, count: 4, registrar: registrar.address });
   registerFleet(projection, { fleetId: 2, base: 512, count: 4, registrar: stranger.address });
   let now = NOW;
+  let path: string;
   let open: () => Promise<FleetIssuers>;
   let book: FleetIssuers;
   const take = (choice: FleetIssuer): Promise<FleetIssuer> => book.take(encodeFleetIssuer(choice));
 
   beforeEach(async () => {
-    const path = join(await scratchFolder(), "fleet-issuers.cbor");
+    path = join(await scratchFolder(), "fleet-issuers.cbor");
     now = NOW;
     open = () => FleetIssuers.open({ path, separator, projection, nowSeconds: () => now });
     book = await open();
@@ -97,6 +99,30 @@ describe("fleets' choices of issuer in a validator", () => {
     await book.learn({ seats: [0, 1, 2, 3], get }, new AbortController().signal);
     book = await open();
     expect([257, 513].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal(["p256", "p256"]);
+  });
+
+  it("are limited for each registrar, which can still change its own and keeps no other from choosing", async () => {
+    const own = Array.from({ length: MAXIMUM_OF_REGISTRAR + 1 }, (_, i) => 10 + i);
+    for (const fleetId of own) {
+      registerFleet(projection, { fleetId, base: 256 * fleetId, count: 1, registrar: registrar.address });
+    }
+    // Stored choices are not verified again, so one signature serves for all.
+    const stored = signed();
+    await writeFile(path, encodeFleetIssuers(own.slice(2).map((fleetId) => ({ ...stored, fleetId }))));
+    book = await open();
+    const theirs = encodeFleetIssuers([
+      signed({ fleetId: 10 }),
+      signed({ fleetId: 11 }),
+      signed({ fleetId: 2 }, stranger),
+    ]);
+    await book.learn({ seats: [1], get: async () => theirs }, new AbortController().signal);
+    expect([10, 11, 2].map((fleetId) => book.ofDevice(256 * fleetId)?.issuer)).to.deep.equal([
+      "p256",
+      undefined,
+      "p256",
+    ]);
+    expect(await codeOf(take(signed({ fleetId: 11 })))).to.equal("too-many-fleet-issuers");
+    expect((await take(signed({ fleetId: 12, issued: NOW + 1, issuer: "ed25519" }))).issuer).to.equal("ed25519");
   });
 
   it("are requested once in each new committee, and then every five minutes", () => {
