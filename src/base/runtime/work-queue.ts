@@ -1,4 +1,4 @@
-/** Queues that limit the work that runs at the same time. Work begins in the order of the calls, also after a failure. */
+/** Queues that limit the work that runs at the same time. Work of one key begins in the order of the calls, also after a failure. */
 import pLimit, { type LimitFunction } from "p-limit";
 
 const MAXIMUM_WAITING = 4_096;
@@ -43,5 +43,55 @@ export class KeyedQueues {
     } finally {
       if (--entry.users === 0) this.#queues.delete(key);
     }
+  }
+}
+
+interface Waiting {
+  begin(): Promise<void>;
+  refuse(error: Error): void;
+}
+
+/**
+ * Lets keys, such as tenants, take turns. When 4,096 pieces of work wait, the key with the most loses its newest, so one
+ * key can use the whole queue but cannot keep another out.
+ */
+export class FairQueue {
+  /** Has one call of `#next` for each piece of work. */
+  readonly #places: WorkQueue;
+  readonly #whenFull: () => Error;
+  /** In the order of their turns; no list is empty. */
+  readonly #waiting = new Map<string, Waiting[]>();
+  #count = 0;
+
+  constructor(atOnce: number, whenFull: () => Error) {
+    this.#places = new WorkQueue(atOnce);
+    this.#whenFull = whenFull;
+  }
+
+  /** @throws the errors of `whenFull`, also after a wait, and of `work` */
+  run<T>(key: string, work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, refuse) => {
+      const own = this.#waiting.get(key) ?? [];
+      if (this.#count < MAXIMUM_WAITING) {
+        this.#count++;
+        void this.#places.run(() => this.#next());
+      } else {
+        let longest = own;
+        for (const other of this.#waiting.values()) if (other.length > longest.length) longest = other;
+        if (longest.length <= own.length + 1) return refuse(this.#whenFull());
+        longest.pop()?.refuse(this.#whenFull());
+      }
+      own.push({ begin: () => Promise.resolve().then(work).then(resolve, refuse), refuse });
+      this.#waiting.set(key, own);
+    });
+  }
+
+  #next(): Promise<void> {
+    const [key, waiting] = this.#waiting.entries().next().value as [string, Waiting[]];
+    const first = waiting.shift() as Waiting;
+    this.#count--;
+    this.#waiting.delete(key);
+    if (waiting.length > 0) this.#waiting.set(key, waiting);
+    return first.begin();
   }
 }

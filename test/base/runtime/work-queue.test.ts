@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 
 import { expect } from "chai";
 
-import { KeyedQueues, WorkQueue } from "../../../src/base/runtime/work-queue.js";
+import { FairQueue, KeyedQueues, WorkQueue } from "../../../src/base/runtime/work-queue.js";
 
 describe("a queue of work", () => {
   it("runs a limited number in order, and refuses work behind 4,096 others", async () => {
@@ -20,6 +20,20 @@ describe("a queue of work", () => {
     expect(begun).to.deep.equal(all);
     await setImmediate();
     expect(queue.isBusy).to.equal(false);
+  });
+
+  it("lets keys take turns, and makes room in a full queue at the cost of the key with the most", async () => {
+    const queue = new FairQueue(1, () => new Error("full"));
+    const begun: string[] = [];
+    const start = (key: string, i: number): Promise<unknown> =>
+      queue
+        .run(key, async () => (begun.push(`${key}${i}`), i === 0 ? Promise.reject(new Error("failed")) : "done"))
+        .catch((error: Error) => error.message);
+    const large = Array.from({ length: 4_097 }, (_, i) => start("a", i));
+    expect(await Promise.all([start("b", 0), start("b", 1)])).to.deep.equal(["failed", "done"]);
+    expect((await Promise.all(large)).slice(-4)).to.deep.equal(["done", "full", "full", "full"]);
+    expect([begun.slice(0, 6), begun.length]).to.deep.equal([["a0", "b0", "a1", "b1", "a2", "a3"], 4_096]);
+    expect(await start("a", 1)).to.equal("done");
   });
 
   it("runs one at a time for each key, goes on after a failure, and lets other keys pass", async () => {

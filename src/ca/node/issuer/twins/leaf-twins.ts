@@ -5,7 +5,7 @@ import { BoundedMap } from "../../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../../base/net/error-body.js";
 import { expectToken, overloaded } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
-import { WorkQueue } from "../../../../base/runtime/work-queue.js";
+import { FairQueue } from "../../../../base/runtime/work-queue.js";
 import { type CertifiedIssuer, type IssuerChain, leafIssuer } from "../../../core/issuer/chain.js";
 import { encodeLeafOrder } from "../../../core/issuer/twin-api.js";
 import { signedByIssuer } from "../../../core/issuer/twin.js";
@@ -40,7 +40,8 @@ export class LeafTwins {
   /** Also those in progress, so that concurrent requests share a signature. */
   readonly #stored = new BoundedMap<string, Promise<Twin>>(STORED);
   readonly #signatures: TokenBuckets;
-  readonly #queue = new WorkQueue(AT_ONCE, () => overloaded(RETRY_SECONDS));
+  /** By fleet; members count as one more. */
+  readonly #queue = new FairQueue(AT_ONCE, () => overloaded(RETRY_SECONDS));
 
   constructor(options: LeafTwinsOptions) {
     this.#options = options;
@@ -97,7 +98,11 @@ export class LeafTwins {
     return this.#stored.remember(name, () => {
       const serial = bytesToHex(x509.serial);
       expectToken(this.#signatures.take(serial), `for a twin of serial ${serial}`);
-      const twin = this.#queue.run(() => this.#sign(encodeLeafOrder({ certificate, uriName, addresses }), number));
+      const { projection } = this.#options.signingStatus;
+      const fleet = holder.kind === "member" ? "members" : String(projection.batchOf(BigInt(holder.index))?.fleetId);
+      const twin = this.#queue.run(fleet, () =>
+        this.#sign(encodeLeafOrder({ certificate, uriName, addresses }), number),
+      );
       twin.catch(() => this.#stored.delete(name));
       return twin;
     });

@@ -19,6 +19,7 @@ import { authorityToSign, signedBySwarm } from "../../../../../src/ca/core/x509/
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../../src/ca/core/x509/x509-leaf.js";
 import { ISSUER_KIND, type IssuerKind, type IssuerTopic } from "../../../../../src/ca/node/issuer/signing.js";
 import { enrolWithTwin, twinAuthorities } from "../../../../../src/ca/node/issuer/twins/twin-source.js";
+import { registerFleet } from "../../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../../base/runtime/scratch.js";
 import { codeOf } from "../../../../errors.js";
 import { NOW, hex, p256Holder, signX509, trust } from "../../../core/fixtures.js";
@@ -108,6 +109,15 @@ describe("twins in validators", () => {
       expect(verify((await ask(made.originals.device)).twin).uriName).to.equal(false);
       world.choice = { uriName: true };
       expect(verify((await ask(made.originals.device)).twin).uriName).to.equal(true);
+    });
+
+    it("of a small fleet do not wait for all those of a large one", async () => {
+      registerFleet(world.projection, { fleetId: 2, base: 102_400, count: 1 });
+      const signed: number[] = [];
+      const indexes = [...Array(32).keys(), 102_400];
+      const originals = indexes.map((index, i) => device({ index, serial: made.fields.device.serial.with(1, i) }));
+      await Promise.all(originals.map(async (original, i) => (await ask(original), signed.push(i))));
+      expect(signed.indexOf(32)).to.be.below(16);
     });
 
     it("come from the previous issuer until the new one begins", async () => {
