@@ -29,6 +29,8 @@ import { ISSUER_HEADER } from "../../core/issuer/issuer-name.js";
 import { decodeRequest } from "../../core/request.js";
 
 const LEARN_SECONDS = 300;
+/** The pause after `learnSoon`, which a dishonest member can cause at will. */
+const LEARN_SOON_SECONDS = 15;
 /** Maximum number of one registrar's fleets with a choice, so that it cannot use up the places of the others. */
 export const MAXIMUM_OF_REGISTRAR = 250;
 
@@ -47,6 +49,7 @@ export class FleetIssuers {
   /** `#newest` as in the file: anyone may ask for it, and encoding it takes up to 10,000 steps. */
   #encoded: Uint8Array;
   #learned: { readonly peers: unknown; readonly at: number } | undefined;
+  #pauseSeconds = LEARN_SECONDS;
   readonly #writes = new WorkQueue(1, () => overloaded(1));
 
   private constructor(options: FleetIssuersOptions, stored: readonly FleetIssuer[]) {
@@ -93,9 +96,15 @@ export class FleetIssuers {
   /** Begins to `learn` in each new committee, and then every five minutes. Call it with each block. */
   keepUp(peers: Pick<Peers, "seats" | "get">, signal: AbortSignal): void {
     const now = this.#options.nowSeconds();
-    if (this.#learned?.peers === peers && now < this.#learned.at + LEARN_SECONDS) return;
+    if (this.#learned?.peers === peers && now < this.#learned.at + this.#pauseSeconds) return;
     this.#learned = { peers, at: now };
+    this.#pauseSeconds = LEARN_SECONDS;
     void this.learn(peers, signal);
+  }
+
+  /** Shortens the current pause of `keepUp`, after a sign that members have different choices. */
+  learnSoon(): void {
+    this.#pauseSeconds = LEARN_SOON_SECONDS;
   }
 
   /** Stores the newer choices of other members. Unavailable and dishonest ones change nothing. */

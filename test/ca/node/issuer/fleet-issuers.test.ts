@@ -144,4 +144,17 @@ describe("fleets' choices of issuer in a validator", () => {
     });
     expect(counts).to.deep.equal([1, 1, 2, 2, 3]);
   });
+
+  it("are requested once after 15 s if members seem to differ", () => {
+    let requests = 0;
+    const peers = { seats: [1], get: async () => (requests++, encodeFleetIssuers([])) };
+    const at = (later: number): number => {
+      now = NOW + later;
+      book.keepUp(peers, new AbortController().signal);
+      return requests;
+    };
+    at(0);
+    book.learnSoon();
+    expect([14, 15, 314, 315].map(at)).to.deep.equal([1, 2, 2, 3]);
+  });
 });

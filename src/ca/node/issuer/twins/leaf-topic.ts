@@ -1,6 +1,6 @@
 /**
  * The checks of each member before it signs the twin of a certificate (docs/protocol.md, section 27.5). It judges the
- * original itself and takes nothing from the owner but the choice of names, all of which the original has.
+ * original itself and takes nothing from the owner but whether a member's twin keeps its IP addresses.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -23,6 +23,7 @@ import { type MeshLeaf, decodeOriginal, twinToSign } from "../../../core/issuer/
 import { checkSignedBySwarm } from "../../../core/x509/x509-authority.js";
 import { type IssuingOptions, issuanceLedger } from "../../issuing/issuing.js";
 import type { ChainStore } from "../chain-store.js";
+import type { FleetIssuers } from "../fleet-issuers.js";
 import type { IssuerTopic } from "../signing.js";
 
 /**
@@ -35,6 +36,7 @@ const VERIFIED = 1_024;
 
 export interface OriginalsOptions extends Pick<IssuingOptions, "signingStatus" | "prover" | "checks" | "nowSeconds"> {
   readonly chain: Pick<ChainStore, "current">;
+  readonly fleets: Pick<FleetIssuers, "ofDevice" | "learnSoon">;
 }
 
 export class Originals {
@@ -83,8 +85,13 @@ export class Originals {
     );
   }
 
+  /** Returns whether a certificate's twin keeps the URI name, by this member's view of the fleet's choice. */
+  keepsUriName({ holder }: MeshLeaf): boolean {
+    return holder.kind === "device" && this.#options.fleets.ofDevice(holder.index)?.uriName === true;
+  }
+
   readonly topic: IssuerTopic = async (request, issuer, owner) => {
-    const { chain, nowSeconds } = this.#options;
+    const { chain, fleets, nowSeconds } = this.#options;
     const { certificate, ...names } = decodeLeafOrder(request);
     const now = nowSeconds();
     const inCharge = leafIssuer(chain.current() ?? { issuers: [] }, issuer.generation, now);
@@ -98,6 +105,12 @@ export class Originals {
     const original = await this.judge(certificate);
     const serial = bytesToHex(original.leaf.serial);
     expectToken(this.#orders.take(`${owner} ${serial}`), `of seat ${owner} for a twin of serial ${serial}`);
-    return twinToSign(original, issuer, names);
+    if (names.uriName === this.keepsUriName(original)) return twinToSign(original, issuer, names);
+    fleets.learnSoon();
+    throw refused(
+      "uri-name-differs",
+      `the order of a twin for serial ${serial} differs in the URI name from the fleet's choice that this member has`,
+      "Try again in a moment: members now compare the choices that they have.",
+    );
   };
 }

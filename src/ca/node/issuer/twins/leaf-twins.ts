@@ -9,7 +9,6 @@ import { FairQueue } from "../../../../base/runtime/work-queue.js";
 import { type CertifiedIssuer, type IssuerChain, leafIssuer } from "../../../core/issuer/chain.js";
 import { encodeLeafOrder } from "../../../core/issuer/twin-api.js";
 import { signedByIssuer } from "../../../core/issuer/twin.js";
-import type { FleetIssuers } from "../fleet-issuers.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import { Originals, type OriginalsOptions } from "./leaf-topic.js";
 
@@ -23,7 +22,6 @@ const RETRY_SECONDS = 30;
 
 export interface LeafTwinsOptions extends OriginalsOptions {
   readonly signing: Pick<IssuerSigning, "register" | "sign" | "usable">;
-  readonly fleets: Pick<FleetIssuers, "ofDevice">;
   /** Aborted when the validator stops. */
   readonly signal: AbortSignal;
 }
@@ -91,8 +89,9 @@ export class LeafTwins {
    */
   async twinOf(certificate: Uint8Array, addresses = false): Promise<Twin> {
     const { number } = this.expectIssuer().issuer;
-    const { holder, x509 } = await this.#originals.judge(certificate);
-    const uriName = holder.kind === "device" && this.#options.fleets.ofDevice(holder.index)?.uriName === true;
+    const original = await this.#originals.judge(certificate);
+    const { holder, x509 } = original;
+    const uriName = this.#originals.keepsUriName(original);
     // The signature is verified, so it identifies the original.
     const name = `${number} ${uriName} ${addresses} ${bytesToHex(x509.signature)}`;
     return this.#stored.remember(name, () => {
@@ -116,6 +115,8 @@ export class LeafTwins {
       const { message, signature, issuer } = await this.#options.signing.sign(ISSUER_KIND.leaf, order, signal, number);
       return { twin: signedByIssuer(message, signature), issuer };
     } catch (cause) {
+      // The signers may have a newer choice of the fleet.
+      this.#options.fleets.learnSoon();
       if (!late.aborted) throw cause;
       throw new HttpError(`the committee has not signed the twin within ${SIGNING_MILLISECONDS / 1000} s`, {
         status: 503,

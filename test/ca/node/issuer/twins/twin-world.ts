@@ -57,6 +57,10 @@ export class TwinWorld {
   readonly lists: Uint8Array[] = [];
   chain: IssuerChain | undefined = made.chain;
   choice: Partial<FleetIssuer> | undefined;
+  /** Seats that have not received `choice`. */
+  readonly uninformed = new Set<number>();
+  /** Seats that will ask the others for their choices. */
+  readonly learning = new Set<number>();
   generation = 1;
   hasShares = true;
   own = { key: {}, chain: [made.originals.member, cross] };
@@ -131,7 +135,10 @@ export class TwinWorld {
     const options = {
       originals,
       chain: { current: () => this.chain },
-      fleets: { ofDevice: () => this.choice },
+      fleets: {
+        ofDevice: () => (this.uninformed.has(seat) ? undefined : this.choice),
+        learnSoon: () => this.learning.add(seat),
+      },
       own: Object.defineProperty({}, "credentials", { get: () => this.own }),
       takeOriginal: (result: FrostResult) => this.#takeOriginal(originals, result),
       signing: {

@@ -111,6 +111,28 @@ describe("twins in validators", () => {
       expect(verify((await ask(made.originals.device)).twin).uriName).to.equal(true);
     });
 
+    it("are refused by signers if the owner adds or omits the URI name against the fleet's choice", async () => {
+      const withName = api.encodeLeafOrder({ certificate: made.originals.device, uriName: true, addresses: false });
+      expect(await codeOf(async () => topic(2, ISSUER_KIND.leaf)(withName, newer, 1))).to.equal("uri-name-differs");
+      world.choice = { uriName: true };
+      expect(await codeOf(order(made.originals.device))).to.equal("uri-name-differs");
+      await ask(made.originals.server);
+    });
+
+    it("make an owner or a signer that has missed the fleet's choice ask for it", async () => {
+      world.choice = { uriName: true };
+      for (const seat of [1, 3]) {
+        world.learning.clear();
+        world.uninformed.add(seat);
+        expect([await codeOf(ask(made.originals.device)), world.learning.has(seat)]).to.deep.equal([
+          "uri-name-differs",
+          true,
+        ]);
+        world.uninformed.clear();
+      }
+      expect(verify((await ask(made.originals.device)).twin).uriName).to.equal(true);
+    });
+
     it("of a small fleet do not wait for all those of a large one", async () => {
       registerFleet(world.projection, { fleetId: 2, base: 102_400, count: 1 });
       const signed: number[] = [];
