@@ -7,13 +7,13 @@
  * tls.crt      the device's certificate with its chain
  * ca.crt       trust anchors: the mesh's own certificate; with p256 its issuers and their root
  * crl.pem      the newest revocation list; with p256 that of each issuer, and the root's
- * root.pem     with p256: the root alone
+ * root.pem     with p256: the root alone; removed at a return to ed25519
  * tls.pem      on request: tls.crt and tls.key in one file
  * tls.p12      on request: PKCS#12 (tls-pkcs12.ts)
  * ```
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { renameSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
@@ -119,7 +119,8 @@ async function writeMaterial(options: TlsFolderOptions, partial: PartialTlsMater
     const content = await file.content(material, known);
     if (known === undefined || Buffer.compare(known, content) !== 0) changes.set(file.name, content);
   }
-  await replaceFiles(folder, changes);
+  const isReturning = root === undefined && changes.has("ca.crt") && (await hasP256Root(folder));
+  await replaceFiles(folder, changes, isReturning ? ["root.pem"] : []);
   return [...changes.keys()];
 }
 
@@ -127,6 +128,22 @@ type Wanted = Pick<TlsForm, "content"> & { readonly name: TlsFileName };
 
 function keyPem({ key }: Pick<TlsMaterial, "key">): string {
   return key.export({ format: "pem", type: "pkcs8" }) as string;
+}
+
+/**
+ * Returns whether root.pem was written with the folder's ca.crt, which ends with a self-issued certificate only under the
+ * P-256 issuer. Any other file of that name is the user's.
+ */
+async function hasP256Root(folder: string): Promise<boolean> {
+  const read = async (name: TlsFileName): Promise<string> =>
+    Buffer.from((await readIfPresent(join(folder, name))) ?? []).toString();
+  try {
+    const root = await read("root.pem");
+    const { subject, issuer } = new X509Certificate(root);
+    return subject === issuer && (await read("ca.crt")).endsWith(root);
+  } catch {
+    return false;
+  }
 }
 
 /** Returns the key in the folder with `chain`, if they match. */
@@ -144,12 +161,21 @@ async function storedPair(folder: string, chain: string): Promise<Pick<TlsMateri
  * Has all files on disk before it replaces the first, so that a full disk leaves no key with another key's certificate.
  * Links are replaced: the service that reads the folder could otherwise have root write elsewhere.
  */
-async function replaceFiles(folder: string, changes: ReadonlyMap<TlsFileName, Uint8Array>): Promise<void> {
+async function replaceFiles(
+  folder: string,
+  changes: ReadonlyMap<TlsFileName, Uint8Array>,
+  obsolete: readonly TlsFileName[],
+): Promise<void> {
   if (changes.size === 0) return;
   const staged = (name: TlsFileName): string => join(folder, `.${name}.next`);
   let path = folder;
   try {
     for (const [name, content] of changes) await writeAtomically(staged(name), content, MODES[name]);
+    // First, since a file is recognised as obsolete by those that are replaced.
+    for (const name of obsolete) {
+      path = join(folder, name);
+      rmSync(path, { force: true });
+    }
     for (const name of changes.keys()) {
       path = join(folder, name);
       // Synchronous, so that neither a signal nor other work comes between two files.

@@ -1,14 +1,14 @@
 /** A device with the P-256 issuer: its folder through renewals, overlaps and outages, and `DeviceTls`. */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { once } from "node:events";
-import { mkdir, readFile, readdir, stat } from "node:fs/promises";
+import { mkdir, readFile, readdir, stat, writeFile } from "node:fs/promises";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TLSSocket, connect, createServer } from "node:tls";
 
 import { expect } from "chai";
 
-import { parsePem } from "../../src/base/encoding/pem.js";
+import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import { CHAIN_PATH, type CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
@@ -18,7 +18,7 @@ import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/d
 import { COMBINED_PEM, type TlsFolderOptions, keepTlsFolder, writeTlsFolder } from "../../src/device/tls-folder.js";
 import { pkcs12Form } from "../../src/device/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { meshId } from "../ca/core/fixtures.js";
+import { makeRoot, meshId } from "../ca/core/fixtures.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";
 import { crlTwinOf, twinOf } from "../ca/core/issuer/made-twins.js";
 import { run, withTool } from "../tools.js";
@@ -118,6 +118,17 @@ describe("a device with the P-256 issuer", () => {
     await device.agent.renew();
     expect(await write()).to.deep.equal(["tls.crt"]);
     expect(twins.requests.filter((path) => path === TWIN_PATH.twin)).to.have.length(2);
+  });
+
+  it("removes root.pem when it returns to Ed25519, but not the user's file of that name", async () => {
+    await write();
+    await write({ issuer: "ed25519" });
+    expect(await readdir(folder)).to.have.members(["tls.key", "ca.crt", "tls.crt", "crl.pem"]);
+    await write();
+    const own = pem("CERTIFICATE", await makeRoot());
+    await writeFile(file("root.pem"), own);
+    await write({ issuer: "ed25519" });
+    expect(await text("root.pem")).to.equal(own);
   });
 
   it("keeps its last twin and lists while no twins are signed, and warns", async () => {
