@@ -124,6 +124,18 @@ describe("the key for anonymous credentials", () => {
     expectIssuing(1, 3, 4);
   });
 
+  it("is proposed after pauses that double up to 300 s, and without them in the next committee", async () => {
+    for (const seat of [1, 2, 4]) world.member(seat).isUp = false;
+    const attempts: number[] = [];
+    let block = 0;
+    world.has = async () => (attempts.push(block), true);
+    for (; block < 200; block++) await world.run(1);
+    world.nextEpoch();
+    for (; block < 202; block++) await world.run(1);
+    // Blocks are 5 s apart, and each pause begins with the block after an attempt.
+    expect(attempts).to.deep.equal([1, 4, 9, 18, 35, 68, 129, 190, 201]);
+  });
+
   it("is available after a restart, also with a damaged file", async () => {
     await world.run();
     const { folder } = world.member(2);

@@ -72,6 +72,8 @@ export interface KeyKeeperOptions {
 
 /** Seconds between readings of the ledger while this member has its shares: the key then rarely changes. */
 const READING_SECONDS = 10;
+/** Longest pause between two attempts, in seconds. It doubles, since on busy machines proposals make each other miss their timeouts. */
+const LONGEST_PAUSE = 300;
 
 /** This member's work on the next key. */
 interface NextKey {
@@ -79,6 +81,7 @@ interface NextKey {
   readonly known: Map<number, CheckedContribution | null>;
   /** Encoded. A new one after a restart does no harm, since only the dealings on the ledger count. */
   own?: Uint8Array;
+  attempts: number;
 }
 
 export class KeyKeeper {
@@ -89,7 +92,6 @@ export class KeyKeeper {
   #readAt = 0;
   #opened: OpenedKey | undefined;
   #next: NextKey | undefined;
-  #attempts = 0;
   #running: Promise<void> | undefined;
   /** Proposals are judged one after the other, so that the limit of their files holds. */
   readonly #judging = new WorkQueue();
@@ -193,7 +195,7 @@ export class KeyKeeper {
     const { committee } = this.#options.signingStatus.inOffice();
     if (epoch !== committee.epoch || number - 1 !== this.#newest?.number) throw keyPending();
     if (this.#next?.round.epoch !== epoch || this.#next.round.number !== number) {
-      this.#next = { round: this.#roundOf(committee, number), known: new Map() };
+      this.#next = { round: this.#roundOf(committee, number), known: new Map(), attempts: 0 };
     }
     return this.#next;
   }
@@ -241,13 +243,15 @@ export class KeyKeeper {
     complaint: Complaint | null,
     block: FinalisedBlock,
   ): Promise<void> {
-    const { ledger, bls, log } = this.#options;
+    const { ledger, bls, log, turnSeconds } = this.#options;
     const { seat } = this.#holder();
-    const { round, known } = this.#expectNext(committee.epoch, (this.#newest?.number ?? 0) + 1);
-    // The first turn is 1, so that the others have read the same blocks, and so that attempts have a pause between them.
-    const turn = 1 + (complaint === null ? placeInTurn(seat, round.number, committee.quorum.n) : 0);
-    if (!this.#turns.hasCome(`${round.epoch}/${round.number}/${this.#attempts}`, turn, block.timestamp)) return;
-    this.#attempts++;
+    const next = this.#expectNext(committee.epoch, (this.#newest?.number ?? 0) + 1);
+    const { round, known } = next;
+    // The first turn is 1, so that the others have read the same blocks.
+    const pause = Math.min(2 ** next.attempts, LONGEST_PAUSE / turnSeconds);
+    const turn = pause + (complaint === null ? placeInTurn(seat, round.number, committee.quorum.n) : 0);
+    if (!this.#turns.hasCome(`${round.epoch}/${round.number}/${next.attempts}`, turn, block.timestamp)) return;
+    next.attempts++;
     if (await ledger.has(round.number)) return;
     const members: Pick<Peers, "seats" | "get" | "post"> = {
       seats: [seat, ...peers.seats],
