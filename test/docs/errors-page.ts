@@ -35,6 +35,7 @@ const HEAD = `# Errors
 Every error has a stable code for programs, a message with the cause, and advice. With \`--json\` a command prints
 \`{"error":{"code","kind","message","advice","details"}}\`; servers respond with the same fields. The kind determines the exit code
 ([commands](commands.md)). "…" is a placeholder for values. Errors of contracts are documented in \`contracts/interfaces\`.
+The [P-256 issuer](issuer.md), which some of these errors concern, is experimental.
 
 | code | cause | remedy |
 |---|---|---|
