@@ -308,6 +308,7 @@ describe("other TLS software with the P-256 issuer", function () {
     await writeAccountKeystore(join(registrar, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     const choose = async (...words: readonly string[]): Promise<unknown> =>
       JSON.parse(await succeed(["fleet", "issuer", String(fleet.fleetId), `--data=${registrar}`, "--json", ...words]));
+    expect(await succeed(["fleet", "issuer", "999", `--data=${registrar}`]).catch(String)).to.contain("no-such-fleet");
     expect(await choose("--uri-name=keep")).to.deep.include({ default: "ed25519", uriName: true, missed: [] });
     expect(await choose("--default=p256")).to.deep.include({ default: "p256", uriName: true });
     await succeed([...runWords(FOLLOWER), "--once", "--form=pkcs12"], { SWARMKEEP_PKCS12_PASSWORD: "secret" });

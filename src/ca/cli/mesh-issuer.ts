@@ -25,7 +25,7 @@ import {
 } from "../client/issuer/issuer-report.js";
 import { type OperatedMesh, operatedMesh } from "../client/issuer/operated-mesh.js";
 import { ROOT_CRL_LIFETIMES, renewFirstRootCrl } from "../client/issuer/root-lists.js";
-import type { RootKeeper } from "../client/issuer/second-root.js";
+import { type RootKeeper, secondRootFolder } from "../client/issuer/second-root.js";
 import { usableIssuers } from "../core/issuer/chain.js";
 import type { RootDocuments } from "../core/issuer/root-deadlines.js";
 
@@ -136,7 +136,12 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
       root = await linkRootToToken(operator.folder.path, root, place);
     }
     const confirm = (): Promise<void> => confirmCost(mesh, yes);
-    const changed = await issuerOperator({ ...operator, root }, mesh).add({ external, token, replaceRoot, confirm });
+    const onRootKept = (): void =>
+      ownTerminal().write(
+        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root.\n`,
+      );
+    const adding = { external, token, replaceRoot, confirm, onRootKept };
+    const changed = await issuerOperator({ ...operator, root }, mesh).add(adding);
     printChange(context, mesh, { chain: changed.chain }, changed);
   });
 }

@@ -48,6 +48,8 @@ export interface AddOptions extends NewRoot {
   readonly replaceRoot?: boolean | undefined;
   /** Called before a root signs for a mesh without the issuer; a rejection prevents that. */
   readonly confirm?: () => Promise<void>;
+  /** Called if the options describe a new root, and the mesh keeps the one that it has. */
+  readonly onRootKept?: () => void;
 }
 
 export interface ChainChange extends Published {
@@ -70,13 +72,17 @@ export class IssuerOperator {
    * Creates the P-256 root, has the committee generate a key, and certifies it. Same as `renew` on a mesh that has the
    * issuer. @throws SwarmkeepError `open-admission`, and those of `renew` and `createSecondRoot`
    */
-  async add({ confirm, replaceRoot = false, ...place }: AddOptions = {}): Promise<ChainChange> {
+  async add({ confirm, onRootKept, replaceRoot = false, ...place }: AddOptions = {}): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
     this.#expectClosedAdmission();
     await mesh.keys();
     const known = await this.#desk.newest();
     const existing = await openSecondRoot(keeper);
-    if (known !== undefined && (!replaceRoot || isRootOf(existing, known))) return this.#renew(known, false);
+    if (known !== undefined && (!replaceRoot || isRootOf(existing, known))) {
+      // Not an error: an earlier run with the same options may have created this root.
+      if (replaceRoot || place.external !== undefined || place.token !== undefined) onRootKept?.();
+      return this.#renew(known, false);
+    }
     await confirm?.();
     const second = existing ?? (await createSecondRoot(keeper, mesh.meshId, place, now()));
     const root = decodeX509Certificate(second.certificate, "root");

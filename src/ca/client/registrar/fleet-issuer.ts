@@ -16,14 +16,19 @@ import {
   fleetIssuerDigest,
 } from "../../core/issuer/fleet-issuer.js";
 import { type Delivery, deliver, deliverToCandidates } from "./deliveries.js";
+import { policyOf } from "./fleet-policy.js";
 
-/** Returns the newest choice of a fleet that the committee's validators have and this account signed. */
+/**
+ * Returns the newest choice of a fleet that the committee's validators have and this account signed.
+ * @throws SwarmkeepError `no-such-fleet`, `too-few-validators`
+ */
 export async function fleetIssuerOf(
   ledger: MeshLedger,
   validators: Validators,
   { address }: Pick<BaseWallet, "address">,
   fleetId: number,
 ): Promise<FleetIssuer | undefined> {
+  await policyOf(ledger, fleetId);
   const isOwn = (choice: FleetIssuer): boolean =>
     choice.fleetId === fleetId &&
     recoverAddress(fleetIssuerDigest(ledger.separator("fleets"), choice), toHex0x(choice.signature)) === address;

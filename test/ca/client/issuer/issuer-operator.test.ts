@@ -212,6 +212,15 @@ describe("the operator of the P-256 issuer", () => {
     expect(world.served().root.key).not.to.deep.equal(chain.root.key);
   });
 
+  it("reports that it keeps the root which its folder has, if asked for another", async () => {
+    let kept = 0;
+    const onRootKept = (): void => void kept++;
+    for (const _ of [1, 2]) await world.operator().add({ onRootKept });
+    expect(kept).to.equal(0);
+    expect(await world.operator().add({ replaceRoot: true, onRootKept })).to.include({ isChanged: false });
+    expect(kept).to.equal(1);
+  });
+
   it("keeps former issuers revoked under a new certificate for the same root key", async () => {
     const { chain } = await world.operator().add();
     const { issuers } = (await world.operator().renew(true)).chain;
