@@ -1,4 +1,4 @@
-// Runs jobs side by side, within a limit for all of them and a lower one for scenarios.
+// Runs jobs side by side, within a limit for all of them and a lower one for scenarios; those with `isAlone` first.
 
 /**
  * Starts each job, in the order given, as soon as it has a place and its job `after` has ended. Resolves with the results
@@ -8,8 +8,9 @@ export async function runJobs(jobs, limits, onEnd) {
   const waiting = new Set(jobs);
   const running = new Map();
   const results = [];
-  const mayStart = ({ after, isScenario }) =>
-    running.size < limits.all &&
+  const mayStart = ({ after, isScenario, isAlone }) =>
+    running.size <
+      ([...waiting, ...running.keys()].some((job) => job.isAlone) ? Number(isAlone === true) : limits.all) &&
     !waiting.has(after) &&
     !running.has(after) &&
     !(isScenario && [...running.keys()].filter((job) => job.isScenario).length >= limits.scenarios);

@@ -22,6 +22,12 @@ const NICENESS = 5;
 const SILENCE_SECONDS = 1_200;
 /** Characters at the end of the output of a process that has failed without a summary. */
 const SHOWN_OF_CRASH = 4_000;
+const USES_CONTRACTS = /from "hardhat"|\/typechain-types\//;
+/**
+ * Scenarios that run alone. The demonstration's committee changes all the time, which takes two cores: beside other tests it
+ * lasts several times as long, and so do they.
+ */
+const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
 const MAXIMUM_SHARDS = 64;
 const HOOKS = ["test/run-report.ts", "test/exit-check.ts"];
 const DURATIONS = "test/durations.json";
@@ -100,15 +106,15 @@ function recordDurations() {
   writeFileSync(DURATIONS, `{\n${lines.join(",\n")}\n}\n`);
 }
 
-/** Returns whether a test, or a fixture or measurement that it imports, imports Hardhat or types of contracts. */
-function usesContracts(path, seen = new Set()) {
+/** Returns whether the text of a test, or of a fixture or measurement that it imports, matches. */
+function contains(path, pattern, seen = new Set()) {
   if (seen.has(path) || !existsSync(path)) return false;
   seen.add(path);
   const text = readFileSync(path, "utf8");
-  if (/from "hardhat"|\/typechain-types\//.test(text)) return true;
+  if (pattern.test(text)) return true;
   const imported = [...text.matchAll(/from "(\.[^"]+)\.js"/g)];
   const fixtures = imported.map(([, name]) => posix.join(posix.dirname(path), `${name}.ts`));
-  return fixtures.some((name) => !name.startsWith("src/") && usesContracts(name, seen));
+  return fixtures.some((name) => !name.startsWith("src/") && contains(name, pattern, seen));
 }
 
 /** Runs some files in one process. */
@@ -125,10 +131,12 @@ function jobsOf(files, after) {
   const meshOf = (path) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(path, "utf8"))?.[0];
   return batchesOf(files, readJson(DURATIONS), meshOf).map((batch) => {
     const hasPriority = isScenario(batch[0]);
+    const isAlone = hasPriority && contains(batch[0], RUNS_DEMONSTRATION);
     return {
       name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
       isScenario: hasPriority,
-      after: batch.some((path) => usesContracts(path)) ? after : undefined,
+      isAlone,
+      after: !isAlone && batch.some((path) => contains(path, USES_CONTRACTS)) ? after : undefined,
       run: () => mocha(batch, { niceness: hasPriority ? 0 : NICENESS }),
     };
   });
