@@ -38,6 +38,12 @@ describe("the explorer's findings about the P-256 issuer", () => {
     expect((await findingsFor(renewed, behind)).join()).to.match(/^good: Experimental; certified for another 80 d/);
   });
 
+  it("are a note while it is being added, and bad if that does not end", async () => {
+    const adding = (warnsFrom: number) => ({ deadlines: [{ subject: "p256-issuer", ends: 0, warnsFrom }] });
+    expect(await findingsFor(adding(now + 1))).to.deep.equal(["note: Experimental; it is being added."]);
+    expect((await findingsFor(adding(now))).join()).to.match(/^bad: No P-256 issuer is certified/);
+  });
+
   it("report a failed handover once, and an expired CRL", async () => {
     const failed = {
       deadlines: [ending("p256-issuer", 80), ending("root-crl", -2)],

@@ -9,6 +9,9 @@ export const WARNING_SECONDS = 30 * DAY;
 /** A week earlier, so that a weekly timer renews before the first warning. */
 export const RENEWAL_SECONDS = WARNING_SECONDS + 7 * DAY;
 
+/** Time for the first key and its certificate, which no device misses yet. */
+const ADDING_SECONDS = 600;
+
 /** The documents of a mesh's roots; each is undefined until the operator has asked for it. */
 export interface RootDocuments {
   readonly chain: IssuerChain | undefined;
@@ -59,8 +62,11 @@ export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation
   const first = firstRootCrl === undefined ? [] : [ofList("root-crl", firstRootCrl)];
   if (chain === undefined) return first;
   const issuer = newestIssuer(chain, generation);
+  const missedFrom = chain.wanted === 1 ? chain.rootCrl.thisUpdate + ADDING_SECONDS : 0;
   return [
-    issuer === undefined ? deadline("p256-issuer", 0, 0) : deadline("p256-issuer", issuer.certificate.notAfter),
+    issuer === undefined
+      ? deadline("p256-issuer", 0, missedFrom)
+      : deadline("p256-issuer", issuer.certificate.notAfter),
     deadline("p256-root", chain.root.notAfter),
     ofList("p256-root-crl", chain.rootCrl),
     ...first,

@@ -38,6 +38,7 @@ export function issuerFindings({ issuer, now }: Pick<Facts, "issuer" | "now">): 
     const left = span(Math.max(0, ends - now));
     if (subject === "root-crl") return { level: "good", title: "Root CRL", detail: `Valid for another ${left}.` };
     if (subject !== "p256-issuer") return [];
+    if (ends === 0) return { level: "note", title: ISSUER, detail: "Experimental; it is being added." };
     return { level: "good", title: ISSUER, detail: `Experimental; certified for another ${left}.` };
   });
   const worstFirst: Finding[] = [

@@ -105,6 +105,9 @@ describe("the operator of the P-256 issuer", () => {
     world.state.down = new Set([2, 3]);
     const { code, message } = await errorOf(world.operator().add());
     expect([code, message.includes("validator-3: no connection")]).to.deep.equal(["not-published", true]);
+    expect(warnings(), "while the first key may still come").to.deep.equal([]);
+    world.state.now += 600;
+    expect(warnings().join()).to.include("no P-256 issuer is certified");
     world.state.down = new Set([3]);
     expect((await world.operator().add()).failures).to.deep.equal(["validator-3: no connection"]);
   });
