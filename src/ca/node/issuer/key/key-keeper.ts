@@ -18,7 +18,7 @@ export interface KeyKeeperOptions extends ProposingOptions {
 /** Seconds between the turns of two members. */
 export const TURN_SECONDS = 3;
 /**
- * Seconds for which a member lets its turn wait after a step of another's proposal, and in all. On busy machines a proposal
+ * Seconds after a step of another's proposal at which the turns begin again, and the longest delay of a turn. On busy machines a proposal
  * outlasts a turn, and each further one slows all others down. The limit keeps a dishonest proposer from holding it back.
  */
 export const YIELD_SECONDS = { afterStep: 6, atMost: 20 } as const;
@@ -34,6 +34,8 @@ interface Task {
   readonly turns: Turns;
   attempts: number;
   running: Promise<void> | undefined;
+  /** Time of the last step of another member's proposal in this term. */
+  lastStep?: number;
   /** Time at which the turn for the next attempt came. */
   turnCame?: number | undefined;
   /** Whether a search has found only records whose shares are erased. */
@@ -49,7 +51,6 @@ export class KeyKeeper {
   #erasing: Promise<void> | undefined;
   /** Whether the last erasure failed, which is logged once. */
   #hasFailed = false;
-  #lastStepOfOthers = -Infinity;
 
   constructor(options: KeyKeeperOptions) {
     this.#options = options;
@@ -84,7 +85,7 @@ export class KeyKeeper {
 
   /** Notes a step of another member's proposal. */
   noteProposal(): void {
-    this.#lastStepOfOthers = this.#options.nowSeconds();
+    for (const task of this.#tasks.values()) task.lastStep = this.#options.nowSeconds();
   }
 
   async idle(): Promise<void> {
@@ -159,7 +160,7 @@ export class KeyKeeper {
     const pause = Math.min(2 ** task.attempts, LONGEST_PAUSE);
     if (!task.turns.hasCome(String(task.attempts), pause + due.place * TURN_SECONDS, nowSeconds())) return;
     const until = Math.min(
-      this.#lastStepOfOthers + YIELD_SECONDS.afterStep,
+      (task.lastStep ?? -Infinity) + YIELD_SECONDS.afterStep + due.place * TURN_SECONDS,
       (task.turnCame ??= nowSeconds()) + YIELD_SECONDS.atMost,
     );
     if (nowSeconds() < until) return;

@@ -34,6 +34,7 @@ describe("the life of a key of the P-256 issuer", () => {
 
   it("waits with its own proposal while another one goes on, for a limited time", async () => {
     const mesh = await open(KeyMesh.start());
+    await Promise.all(mesh.office.map(({ keys }) => keys.advance()));
     const step = `${ISSUER_KEY_PATH.step}/${mesh.epoch}`;
     const proposeFor = async (seconds: number): Promise<void> => {
       for (let i = 0; i < seconds; i++) {
