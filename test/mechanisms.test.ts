@@ -70,7 +70,10 @@ const RULES: readonly Rule[] = [
     use: "BoundedMap",
     pattern: /\.(keys|values|entries)\(\)\.next\(\)|\[oldest\] = [\w.#]+\.keys\(\)|\.size >=? \w+\) [\w.#]+\.clear\(\)/,
     examples: ["map.delete(map.keys().next().value);", "if (known.size >= MAXIMUM) known.clear();"],
-    allowed: { "base/collections/bounded-map.ts": "the mechanism" },
+    allowed: {
+      "base/collections/bounded-map.ts": "the mechanism",
+      "base/runtime/work-queue.ts": "takes turns among keys",
+    },
   },
   {
     name: "hexadecimal",

@@ -90,7 +90,7 @@ export class FleetIssuers {
   /** Returns the headers that tell a device its fleet's choice. @param request an issuance request that was granted */
   headersFor(request: Uint8Array): Record<string, string> {
     const choice = this.#newest.size === 0 ? undefined : this.ofDevice(decodeRequest(request).request.index);
-    return choice === undefined ? {} : { [ISSUER_HEADER]: `${choice.issuer} ${choice.issued}` };
+    return choice === undefined ? {} : { [ISSUER_HEADER]: [choice.issuer, choice.issued].join(" ") };
   }
 
   /** Begins to `learn` in each new committee, and then every five minutes. Call it with each block. */
