@@ -64,6 +64,7 @@ import { sharedKeys } from "../custody/core/shared-key-fixture.js";
 import * as certificates from "../ca/core/fixtures.js";
 import { type TestFleet, ledgerEvent, registerFleet } from "../base/ledger/support/events.js";
 import type { LedgerEvent } from "../../src/base/ledger/events.js";
+import { toHex0x } from "../../src/base/encoding/hex.js";
 import { publicKeyStruct } from "../../src/base/ledger/points.js";
 import { Projection } from "../../src/base/ledger/projection.js";
 import { issuanceLedger } from "../../src/ca/node/issuing/issuing.js";
@@ -514,7 +515,11 @@ export class TestMesh {
     this.bundles.push(await this.rekeyedBundle(this.#tick++));
     const { bls, ed25519 } = this.trust.keys;
     this.#succession = [
-      ledgerEvent("groupKeys", "OfficeTaken", { generation: 1n, blsKey: publicKeyStruct(bls), edKey: ed25519 }),
+      ledgerEvent("groupKeys", "OfficeTaken", {
+        generation: 1n,
+        blsKey: publicKeyStruct(bls),
+        edKey: toHex0x(ed25519),
+      }),
       ledgerEvent("generations", "KeysSucceeded", { generation: 2n, since: Math.floor(this.clock.now() / 1000) }),
     ];
     this.keys = sharedKeys(this.n, `second keys of mesh ${this.n}`);

@@ -73,9 +73,9 @@ describe("swarmkeep/verify", () => {
     const names = [...graph.keys()].map((file) => relative(root, file));
     const own = names.filter((name) => name.startsWith("src/") && name !== "src/api/verify.ts");
     expect(own).to.include.members(["src/ca/core/verify.ts", "src/base/encoding/der.ts"]);
-    expect(own.filter((name) => !/^src\/(base\/(crypto|encoding|statements)|\w+\/core)\//.test(name))).to.deep.equal(
-      [],
-    );
+    expect(
+      own.filter((name) => !/^src\/(base\/(collections|crypto|encoding|statements)|\w+\/core)\//.test(name)),
+    ).to.deep.equal([]);
     for (const name of ALLOWED)
       expect(
         names.some((file) => file.startsWith(`node_modules/${name}/`)),
