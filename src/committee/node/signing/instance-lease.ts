@@ -29,6 +29,7 @@ import {
 import type { Clock } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
+import { type RetryOptions, retry } from "../../../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
@@ -60,6 +61,12 @@ const ASKED = 30_000;
 const GONE = 60_000;
 /** Timeout of the request to this validator's own endpoint in milliseconds. */
 const TIMEOUT = 3_000;
+/** A process that sheds load or answers late is there: a copy that took it for absent would change the registry's entry. */
+const WHILE_BUSY: RetryOptions = {
+  milliseconds: 3 * TIMEOUT,
+  delayAfter: (error) =>
+    error instanceof SwarmkeepError && ["overloaded", "timeout"].includes(error.code) ? 250 : undefined,
+};
 
 export interface InstanceLeaseOptions {
   readonly signingStatus: SigningStatus;
@@ -135,7 +142,8 @@ export class InstanceLease {
   async expectAlone(registered: Member | undefined): Promise<void> {
     if (registered?.contact !== undefined) {
       const { endpoint } = registered.contact;
-      const other = await this.#answerAt(endpoint, fromHex0x(registered.contact.tlsPin)).catch((error: unknown) => {
+      const pin = fromHex0x(registered.contact.tlsPin);
+      const other = await retry(() => this.#answerAt(endpoint, pin), WHILE_BUSY).catch((error: unknown) => {
         this.#options.log.debug({ error, endpoint }, "the registered endpoint does not respond");
         return undefined;
       });

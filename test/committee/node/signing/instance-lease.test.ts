@@ -9,6 +9,7 @@ import { Projection, type Office } from "../../../../src/base/ledger/projection.
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { type RunningServer, startServer } from "../../../../src/base/net/server.js";
+import { overloaded } from "../../../../src/base/net/server-errors.js";
 import {
   type TlsIdentity,
   generateTlsKey,
@@ -462,6 +463,17 @@ describe("instance leases", function () {
     await first.instanceLease.expectAlone(pinned);
     const second = await processOf(OWN, path);
     expect(await codeOf(second.instanceLease.expectAlone(pinned))).to.equal("another-instance");
+    // Also if that one sheds load at first.
+    const { current } = first.instanceLease;
+    let refusals = 2;
+    Object.defineProperty(first.instanceLease, "current", {
+      get() {
+        if (refusals-- > 0) throw overloaded(1);
+        return current;
+      },
+    });
+    expect(await codeOf(second.instanceLease.expectAlone(pinned))).to.equal("another-instance");
+    expect(refusals).to.equal(-1);
     expect(second.signingStatus.doubts()).to.match(/has not checked yet/);
     // A server with another identity at that address does not count.
     const moved = { ...pinned, contact: { ...pinned.contact, tlsPin: hexlify(identityOf(SECOND).pin) } };
