@@ -18,8 +18,11 @@ const CORES = Math.min(availableParallelism(), 8);
 const LIMITS = { all: 2 * CORES, scenarios: CORES };
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
-/** A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process. */
-const SILENCE_SECONDS = 1_200;
+/**
+ * A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process.
+ * Beside scenarios on two slow cores, the compiler is silent for 18 minutes.
+ */
+const SILENCE_SECONDS = 2_100;
 /** Characters at the end of the output of a process that has failed without a summary. */
 const SHOWN_OF_CRASH = 4_000;
 const USES_CONTRACTS = /from "hardhat"|\/typechain-types\//;

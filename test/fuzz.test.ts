@@ -115,7 +115,7 @@ describe("decoders with hostile inputs", () => {
         );
       }
     }
-  });
+  }).timeout(1_800_000);
 });
 
 function attackAccepting(target: FuzzTarget, sample: Uint8Array): void {
