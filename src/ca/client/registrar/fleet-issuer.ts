@@ -37,7 +37,7 @@ export async function fleetIssuerOf(
   );
   if (found.length > validators.quorum.f) return found.flat().toSorted((a, b) => b.issued - a.issued)[0];
   throw new SwarmkeepError(
-    `${found.length} validators told the choice of issuer, and ${validators.quorum.f + 1} have to`,
+    `${found.length} validators reported the choice of issuer; ${validators.quorum.f + 1} are required`,
     {
       kind: "network",
       code: "too-few-validators",
