@@ -65,7 +65,7 @@ for (const name of BOTH_CURVES) {
       };
     }
 
-    /** Restarts the signers, and returns a function that tells whether their masks cancel in a second round. */
+    /** Restarts the signers, and returns a function that reports whether their masks cancel in a second round. */
     function watchMasks(): (attempt: Attempt, requests: readonly Request<"sign">[]) => Promise<boolean> {
       const seen = [1, 2, 3].map((seat) => {
         const shares: Uint8Array[] = [];

@@ -78,7 +78,7 @@ export class Terms {
     }
   }
 
-  /** Whether a committee has passed its probation or had none, so that office cannot return to the one before it. */
+  /** Whether a committee has passed its probation or had none, so that office cannot return to the previous one. */
   isSettled(epoch: number): boolean {
     const [offices, index] = [this.#list(), this.#indexOf(epoch)];
     if (index < 0) return false;
