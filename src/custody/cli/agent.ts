@@ -6,70 +6,49 @@ import type { Command } from "commander";
 import { type KeyAccess, keepUp, usableRecord } from "../client/custody-keys.js";
 import { anchorLogs } from "../client/anchoring.js";
 import { presentKeys } from "../client/deleted-keys.js";
-import { newKeyOf } from "../client/new-key.js";
 import { pendingRequests } from "../client/pending-requests.js";
 import { startSshAgent } from "../ssh/ssh-agent.js";
-import { type KeySharing, TransitKeys } from "../vault/keys.js";
-import { startTransitServer } from "../vault/server.js";
 import { type Logger, createLogger } from "../../base/runtime/log.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { stopOnSignal } from "../../base/runtime/signals.js";
 import { when } from "../../base/statements/time.js";
 import { action } from "../../cli/shared/command.js";
 import { using } from "./access.js";
-import { parseThreshold } from "./options.js";
+import { type TransitOptions, serveTransit, withTransitOptions } from "./transit.js";
 
 /** Deletions and changes take effect after an hour at the earliest. */
 const LOOK_MILLISECONDS = 1_800_000;
-const TOKENS = "vault-tokens";
 
-interface AgentOptions {
+interface AgentOptions extends TransitOptions {
   readonly socket?: string;
-  readonly vault?: string;
-  readonly custodian?: readonly string[];
-  readonly threshold?: string;
 }
 
 export function registerAgent(group: Command): void {
-  group
+  const command = group
     .command("agent")
     .description("serve the keys of this folder to SSH, git and programs for HashiCorp Vault until stopped")
-    .option("--socket <path>", "path of the SSH agent's socket (default: agent.sock in the data folder)")
-    .option("--vault <port>", "also serve Vault's transit API, on this port of 127.0.0.1")
-    .option("--custodian <pin@host:port...>", "custodians of keys that are created through the transit API")
-    .option("--threshold <n>", "shares that an operation with these keys needs (default: more than half)")
-    .action(
-      action<AgentOptions>(async (context, options) => {
-        const port = options.vault === undefined ? undefined : parseCount(options.vault, "--vault", 65_535);
-        await using(context, async (access) => {
-          const { folder } = access;
-          const log = createLogger({ name: "keys-agent" });
-          const agent = await sshAgent(access, resolve(options.socket ?? `${folder.path}/agent.sock`), log);
-          const stops = [agent.stop.bind(agent)];
-          try {
-            const lines = [`export SSH_AUTH_SOCK=${agent.path}`];
-            let vault: { readonly address: string; readonly tokens: string } | undefined;
-            if (port !== undefined) {
-              const tokens = `${folder.path}/${TOKENS}`;
-              const keys = new TransitKeys(access, sharingOf(options, folder.identity.pin));
-              const server = await startTransitServer({ port, keys, tokens, log });
-              stops.push(server.close.bind(server));
-              vault = { address: `http://127.0.0.1:${server.port}`, tokens };
-              lines.push(`export VAULT_ADDR=${vault.address}`, `export VAULT_TOKEN=$(head -n 1 '${tokens}')`);
-            }
-            context.print({ ready: true, socket: agent.path, ...(vault && { vault }) }, lines.join("\n"));
-            await watchUntilStopped(access, log);
-          } finally {
-            for (const stop of stops) await stop();
-          }
-        });
-      }),
-    );
-}
-
-function sharingOf({ custodian, threshold }: AgentOptions, client: Uint8Array): KeySharing | undefined {
-  if (custodian === undefined) return undefined;
-  return newKeyOf({ custodians: custodian, threshold: parseThreshold(threshold) }, client);
+    .option("--socket <path>", "path of the SSH agent's socket (default: agent.sock in the data folder)");
+  withTransitOptions(command).action(
+    action<AgentOptions>(async (context, options) => {
+      await using(context, async (access) => {
+        const { folder } = access;
+        const log = createLogger({ name: "keys-agent" });
+        const agent = await sshAgent(access, resolve(options.socket ?? `${folder.path}/agent.sock`), log);
+        const stops = [agent.stop.bind(agent)];
+        try {
+          const transit = await serveTransit(options, access, log);
+          if (transit !== undefined) stops.push(transit.stop);
+          const lines = [`export SSH_AUTH_SOCK=${agent.path}`, ...(transit?.lines ?? [])];
+          context.print(
+            { ready: true, socket: agent.path, ...(transit && { vault: transit.vault }) },
+            lines.join("\n"),
+          );
+          await watchUntilStopped(access, log);
+        } finally {
+          for (const stop of stops) await stop();
+        }
+      });
+    }),
+  );
 }
 
 function sshAgent(access: KeyAccess, path: string, log: Logger): ReturnType<typeof startSshAgent> {

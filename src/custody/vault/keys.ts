@@ -1,9 +1,9 @@
 /** Keys of the transit API in a client's folder. Names with `@`, which subkeys have, cannot collide with others of the API. */
 import { equalBytes } from "../../base/crypto/bytes.js";
-import type { Custodian, KeyKind } from "../core/plan.js";
+import type { KeyKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
-import { type KeyAccess, type NewKey, createKey, isCustomerOf, usableRecord } from "../client/custody-keys.js";
+import { type KeyAccess, isCustomerOf, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
 import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
@@ -20,12 +20,8 @@ const TYPE: Readonly<Record<KeyKind, string>> = {
 };
 export const DEFAULT_TYPE = TYPE.x25519;
 
-/** How new keys are shared. */
-export interface KeySharing {
-  readonly custodians: readonly Custodian[];
-  readonly threshold: number;
-  readonly policy: NewKey["policy"];
-}
+/** Has custodians create the first version of a key. The caller has the folder's lock. */
+export type KeyMaker = (name: string, kind: KeyKind) => Promise<KeyRecord>;
 
 export interface TransitKey {
   readonly name: string;
@@ -39,12 +35,12 @@ export interface TransitKey {
 
 export class TransitKeys {
   readonly access: KeyAccess;
-  readonly #sharing: KeySharing | undefined;
+  readonly #make: KeyMaker | undefined;
 
-  /** @param sharing of keys that are created here; undefined if none may be */
-  constructor(access: KeyAccess, sharing: KeySharing | undefined) {
+  /** @param make undefined if no key may be created here */
+  constructor(access: KeyAccess, make: KeyMaker | undefined) {
     this.access = access;
-    this.#sharing = sharing;
+    this.#make = make;
   }
 
   async names(): Promise<string[]> {
@@ -163,20 +159,19 @@ export class TransitKeys {
       throw new TransitError(`unknown key type ${shortened(type)}: use ${Object.values(TYPE).join(", ")}`);
     }
     const { access } = this;
-    const sharing = this.#sharing;
+    const make = this.#make;
     return access.folder.alone(async () => {
       await releaseName(access, name);
       const known = (await this.find(name))?.main;
       if (known !== undefined) await expectKept(access, name, known);
-      else if (sharing === undefined) {
+      else if (make === undefined) {
         throw new TransitError(
           "this agent creates no keys: start it with --custodian, or run `swarmkeep keys create`",
           403,
         );
       }
-      if (sharing !== undefined) {
-        const { threshold, custodians, policy } = sharing;
-        const main = known ?? (await createKey(access, name, { kind, threshold, custodians, policy }));
+      if (make !== undefined) {
+        const main = known ?? (await make(name, kind));
         // An unmarked key may have codes that this folder lacks.
         if (roleOf(main.plan.keyId) === "main" && isCustomerOf(access, main)) await addCodes(access, name, main, 1);
       }

@@ -79,7 +79,7 @@ describe("the transit API", function () {
     tokens = join(path, "client", "vault-tokens");
     server = await startTransitServer({
       port: 0,
-      keys: new TransitKeys(client, sharing),
+      keys: new TransitKeys(client, (name, kind) => createKey(client, name, { ...sharing, kind })),
       tokens,
       log: createLogger({ name: "test", level: "info", destination: { write: (line) => void (log += line) } }),
     });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { type KeyAccess, type NewKey, createKey, storedRecord } from "../../../../src/custody/client/custody-keys.js";
 import { connectAs, readRecoveryFiles } from "../../../../src/custody/client/recovery-files.js";
-import { type KeySharing, TransitKeys } from "../../../../src/custody/vault/keys.js";
+import { TransitKeys } from "../../../../src/custody/vault/keys.js";
 import { startTransitServer } from "../../../../src/custody/vault/server.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
@@ -31,9 +31,11 @@ export interface Application {
   close(): Promise<void>;
 }
 
+export type KeySharing = Omit<NewKey, "kind">;
+
 export async function startApplication(client: KeyAccess, sharing?: KeySharing): Promise<Application> {
   const tokens = join(client.folder.path, "vault-tokens");
-  const keys = new TransitKeys(client, sharing);
+  const keys = new TransitKeys(client, sharing && ((name, kind) => createKey(client, name, { ...sharing, kind })));
   const server = await startTransitServer({ port: 0, keys, tokens, log: silentLogger });
   const token = (await readFile(tokens, "utf8")).trim();
   const vault = nodeVault({ endpoint: `http://127.0.0.1:${server.port}`, token });
