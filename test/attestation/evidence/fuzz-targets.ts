@@ -4,7 +4,8 @@ import { parseDcapQuote } from "../../../src/attestation/evidence/dcap-quote.js"
 import { replayEventLog } from "../../../src/attestation/evidence/event-log.js";
 import { decodeEvidenceFile, encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
 import { decodeSevSnp, encodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
-import { TPM2, decodeTpm2, encodeTpm2, parseQuote } from "../../../src/attestation/evidence/kinds/tpm2.js";
+import { TPM2, decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
+import { parseQuote } from "../../../src/attestation/evidence/tpm/quote.js";
 import { decodePolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
 import {

@@ -3,32 +3,23 @@
  * signs only what the TPM itself made. No vendor certifies that key: a policy lists it, or names the authority of an endorsement
  * key beside which the swarm has found it (`tpm/activation.ts`).
  */
-import { createHash } from "node:crypto";
-
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { DerReader } from "../../../base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encoding/reader.js";
-import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
-import {
-  FIRMWARE_REGISTERS,
-  HASHES,
-  MAXIMUM_EVENT_LOG,
-  REGISTERS,
-  SECURE_BOOT_REGISTER,
-  replayEventLog,
-} from "../event-log.js";
-import { type Hash, isSignedBy } from "../keys.js";
+import { FIRMWARE_REGISTERS, MAXIMUM_EVENT_LOG, SECURE_BOOT_REGISTER, replayEventLog } from "../event-log.js";
 import { MAXIMUM_ACTIVATION_LENGTH } from "../tpm/activation.js";
+import { BANKS, REGISTERS } from "../tpm/banks.js";
+import { type SignedQuote, type VerifiedQuote, verifyQuote } from "../tpm/quote.js";
 import {
   type TpmKey,
-  known,
+  isSignedByTpm,
   parseCertifiedName,
   parsePublicArea,
   parseTpmSignature,
-  readAttest,
 } from "../tpm/structures.js";
 
 const MAXIMUM_LENGTH = MAXIMUM_EVENT_LOG + 8_192;
@@ -45,15 +36,7 @@ export interface Tpm2Endorsement {
   readonly signature: Uint8Array;
 }
 
-export interface Tpm2Evidence {
-  /** TPMS_ATTEST. */
-  readonly quote: Uint8Array;
-  /** TPMT_SIGNATURE. */
-  readonly signature: Uint8Array;
-  /** TPM2B_PUBLIC of the attestation key. */
-  readonly key: Uint8Array;
-  /** Values of the quoted registers, in ascending order. */
-  readonly registers: readonly Uint8Array[];
+export interface Tpm2Evidence extends SignedQuote {
   /** The firmware's log of its measurements, as Linux has it in `binary_bios_measurements`. */
   readonly eventLog: Uint8Array | null;
   readonly endorsement?: Tpm2Endorsement | undefined;
@@ -64,7 +47,7 @@ const readEvidence = extendedTuple(
     quote: bytes(1, 1_024),
     signature: bytes(1, 1_024),
     key: bytes(1, 1_024),
-    registers: list(bytes(32, 64), 1, REGISTERS),
+    registers: list(bytes(20, 64), 1, BANKS.size * REGISTERS),
     eventLog: nullable(bytes(1, MAXIMUM_EVENT_LOG)),
   },
   {
@@ -89,48 +72,21 @@ export function decodeTpm2(evidence: Uint8Array): Tpm2Evidence {
   return readEvidence(decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 }), "evidence");
 }
 
-interface Quote {
-  readonly nonce: Uint8Array;
-  /** Hash algorithm of the quoted bank of registers. */
-  readonly bank: Hash;
-  /** Numbers of the quoted registers, ascending. */
-  readonly selected: readonly number[];
-  readonly digest: Uint8Array;
-}
-
-/** Parses TPMS_ATTEST of a quote. @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
-export function parseQuote(encoded: Uint8Array): Quote {
-  const field = "evidence.quote";
-  const { nonce, reader } = readAttest(encoded, "a quote", field);
-  if (reader.u32("the number of banks") !== 1) throw reader.problem("must be over one bank of registers");
-  const bank = known(HASHES, reader.u16("the bank"), field, "bank of registers");
-  const bits = reader.bytes(reader.u8("the length of the selection"), "the selection of registers");
-  const digest = reader.sized(64, "the digest of the registers");
-  reader.end();
-  const selected = [...bits].flatMap((byte, at) =>
-    Array.from({ length: 8 }, (_, bit) => 8 * at + bit).filter((number) => ((byte >> (number % 8)) & 1) === 1),
-  );
-  if (selected.length === 0 || (selected.at(-1) as number) >= REGISTERS) {
-    throw reader.problem(`must select registers from 0 to ${REGISTERS - 1}`);
-  }
-  return { nonce, bank, selected, digest };
-}
-
 /** Checks the registers that only firmware extends against its log, and returns what the log adds. */
 function measurementsInLog(
-  { eventLog, registers }: Tpm2Evidence,
-  { bank, selected }: Quote,
+  { eventLog }: Tpm2Evidence,
+  { bank, registers }: VerifiedQuote,
 ): ReadonlyMap<string, Uint8Array> {
-  if (eventLog === null) return new Map();
+  if (eventLog === null || bank === "sha1") return new Map();
   const log = replayEventLog(eventLog, bank);
-  for (const [position, number] of selected.entries()) {
+  for (const [number, quoted] of registers) {
     const value = log.registers.get(number);
     if (number >= FIRMWARE_REGISTERS || value === undefined) continue;
-    if (equalBytes(value, registers[position] as Uint8Array)) continue;
+    if (equalBytes(value, quoted)) continue;
     const problem = `has a value of PCR ${number} that differs from the quote`;
     throw new EvidenceError("evidence-forged", "evidence.eventLog", problem);
   }
-  const isQuoted = log.secureBoot !== undefined && selected.includes(SECURE_BOOT_REGISTER);
+  const isQuoted = log.secureBoot !== undefined && registers.has(SECURE_BOOT_REGISTER);
   return new Map(isQuoted ? [["secureBoot", log.secureBoot]] : []);
 }
 
@@ -141,9 +97,9 @@ function checkEndorsement(
 ): Endorsement {
   const field = "evidence.endorsement";
   const own = parsePublicArea(deviceKey, "device key", `${field}.deviceKey`);
-  const { signature, ...scheme } = parseTpmSignature(encoded, `${field}.signature`);
+  const signature = parseTpmSignature(encoded, `${field}.signature`);
   const certified = parseCertifiedName(certification, `${field}.certification`);
-  const isSigned = isSignedBy(attestationKey.key, scheme, certification, signature);
+  const isSigned = signature.hash !== "sha1" && isSignedByTpm(attestationKey, certification, signature);
   if (!isSigned || !equalBytes(certified, own.name)) {
     throw new EvidenceError(
       "evidence-forged",
@@ -170,27 +126,13 @@ export const TPM2: EvidenceKind = {
   identifying: { names: ["attestationKey", ENDORSEMENT_AUTHORITY], otherwise: "any TPM" },
   verify(evidence): Claims {
     const parts = decodeTpm2(evidence);
-    const quote = parseQuote(parts.quote);
-    const attestationKey = parsePublicArea(parts.key, "attestation key", "evidence.key");
-    const { signature, ...scheme } = parseTpmSignature(parts.signature, "evidence.signature");
-    if (!isSignedBy(attestationKey.key, scheme, parts.quote, signature)) {
-      throw new EvidenceError("evidence-forged", "evidence.quote", "is not signed by the attestation key");
-    }
-    const digest = createHash(scheme.hash)
-      .update(concatBytes(...parts.registers))
-      .digest();
-    const size = createHash(quote.bank).digest().length;
-    const areWhole =
-      parts.registers.length === quote.selected.length && parts.registers.every(({ length }) => length === size);
-    if (!areWhole || !equalBytes(digest, quote.digest)) {
-      const selected = quote.selected.join(", ");
-      throw new EvidenceError("evidence-forged", "evidence.registers", `are not the quoted values of PCR ${selected}`);
-    }
+    const quote = verifyQuote(parts);
+    const { attestationKey } = quote;
     return {
       nonce: quote.nonce,
       measurements: new Map([
         ["attestationKey", attestationKey.name],
-        ...quote.selected.map((number, at) => [`pcr${number}`, parts.registers[at] as Uint8Array] as const),
+        ...[...quote.registers].map(([number, value]) => [`pcr${number}`, value] as const),
         ...measurementsInLog(parts, quote),
       ]),
       versions: new Map(),

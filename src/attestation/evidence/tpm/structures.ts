@@ -1,11 +1,11 @@
 /** Structures of "Trusted Platform Module Library", part 2, that a TPM 2.0 signs or names. */
-import { type KeyObject, createHash } from "node:crypto";
+import { type KeyObject, constants, createHash, verify } from "node:crypto";
 
 import { concatBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { ByteReader } from "../byte-reader.js";
 import { EvidenceError } from "../errors.js";
-import { HASHES } from "../event-log.js";
 import { type Curve, type Hash, type SignatureForm, keyOfModulus, keyOfPoint } from "../keys.js";
+import { BANKS, type Bank } from "./banks.js";
 
 const MAXIMUM_KEY_BYTES = 512;
 /** TPM_GENERATED_VALUE: the first bytes of everything that the TPM itself made. */
@@ -14,7 +14,7 @@ const NONE = 0x0010;
 const AES = 0x0006;
 const CFB = 0x0043;
 const KEY = { rsa: 0x0001, ecc: 0x0023 } as const;
-const FORMS: ReadonlyMap<number, SignatureForm> = new Map([
+const FORMS: ReadonlyMap<number, TpmSignature["form"]> = new Map([
   [0x0014, "pkcs1"],
   [0x0016, "pss"],
   [0x0018, "raw"],
@@ -80,7 +80,9 @@ export function parsePublicArea(encoded: Uint8Array, use: TpmKeyUse, field: stri
   if (reader.u16("the scheme") !== NONE) reader.u16("the hash of the scheme");
   const key = readKey(reader, type, field);
   reader.end();
-  const hash = known(HASHES, nameHash, field, "hash");
+  const hash = known(BANKS, nameHash, field, "hash");
+  // Two keys with one name could stand for each other.
+  if (hash === "sha1") throw new EvidenceError("evidence-unsupported", field, "has a name of SHA-1");
   return { name: concatBytes(toBytes(nameHash, 2), createHash(hash).update(area).digest()), hash, key, symmetricBits };
 }
 
@@ -147,8 +149,8 @@ export function parseCertifiedName(encoded: Uint8Array, field: string): Uint8Arr
 }
 
 export interface TpmSignature {
-  readonly form: SignatureForm;
-  readonly hash: Hash;
+  readonly form: Exclude<SignatureForm, "der">;
+  readonly hash: Bank;
   readonly signature: Uint8Array;
 }
 
@@ -156,7 +158,7 @@ export interface TpmSignature {
 export function parseTpmSignature(encoded: Uint8Array, field: string): TpmSignature {
   const reader = new ByteReader(encoded, field, "big-endian");
   const form = known(FORMS, reader.u16("the scheme"), field, "scheme");
-  const hash = known(HASHES, reader.u16("the hash"), field, "hash");
+  const hash = known(BANKS, reader.u16("the hash"), field, "hash");
   const number = (name: string): Uint8Array => reader.sized(MAXIMUM_KEY_BYTES, name);
   if (form !== "raw") {
     const signature = number("the signature");
@@ -168,4 +170,21 @@ export function parseTpmSignature(encoded: Uint8Array, field: string): TpmSignat
   const length = Math.max(r.length, s.length) > 32 ? 48 : 32;
   if (Math.max(r.length, s.length) > length) throw reader.problem("has numbers above 48 bytes");
   return { form, hash, signature: concatBytes(padded(r, length), padded(s, length)) };
+}
+
+const OPTIONS = {
+  raw: { dsaEncoding: "ieee-p1363" },
+  pkcs1: { padding: constants.RSA_PKCS1_PADDING },
+  // Depending on their revision, TPMs use a salt as long as the hash, or the longest one (part 1, annex B.7).
+  pss: { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_AUTO },
+} as const;
+
+/** Returns false, and never throws, for an invalid signature or a key of another type. */
+export function isSignedByTpm({ key }: TpmKey, message: Uint8Array, { form, hash, signature }: TpmSignature): boolean {
+  if (key.asymmetricKeyType !== (form === "raw" ? "ec" : "rsa")) return false;
+  try {
+    return verify(hash, message, { key, ...OPTIONS[form] }, signature);
+  } catch {
+    return false;
+  }
 }
