@@ -13,8 +13,10 @@ import type { EnclaveReport, Tee } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
 import { isValidAt } from "./evidence.js";
 import { type Shape, jsonOfShape } from "./json-shape.js";
-import { isSignedBy, keyOfInfo } from "./keys.js";
-import { MAXIMUM_CHAIN, MAXIMUM_VENDOR_CRL, type VendorCertificate } from "./vendor-certificate.js";
+import { isSignedBy } from "./keys.js";
+import { MAXIMUM_CHAIN } from "./vendor-certificate.js";
+import { MAXIMUM_VENDOR_CRL } from "./vendor-crl.js";
+import { type VendorCertificate, keyOfCertificate } from "./vendor-x509.js";
 
 const MAXIMUM_JSON = 65_536;
 
@@ -181,7 +183,7 @@ interface Signed {
 
 /** Verifies and parses signed JSON that is valid at `time`. @throws EvidenceError; Refusal `malformed` */
 function readSigned<T>({ json, signature, signer }: Signed, shape: Shape, time: number, field: string): T {
-  if (!isSignedBy(keyOfInfo(signer.key, field), { hash: "sha256", form: "raw" }, json, signature)) {
+  if (!isSignedBy(keyOfCertificate(signer, field), { hash: "sha256", form: "raw" }, json, signature)) {
     throw new EvidenceError("evidence-forged", field, "is not signed by Intel");
   }
   const content = jsonOfShape<T & { issueDate: string; nextUpdate: string }>(json, shape, field);

@@ -15,8 +15,10 @@ import {
 import { type Tee, parseDcapQuote, readEnclaveReport } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
 import type { VendorRoots } from "./evidence.js";
-import { isSignedBy, keyOfInfo, keyOfPoint } from "./keys.js";
-import { checkNotRevoked, verifyChain } from "./vendor-certificate.js";
+import { isSignedBy, keyOfPoint } from "./keys.js";
+import { verifyChain } from "./vendor-certificate.js";
+import { checkNotRevoked } from "./vendor-crl.js";
+import { keyOfCertificate } from "./vendor-x509.js";
 
 export const MAXIMUM_DCAP_LENGTH = 1 << 18;
 
@@ -77,7 +79,7 @@ export function verifyDcap(
     checkNotRevoked(certificate, root, collateral.rootCrl, { time, field: "evidence.rootCrl" });
   }
 
-  const platformKey = keyOfInfo(platform.leaf.key, `${field}.certificates[0]`);
+  const platformKey = keyOfCertificate(platform.leaf, `${field}.certificates[0]`);
   if (!isSignedBy(platformKey, RAW, quote.quotingEnclave, quote.quotingEnclaveSignature)) {
     throw new EvidenceError("evidence-forged", field, "has a quoting enclave that is not signed by the platform's key");
   }

@@ -3,16 +3,17 @@ import { type KeyObject, constants, createPublicKey, verify } from "node:crypto"
 
 import { EvidenceError } from "./errors.js";
 
-export type Hash = "sha256" | "sha384" | "sha512";
-/** `raw` signatures are r | s; `der` ones are a SEQUENCE. The salt of PSS is as long as the hash. */
+export type Hash = "sha1" | "sha256" | "sha384" | "sha512";
+/** `raw` signatures are r | s; `der` ones are a SEQUENCE. The salt of PSS may have any length, since TPMs differ in it. */
 export type SignatureForm = "der" | "raw" | "pkcs1" | "pss";
 
-const CURVES = { "P-256": 32, "P-384": 48 } as const;
+const CURVES = { "P-256": 32, "P-384": 48, "P-521": 66 } as const;
 export type Curve = keyof typeof CURVES;
-const CURVE_NAMES = new Set<string | undefined>(["prime256v1", "secp384r1"]);
+const CURVE_NAMES = new Set<string | undefined>(["prime256v1", "secp384r1", "secp521r1"]);
 const RSA_KEY_BITS = new Set<number | undefined>([2_048, 3_072, 4_096]);
 
-function imported(create: () => KeyObject, field: string): KeyObject {
+/** Returns the key if its type and size are in use. @throws EvidenceError `evidence-unsupported` */
+export function supportedKey(create: () => KeyObject, field: string): KeyObject {
   let key: KeyObject;
   try {
     key = create();
@@ -26,7 +27,7 @@ function imported(create: () => KeyObject, field: string): KeyObject {
   throw new EvidenceError(
     "evidence-unsupported",
     field,
-    "is neither a key on P-256 or P-384, nor RSA of 2048 to 4096 bits",
+    "is neither a key on P-256, P-384 or P-521, nor RSA of 2048 to 4096 bits",
   );
 }
 
@@ -34,19 +35,19 @@ const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("ba
 
 /** @param info SubjectPublicKeyInfo, DER. @throws EvidenceError `evidence-unsupported` */
 export function keyOfInfo(info: Uint8Array, field: string): KeyObject {
-  return imported(() => createPublicKey({ key: Buffer.from(info), format: "der", type: "spki" }), field);
+  return supportedKey(() => createPublicKey({ key: Buffer.from(info), format: "der", type: "spki" }), field);
 }
 
 /** @param point x | y. @throws EvidenceError `evidence-unsupported`, also for a point that is not on the curve */
 export function keyOfPoint(curve: Curve, point: Uint8Array, field: string): KeyObject {
   const size = CURVES[curve];
   const [x, y] = [base64url(point.subarray(0, size)), base64url(point.subarray(size))];
-  return imported(() => createPublicKey({ key: { kty: "EC", crv: curve, x, y }, format: "jwk" }), field);
+  return supportedKey(() => createPublicKey({ key: { kty: "EC", crv: curve, x, y }, format: "jwk" }), field);
 }
 
 /** Returns the RSA key with the exponent 65537. @throws EvidenceError `evidence-unsupported` */
 export function keyOfModulus(modulus: Uint8Array, field: string): KeyObject {
-  return imported(
+  return supportedKey(
     () => createPublicKey({ key: { kty: "RSA", n: base64url(modulus), e: "AQAB" }, format: "jwk" }),
     field,
   );
@@ -64,7 +65,7 @@ export function isSignedBy(
   const options = isForEc
     ? { dsaEncoding: form === "raw" ? ("ieee-p1363" as const) : ("der" as const) }
     : form === "pss"
-      ? { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
+      ? { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_AUTO }
       : { padding: constants.RSA_PKCS1_PADDING };
   try {
     return verify(hash, message, { key, ...options }, signature);

@@ -15,7 +15,9 @@ import { PSA, encodePsa } from "./kinds/psa.js";
 import { REPORT_LENGTH, encodeSevSnp, sevSnp } from "./kinds/sev-snp.js";
 import { sgx } from "./kinds/sgx.js";
 import { tdx } from "./kinds/tdx.js";
-import { isRevocationList, sortChain } from "./vendor-certificate.js";
+import { chainAbove } from "./vendor-certificate.js";
+import { isRevocationList } from "./vendor-crl.js";
+import { readVendorCertificate } from "./vendor-x509.js";
 
 /** CBOR tag 18. */
 const SIGN1_TAG = 0xd2;
@@ -67,7 +69,10 @@ export function parseCollateral(content: Uint8Array): Collateral {
 export function evidenceFromFiles([first = new Uint8Array(), ...others]: readonly Uint8Array[]): CollectedEvidence {
   if (first.length === REPORT_LENGTH && others.length > 0) {
     const objects = others.flatMap(vendorObjectsIn);
-    const certificates = sortChain(objects.filter((one) => !isRevocationList(one)));
+    const all = objects.filter((one) => !isRevocationList(one)).map((one) => readVendorCertificate(one, "certificate"));
+    const leaf = all.find(({ isAuthority }) => !isAuthority);
+    if (leaf === undefined) throw unknown("the certificate of the chip (VCEK or VLEK) is missing");
+    const certificates = chainAbove(leaf, all);
     const lists = objects.filter(isRevocationList);
     return { kind: sevSnp().number, evidence: encodeSevSnp({ report: first, certificates, lists }) };
   }

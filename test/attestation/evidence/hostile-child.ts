@@ -70,7 +70,7 @@ for (const { kind, evidence } of kinds) attack(kind.name, evidence, (input) => k
 for (const { name, samples, decode } of decoders) for (const sample of samples) attack(name, sample, decode);
 
 // Changes would otherwise never get to what is parsed after a signature, such as collateral and extensions of certificates.
-Object.assign(crypto, { verify: () => true });
+for (const verifier of [crypto, crypto.X509Certificate.prototype]) Object.assign(verifier, { verify: () => true });
 syncBuiltinESMExports();
 for (const { kind, evidence } of kinds) attack(`${kind.name} signed`, evidence, (input) => kind.verify(input, NOW));
 

@@ -1,5 +1,5 @@
 /** A hardware vendor with its own root: keys and certificates as real vendors have them. */
-import { type KeyObject, createHash, generateKeyPairSync, sign } from "node:crypto";
+import { type KeyObject, createHash, createPublicKey, generateKeyPairSync, sign } from "node:crypto";
 
 import { DER, der, derBitString, derInteger, derOid, derSequence, derTime } from "../../../src/base/encoding/der.js";
 import { distinguishedName, extension } from "../../../src/base/encoding/x509/x509.js";
@@ -27,6 +27,8 @@ export interface CertificateOptions {
   readonly notAfter?: number;
   readonly serial?: number;
   readonly extensions?: readonly Uint8Array[];
+  /** Certifies this key again, instead of a new one. */
+  readonly keyOf?: Issued;
 }
 
 export const FROM = Date.parse("2026-01-01") / 1_000;
@@ -46,8 +48,8 @@ export function signRaw({ privateKey, curve }: Issued, message: Uint8Array): Uin
 /** Creates a key and its certificate; without an issuer, a self-signed one. */
 export function issue(name: string, curve: VendorCurve, issuer?: Issued, options: CertificateOptions = {}): Issued {
   const { isAuthority = false, pathLength, notBefore = FROM, notAfter = UNTIL, serial = 7, extensions = [] } = options;
-  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: curve });
-  const info = publicKey.export({ format: "der", type: "spki" });
+  const { privateKey } = options.keyOf ?? generateKeyPairSync("ec", { namedCurve: curve });
+  const info = createPublicKey(privateKey).export({ format: "der", type: "spki" });
   const own = { name, curve, privateKey, point: info.subarray(-2 * (curve === "P-256" ? 32 : 48)) };
   const signer = issuer ?? { ...own, certificate: new Uint8Array() };
   const limit = pathLength === undefined ? [] : [derInteger(Uint8Array.of(pathLength))];

@@ -4,11 +4,14 @@ import { expect } from "chai";
 import type { VendorRoots } from "../../../src/attestation/evidence/evidence.js";
 import {
   type VendorChain,
-  checkNotRevoked,
-  sortChain,
+  certificatesIn,
+  endorsementChain,
   verifyChain,
   verifyEndorsementChain,
 } from "../../../src/attestation/evidence/vendor-certificate.js";
+import { checkNotRevoked } from "../../../src/attestation/evidence/vendor-crl.js";
+import { concatBytes } from "../../../src/base/crypto/bytes.js";
+import { pem } from "../../../src/base/encoding/pem.js";
 import { derOid, derSequence } from "../../../src/base/encoding/der.js";
 import { extension } from "../../../src/base/encoding/x509/x509.js";
 import { codeOfCall } from "../../errors.js";
@@ -34,19 +37,28 @@ describe("a vendor's chain of certificates", () => {
     expect(chainCode(root)).to.equal("evidence-untrusted");
   });
 
-  it("is found in files of any order", () => {
-    const [leaf, middle, top] = [machine, authority, root].map(({ certificate }) => certificate) as [
-      Uint8Array,
-      Uint8Array,
-      Uint8Array,
-    ];
-    const orders = [
-      [leaf, middle, top],
-      [top, middle, leaf],
-      [middle, top, leaf],
-    ];
-    for (const order of orders) expect(sortChain(order)).to.deep.equal([leaf, middle, top]);
-    expect(sortChain([leaf, middle])).to.deep.equal([leaf, middle]);
+  it("is found in any order, among expired, damaged and foreign certificates of the same names", () => {
+    const wanted = [machine, authority, root].map(({ certificate }) => certificate);
+    const expired = issue("authority", "P-256", root, { isAuthority: true, notAfter: FROM + 1, keyOf: authority });
+    const namesakes = ["authority", "root"].map((name) => issue(name, "P-256", undefined, { isAuthority: true }));
+    const spare = [expired, ...namesakes].map(({ certificate }) => certificate);
+    const all = [...spare, Uint8Array.of(0x30, 0), root.certificate, authority.certificate];
+    for (const order of [all, all.toReversed()]) {
+      expect(endorsementChain(machine.certificate, order, NOW)).to.deep.equal(wanted);
+    }
+    expect(endorsementChain(machine.certificate, [authority.certificate])).to.deep.equal(wanted.slice(0, 2));
+  });
+
+  it("is split where a TPM stores it in one piece with padding", () => {
+    const stored = concatBytes(authority.certificate, root.certificate, new Uint8Array(9).fill(0xff));
+    expect(certificatesIn(stored)).to.deep.equal([authority.certificate, root.certificate]);
+  });
+
+  it("is refused with a forged certificate that contains a genuine one as text", () => {
+    const text = Buffer.from(`\n${pem("CERTIFICATE", machine.certificate)}`);
+    const forger = issue("authority", "P-256");
+    const forged = issue("machine", "P-256", forger, { extensions: [extension(derOid("1.2.3"), false, text)] });
+    expect(chainCode(forged, authority, root)).to.equal("evidence-forged");
   });
 
   it("is refused below a certificate that may not issue others", () => {

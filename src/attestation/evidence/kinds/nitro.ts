@@ -9,8 +9,9 @@ import { malformed } from "../../../base/encoding/refusal.js";
 import { COSE_HEADER } from "../../../base/statements/cose.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths } from "../evidence.js";
-import { isSignedBy, keyOfInfo } from "../keys.js";
+import { isSignedBy } from "../keys.js";
 import { MAXIMUM_CHAIN, verifyChain } from "../vendor-certificate.js";
+import { keyOfCertificate } from "../vendor-x509.js";
 
 /** The AWS Nitro Enclaves root, G1: its fingerprint is on the page above. */
 const AWS_ROOTS: VendorRoots = new Map([
@@ -77,7 +78,7 @@ export function nitro(roots: VendorRoots = AWS_ROOTS): EvidenceKind {
       const chain = [document.certificate, ...document.authorities.toReversed()];
       const { leaf } = verifyChain(chain, { roots, time, field: `${field}.certificates` });
       const signed = sigStructure(message.protectedHeader, new Uint8Array(), message.payload);
-      const key = keyOfInfo(leaf.key, `${field}.certificates[0]`);
+      const key = keyOfCertificate(leaf, `${field}.certificates[0]`);
       if (!isSignedBy(key, { hash: "sha384", form: "raw" }, signed, message.signature)) {
         throw new EvidenceError("evidence-forged", field, "is not signed by the key of its certificate");
       }

@@ -10,8 +10,10 @@ import { malformed } from "../../../base/encoding/refusal.js";
 import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths, nonceOf } from "../evidence.js";
-import { isSignedBy, keyOfInfo } from "../keys.js";
-import { MAXIMUM_CHAIN, type VendorCertificate, checkAgainst, verifyChain } from "../vendor-certificate.js";
+import { isSignedBy } from "../keys.js";
+import { MAXIMUM_CHAIN, verifyChain } from "../vendor-certificate.js";
+import { checkAgainst } from "../vendor-crl.js";
+import { type VendorCertificate, keyOfCertificate } from "../vendor-x509.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 export const REPORT_LENGTH = 1_184;
@@ -146,7 +148,7 @@ export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
       const chain = verifyChain(certificates, { roots, time, field: "evidence.certificates" });
       for (const [at, list] of lists.entries()) checkAgainst(list, chain, { time, field: `evidence.lists[${at}]` });
       const { leaf, root } = chain;
-      const key = keyOfInfo(leaf.key, "evidence.certificates[0]");
+      const key = keyOfCertificate(leaf, "evidence.certificates[0]");
       if (!isSignedBy(key, { hash: "sha384", form: "raw" }, report.subarray(0, SIGNED_LENGTH), signatureIn(report))) {
         throw new EvidenceError("evidence-forged", field, `is not signed by the ${signer} in its certificate`);
       }
