@@ -31,6 +31,7 @@ import { deviceCredentials, keepAuthority, namesIn, storedNames } from "../ca/cl
 import { DefaultIssuer } from "../ca/client/issuer/default-issuer.js";
 import type { DeviceTwins } from "../ca/client/issuer/device-twins.js";
 import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.js";
+import { expectDeviceKey } from "../base/encoding/certified-key.js";
 
 export type * from "./agent-interface.js";
 
@@ -162,7 +163,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const { identity } = keystore;
       const certified =
         csr !== undefined
-          ? await keystore.find(verifyCertificateRequest(csr, checks.device).key)
+          ? await keystore.find(expectDeviceKey(verifyCertificateRequest(csr, checks.device).key))
           : given.newKey !== undefined
             ? await newKeyFor("enrol", given.newKey)
             : identity;

@@ -10,6 +10,7 @@ import { ISSUER_NAMES, type IssuerName, isIssuerName } from "../ca/core/issuer/i
 import { readCrlFrame } from "../ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
 import type { Agent } from "./agent.js";
+import { expectDeviceKey } from "../base/encoding/certified-key.js";
 
 /** Certificates, key and revocation list for any TLS software, in PEM. */
 export interface TlsMaterial {
@@ -81,7 +82,7 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
   }
   const list = await agent.crl(signal);
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
-  const key = await keystore.privateKey(decodeDeviceCertificate(certificate).key);
+  const key = await keystore.privateKey(expectDeviceKey(decodeDeviceCertificate(certificate).key));
   return {
     key,
     chain: files.chain,

@@ -3,6 +3,7 @@
  */
 import { COSE_ALG, type DeviceAlgorithm, KEY_TYPE, type KeyType } from "../statements/cose.js";
 import type { CborValue } from "./cbor.js";
+import type { CertifiedKey } from "./certified-key.js";
 import { type SignedObject, bytesToSign } from "./cose.js";
 import { type Reader, boolean, bytes, entry, map, oneOf, optional } from "./reader.js";
 import { malformed } from "./refusal.js";
@@ -87,14 +88,14 @@ export function algorithmOf(key: DeviceKey): DeviceAlgorithm {
  * ```
  */
 export function verifyByDevice(
-  key: DeviceKey,
+  key: CertifiedKey,
   message: Uint8Array,
   signature: Uint8Array,
   signatures: DeviceSignatures,
 ): boolean {
   return key.type === KEY_TYPE.ed25519
     ? signatures.verifyEd25519(key.bytes, message, signature)
-    : signatures.verifyP256(key.bytes, message, signature);
+    : key.type === KEY_TYPE.p256 && signatures.verifyP256(key.bytes, message, signature);
 }
 
 /**

@@ -4,6 +4,7 @@ import { bytesToNumberBE, numberToBytesBE } from "@noble/curves/utils.js";
 import { concatBytes } from "@noble/hashes/utils.js";
 
 import { KEY_TYPE } from "../statements/cose.js";
+import { CERTIFIED_KEYS, type CertifiedKey, KEY_ADVICE, isDeviceKey, readTlsOnlyKey } from "./certified-key.js";
 import type { DeviceKey } from "./cose-key.js";
 import { DER, type DerReader, DerReader as Reader, derBitString, derInteger, derOid, derSequence } from "./der.js";
 import { Refusal } from "./refusal.js";
@@ -22,6 +23,7 @@ export function signatureAlgorithm(type: DeviceKey["type"]): Uint8Array {
 /** Names of algorithms and curves in requests from other software, by the dotted form of their object identifier. */
 const ALGORITHM_NAMES: Readonly<Record<string, string>> = {
   "1.2.840.113549.1.1.1": "RSA",
+  "1.2.840.113549.1.1.4": "RSA with MD5",
   "1.2.840.113549.1.1.5": "RSA with SHA-1",
   "1.2.840.113549.1.1.10": "RSA-PSS",
   "1.2.840.113549.1.1.11": "RSA with SHA-256",
@@ -69,7 +71,8 @@ function dotted(oid: Uint8Array): string {
 const encodedKeys = new WeakMap<DeviceKey, Uint8Array>();
 
 /** SubjectPublicKeyInfo; callers must not change it. @throws if a P-256 key is not a valid point */
-export function subjectPublicKeyInfo(key: DeviceKey): Uint8Array {
+export function subjectPublicKeyInfo(key: CertifiedKey): Uint8Array {
+  if (!isDeviceKey(key)) return key.bytes;
   const known = encodedKeys.get(key);
   if (known !== undefined) return known;
   const encoded =
@@ -82,6 +85,15 @@ export function subjectPublicKeyInfo(key: DeviceKey): Uint8Array {
 
 /** @throws Refusal `malformed`, or `wrong-kind` for a key that is neither Ed25519 nor P-256 */
 export function readSubjectPublicKeyInfo(parent: DerReader): DeviceKey {
+  return readDeviceKey(parent, "Ed25519 or P-256", "Use a P-256 or Ed25519 key.");
+}
+
+/** Reads the key of a leaf or of a request for one. @throws Refusal `malformed`, or `wrong-kind` for other keys */
+export function readCertifiedKey(parent: DerReader): CertifiedKey {
+  return readTlsOnlyKey(parent) ?? readDeviceKey(parent, CERTIFIED_KEYS, KEY_ADVICE);
+}
+
+function readDeviceKey(parent: DerReader, expected: string, advice: string): DeviceKey {
   const info = parent.enter(DER.sequence, "subjectPublicKeyInfo");
   const isEd25519 = info.skipIf(ED25519_ALGORITHM);
   if (!isEd25519 && !info.skipIf(P256_KEY_ALGORITHM)) {
@@ -93,9 +105,7 @@ export function readSubjectPublicKeyInfo(parent: DerReader): DeviceKey {
         advice: "Convert the key with `openssl ec -param_enc named_curve`, and make the request or certificate again.",
       });
     }
-    throw new Refusal("wrong-kind", `the public key has the type ${found}; expected Ed25519 or P-256`, {
-      advice: "Use a P-256 or Ed25519 key.",
-    });
+    throw new Refusal("wrong-kind", `the public key has the type ${found}; expected ${expected}`, { advice });
   }
   const bits = info.bitString();
   info.end();

@@ -1,6 +1,6 @@
 /** Compares public keys of devices. */
 import { equalBytes } from "../crypto/bytes.js";
-import type { DeviceKey } from "./cose-key.js";
+import type { CertifiedKey } from "./certified-key.js";
 
 /**
  * @example
@@ -8,6 +8,6 @@ import type { DeviceKey } from "./cose-key.js";
  * isSameKey(keystore.identity.key, provisioning.enrolment.key); // => true
  * ```
  */
-export function isSameKey(a: DeviceKey, b: DeviceKey): boolean {
+export function isSameKey(a: CertifiedKey, b: CertifiedKey): boolean {
   return a.type === b.type && equalBytes(a.bytes, b.bytes);
 }

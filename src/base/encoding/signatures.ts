@@ -17,6 +17,14 @@ export interface DeviceSignatures {
   verifyEd25519(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
   /** ECDSA with SHA-256 on P-256. `publicKey` 33 bytes (SEC 1 compressed), `signature` r | s with any valid s. */
   verifyP256(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
+  /** RSA, or ECDSA as r | s, by any key; only for requests of other software. `publicKey` is a SubjectPublicKeyInfo. */
+  verifyOther?(publicKey: Uint8Array, scheme: SignatureScheme, message: Uint8Array, signature: Uint8Array): boolean;
+}
+
+export interface SignatureScheme {
+  readonly hash: "sha256" | "sha384" | "sha512";
+  /** Bytes; selects RSASSA-PSS. */
+  readonly saltLength?: number;
 }
 
 const isValid = (check: () => boolean): boolean => {

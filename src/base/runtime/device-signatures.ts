@@ -1,5 +1,5 @@
 /** Native verification of Ed25519 and P-256 signatures (node:crypto), with the same results as noble's. */
-import { createPublicKey, verify, type KeyObject } from "node:crypto";
+import { constants, createPublicKey, verify, type KeyObject } from "node:crypto";
 
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
@@ -48,5 +48,14 @@ export const nativeSignatures: DeviceSignatures = {
     const key = p256Key(publicKey);
     if (key === undefined) return false;
     return orUndefined(() => verify("sha256", message, { key, dsaEncoding: "ieee-p1363" }, signature)) ?? false;
+  },
+  verifyOther(publicKey, { hash, saltLength }, message, signature) {
+    const key = orUndefined(() => createPublicKey({ key: Buffer.from(publicKey), format: "der", type: "spki" }));
+    if (key === undefined) return false;
+    // OpenSSL accepts a PSS signature without its leading zeros, which would be a second form of the same request.
+    const { modulusLength } = key.asymmetricKeyDetails ?? {};
+    if (modulusLength !== undefined && signature.length !== Math.ceil(modulusLength / 8)) return false;
+    const pss = saltLength === undefined ? {} : { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength };
+    return orUndefined(() => verify(hash, message, { key, dsaEncoding: "ieee-p1363", ...pss }, signature)) ?? false;
   },
 };

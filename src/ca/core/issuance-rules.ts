@@ -8,6 +8,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { ATTESTATION_REASON, type AttestationRecord } from "./attestation-record.js";
 import type { CertificateFields, SerialFields } from "./certificate.js";
 import type { Enrolment } from "./request.js";
+import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { CLOCK_SKEW_SECONDS, JOIN_METHOD } from "../../base/statements/cose.js";
@@ -76,7 +77,8 @@ export interface RequestedTerms extends Omit<DeviceSerial, "index"> {
 }
 
 /** A certificate as a device requests it, in either form. */
-export interface RequestedCertificate extends RequestedTerms, Pick<CertificateFields, "index" | "scope" | "key"> {
+export interface RequestedCertificate extends RequestedTerms, Pick<CertificateFields, "index" | "scope"> {
+  readonly key: CertifiedKey;
   /** Whether the X.509 form is requested. */
   readonly isX509: boolean;
   /** The attestation record in the request, not verified yet; EST clients cannot send one. */
@@ -262,7 +264,7 @@ export function checkTerms(
  * @param current the certificate to renew, of either form.
  * @throws SwarmkeepError `grace-over`
  */
-export function checkRenewal(current: CertificateFields, { device, now }: IssuanceContext): void {
+export function checkRenewal(current: Omit<CertificateFields, "key">, { device, now }: IssuanceContext): void {
   const { graceSeconds } = device.policy;
   if (now < current.expires + graceSeconds) return;
   throw refused(

@@ -13,6 +13,7 @@ export const CA_PATH = {
   log: "/v1/log",
   logEntries: "/v1/log/entries",
   /** Between members (`issued-serials.ts`, src/committee/core/member-messages.ts). */
+  abilities: "/v1/abilities",
   counters: "/v1/counters",
   frostResult: "/v1/frost/result",
   /** `acme/acme.ts`. */

@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 
-import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
@@ -116,10 +116,10 @@ function verifiedOnce(signatures: DeviceSignatures): DeviceSignatures {
   };
 }
 
-const pins = new WeakMap<DeviceKey, string>();
+const pins = new WeakMap<CertifiedKey, string>();
 
 /** Returns the pin of a decoded certificate's key in lower case, as in the registry. */
-function pinOf(key: DeviceKey): string {
+function pinOf(key: CertifiedKey): string {
   const known = pins.get(key);
   if (known !== undefined) return known;
   const pin = `0x${createHash("sha256").update(subjectPublicKeyInfo(key)).digest("hex")}`;

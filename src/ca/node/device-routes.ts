@@ -18,6 +18,7 @@ import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revo
 import { x509Routes } from "./revocation/x509-routes.js";
 import { HealthStatements, signedDigests } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
+import { abilitiesRoute } from "./issuing/abilities.js";
 import { currentBundle } from "./issuing/bundle.js";
 import { type IssuingHost, issue } from "./issuing/issuing.js";
 import { coSignCandidacy } from "./candidacy.js";
@@ -189,6 +190,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
         };
       },
     },
+    abilitiesRoute,
     ...x509Routes(files),
   ];
 }

@@ -9,7 +9,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { decodeBundle } from "../../ca/core/bundle.js";
 import { type CertificateFields, decodeCertificate } from "../../ca/core/certificate.js";
 import { type CommitteeList, decodeCommitteeList } from "../../ca/core/committee-list.js";
-import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { type DrlHead, decodeDrlProof, decodeSignedDrlHead, drlPosition, isListed } from "../../ca/core/drl.js";
 import { isPem, parsePem } from "../../base/encoding/pem.js";
 import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
@@ -37,7 +37,8 @@ export function algorithmName(algorithm: number): string {
   return { [COSE_ALG.bls]: "bls", [COSE_ALG.eddsa]: "ed25519", [COSE_ALG.es256]: "es256" }[algorithm] ?? `${algorithm}`;
 }
 
-function describeKey({ type, bytes }: DeviceKey): Fields {
+function describeKey({ type, bytes }: CertifiedKey): Fields {
+  if (typeof type === "string") return { type, publicKey: bytes };
   return { type: type === KEY_TYPE.ed25519 ? "ed25519" : "p256", publicKey: bytes };
 }
 

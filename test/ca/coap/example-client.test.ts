@@ -16,12 +16,13 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { type Ran, run } from "../../tools.js";
 import { Relay, buildExample, withHeaders } from "./clients.js";
 import { cross, deviceCertificate, flipped, root, testDevice } from "./gateway-world.js";
+import { expectDeviceKey } from "../../../src/base/encoding/certified-key.js";
 
 const INDEX = 7;
 /** That of the largest batch. */
 const DEPTH = 22;
 const honest = (csr: Uint8Array): Uint8Array =>
-  deviceCertificate({ index: INDEX, key: decodeCertificateRequest(csr).key });
+  deviceCertificate({ index: INDEX, key: expectDeviceKey(decodeCertificateRequest(csr).key) });
 
 withHeaders(["mbedtls/ssl.h", "sodium.h"], "libmbedtls-dev and libsodium-dev", () =>
   describe("the CoAP client in C", function () {
@@ -113,7 +114,7 @@ withHeaders(["mbedtls/ssl.h", "sodium.h"], "libmbedtls-dev and libsodium-dev", (
       "is not signed by the swarm": () => ({ answer: (csr) => flipped(honest(csr)) }),
       "is for another key": () => ({ answer: () => deviceCertificate({ index: INDEX }) }),
       "is for another device": () => ({
-        answer: (csr) => deviceCertificate({ index: 10 + INDEX, key: decodeCertificateRequest(csr).key }),
+        answer: (csr) => deviceCertificate({ index: 10 + INDEX, key: expectDeviceKey(decodeCertificateRequest(csr).key) }),
       }),
       "malformed DER": () => ({ answer: (csr) => honest(csr).slice(0, -1) }),
       "no valid response": () => ({ answer: () => new Uint8Array(5_000) }),

@@ -40,6 +40,7 @@ import { twinOf } from "../core/issuer/made-twins.js";
 import { UNHURRIED } from "../../base/net/unhurried.js";
 import { enrolment } from "../core/issuance-fixture.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
+import { expectDeviceKey } from "../../../src/base/encoding/certified-key.js";
 
 export const GATEWAY = "hall-3";
 // TLS compares these with the real time.
@@ -62,7 +63,7 @@ export function deviceCertificate(fields: Partial<CertificateFields>): Uint8Arra
 export const certify: EstOptions["enrol"] = async (csr, { certificate }) => {
   const request = decodeCertificateRequest(csr);
   const { index } = enrolmentOf(request) ?? decodeDeviceCertificate(certificate as Uint8Array);
-  return deviceCertificate({ index, key: request.key });
+  return deviceCertificate({ index, key: expectDeviceKey(request.key) });
 };
 
 /** Returns a TLS key with a certificate of the swarm. */

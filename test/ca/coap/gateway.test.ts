@@ -46,6 +46,7 @@ import {
   testDevice,
   twinRoutes,
 } from "./gateway-world.js";
+import { expectDeviceKey } from "../../../src/base/encoding/certified-key.js";
 
 const CLIENT = "coap-client-openssl";
 
@@ -221,7 +222,7 @@ withMbedTls(() =>
         });
         const busy = new HttpError("busy", { status: 503, kind: "network", code: "not-in-office", advice: "Wait." });
         const { key } = decodeCertificateRequest(lamp.request);
-        const good = deviceCertificate({ index: lamp.index, key });
+        const good = deviceCertificate({ index: lamp.index, key: expectDeviceKey(key) });
         await start(
           down,
           await estServer(named("self-issued"), "nobody"),

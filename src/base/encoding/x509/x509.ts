@@ -4,11 +4,12 @@ import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { KEY_TYPE } from "../../statements/cose.js";
 import { equalBytes } from "../../crypto/bytes.js";
+import { type CertifiedKey, expectDeviceKey } from "../certified-key.js";
 import { type DeviceKey, verifyByDevice } from "../cose-key.js";
 import { DER, type DerReader, der, derBitString, derInteger, derOid, derSequence, derTime } from "../der.js";
 import {
+  readCertifiedKey,
   readSignatureBits,
-  readSubjectPublicKeyInfo,
   signatureAlgorithm,
   signatureBits,
   subjectPublicKeyInfo,
@@ -59,7 +60,7 @@ export interface TbsFields {
   /** Seconds since 1970, both inclusive. */
   readonly notBefore: number;
   readonly notAfter: number;
-  readonly key: DeviceKey;
+  readonly key: CertifiedKey;
   /** The type of the key that signs. */
   readonly issuerKeyType: DeviceKey["type"];
   /** In order, each created by one of the functions below. */
@@ -125,7 +126,7 @@ export function extension(oid: Uint8Array, critical: boolean, value: Uint8Array)
  * keyIdentifier(device.key).length; // => 20
  * ```
  */
-export function keyIdentifier(key: DeviceKey): Uint8Array {
+export function keyIdentifier(key: CertifiedKey): Uint8Array {
   return sha256(subjectPublicKeyInfo(key)).slice(0, 20);
 }
 
@@ -136,7 +137,7 @@ export function keyIdentifier(key: DeviceKey): Uint8Array {
  * caExtensions(device.key, 0, keyIdentifier(device.key)).length; // => 4
  * ```
  */
-export function caExtensions(key: DeviceKey, pathLength: number, issuerKeyId: Uint8Array): Uint8Array[] {
+export function caExtensions(key: CertifiedKey, pathLength: number, issuerKeyId: Uint8Array): Uint8Array[] {
   const constraints = derSequence(der(DER.boolean, Uint8Array.of(0xff)), derInteger(Uint8Array.of(pathLength)));
   return [
     extension(EXTENSION.basicConstraints, true, constraints),
@@ -148,7 +149,7 @@ export function caExtensions(key: DeviceKey, pathLength: number, issuerKeyId: Ui
 
 // ---- Reading -------------------------------------------------------------------------------------------------------
 
-export interface X509Certificate extends Omit<X509Frame<DeviceKey["type"], DeviceKey>, "algorithm"> {
+export interface X509Certificate extends Omit<X509Frame<DeviceKey["type"], CertifiedKey>, "algorithm"> {
   /** The type of the key that signs. */
   readonly issuerKeyType: DeviceKey["type"];
 }
@@ -175,12 +176,14 @@ export function readAlgorithm(reader: DerReader): DeviceKey["type"] {
  */
 export function decodeX509Certificate(encoded: Uint8Array, field: string): X509Certificate {
   const { algorithm: issuerKeyType, ...certificate } = readX509(encoded, field, OWN_PROFILE);
+  // Only leaves have other keys than those of devices.
+  if (certificate.isAuthority || equalBytes(certificate.issuer, certificate.subject)) expectDeviceKey(certificate.key);
   return { ...certificate, issuerKeyType };
 }
 
-const OWN_PROFILE: X509Profile<DeviceKey["type"], DeviceKey> = {
+const OWN_PROFILE: X509Profile<DeviceKey["type"], CertifiedKey> = {
   readAlgorithm,
-  readKey: readSubjectPublicKeyInfo,
+  readKey: readCertifiedKey,
   readSignature: readSignatureBits,
 };
 

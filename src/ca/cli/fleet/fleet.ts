@@ -7,7 +7,7 @@ import { openBatchFolder } from "../../client/registrar/batch-folder.js";
 import { type DeviceLot, provisionBatch, writeProvisioning } from "../../client/registrar/factory.js";
 import { withLedger } from "../../../committee/client/ledger.js";
 import { giveCode } from "../../client/registrar/enrolment-code.js";
-import { type KeyPlaces, readPublicKeys } from "../../client/registrar/public-keys.js";
+import { type KeyPlaces, readKeyToCertify, readPublicKeys } from "../../client/registrar/public-keys.js";
 import { grantedScopes, nextBase } from "../../client/registrar/registrar.js";
 import { createRegistrarFolder } from "../../client/registrar/registrar-folder.js";
 import { findMaster } from "../../../shards/client/registrar/shard-master.js";
@@ -114,7 +114,7 @@ async function code(
   const index = parseCount(options.device, "--device");
   const lifetimeSeconds = parseDuration(options.expires, "--expires");
   if (options.scope !== undefined) checkedScope(options.scope);
-  const keys = options.csr === undefined ? [] : readPublicKeys(await readInput(options.csr, 1 << 16), options.csr);
+  const key = options.csr === undefined ? undefined : readKeyToCertify(await readInput(options.csr, 1 << 16), options.csr);
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
@@ -122,7 +122,7 @@ async function code(
         giveCode(ledger, validators, registrar.wallet, batch, {
           index,
           lifetimeSeconds,
-          ...(keys[0] && { key: keys[0] }),
+          ...(key && { key }),
           ...(options.scope !== undefined && { scope: options.scope }),
         }),
       );

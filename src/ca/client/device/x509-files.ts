@@ -17,6 +17,7 @@ import { type Clock, seconds } from "../../../base/runtime/clock.js";
 import type { DeviceKeystore } from "./keystore.js";
 import type { Mesh } from "./mesh.js";
 import type { DeviceStore } from "./store.js";
+import { expectDeviceKey } from "../../../base/encoding/certified-key.js";
 
 /** The DER of the first certificate in a PEM text; undefined if there is none. */
 export function derOfPem(content: Uint8Array): Uint8Array | undefined {
@@ -131,7 +132,7 @@ async function shownBy(keystore: DeviceKeystore, certificate: Uint8Array | undef
   if (certificate === undefined || keystore.privateKey === undefined) return undefined;
   try {
     const { key, expires } = decodeDeviceCertificate(certificate);
-    const credentials = { key: await keystore.privateKey(key), chain: [certificate] };
+    const credentials = { key: await keystore.privateKey(expectDeviceKey(key)), chain: [certificate] };
     return { credentials, until: expires - SHOWN_UNTIL_SECONDS };
   } catch (error) {
     if (error instanceof SwarmkeepError) return undefined;

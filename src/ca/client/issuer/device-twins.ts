@@ -9,7 +9,7 @@
  * ```
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { parsePem, pem } from "../../../base/encoding/pem.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
@@ -39,7 +39,7 @@ import { type ChainAsking, DeviceChain } from "./device-chain.js";
 /** Files of the P-256 chain, in PEM. */
 export interface TwinFiles {
   /** The key of the twin. It is that of an earlier certificate if the current one has no twin yet. */
-  readonly key: DeviceKey;
+  readonly key: CertifiedKey;
   /** The twin, and the certificate of its issuer. */
   readonly chain: string;
   /** The issuers in service, and the root, without which OpenSSL accepts none of them. */

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import type { BaseWallet } from "ethers";
 
-import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
@@ -42,7 +42,7 @@ export function makeCode(): string {
 export interface CodeOrder {
   readonly index: number;
   /** The key that the code enrols; by default that in the manifest. */
-  readonly key?: DeviceKey;
+  readonly key?: CertifiedKey;
   /** By default the batch's. */
   readonly scope?: string;
   readonly lifetimeSeconds: number;

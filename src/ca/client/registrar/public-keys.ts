@@ -4,6 +4,7 @@ import { createPublicKey } from "node:crypto";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import { DerReader } from "../../../base/encoding/der.js";
 import { isPem, parsePem, unexpected } from "../../../base/encoding/pem.js";
 import { REQUEST_LABELS, verifyCertificateRequest } from "../../core/x509/pkcs10.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -12,6 +13,7 @@ import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { decodeText } from "../../../base/statements/text.js";
 import { lineWithKey, readKeyTable } from "./key-table.js";
+import { type CertifiedKey, expectDeviceKey, readTlsOnlyKey } from "../../../base/encoding/certified-key.js";
 
 /** The place of each key that was read for a batch. Two devices with one key could take each other's identity. */
 export type KeyPlaces = Map<string, string>;
@@ -48,10 +50,10 @@ export function readPublicKeys(content: Uint8Array, path: string, places: KeyPla
     readKeyTable(table, { take: (key, line) => take(key, `line ${line}`), refusal: (problem) => bad(path, problem) });
   if (!isPem(text)) readTable(text);
   else if (BLOCK_IN_CELL.test(text)) {
-    const digits = pemKeys(text, path).map(({ key }) => bytesToHex(key.bytes));
+    const digits = pemKeys(text, path, expectDeviceKey).map(({ key }) => bytesToHex(key.bytes));
     readTable(withoutBlocks(text, digits));
   } else {
-    for (const { key, name } of pemKeys(text, path)) take(key, name);
+    for (const { key, name } of pemKeys(text, path, expectDeviceKey)) take(key, name);
     const line = lineWithKey(withoutBlocks(text, []));
     if (line !== undefined)
       throw bad(path, `line ${line} has a key in hexadecimal digits between PEM blocks: use a file for each form`);
@@ -66,7 +68,14 @@ function withoutBlocks(text: string, values: readonly string[]): string {
   return text.replace(BLOCK, (block) => (values[next++] ?? "") + block.replace(/[^\r\n]+/g, ""));
 }
 
-function pemKeys(text: string, path: string): { readonly key: DeviceKey; readonly name: string }[] {
+/** Returns the first key in a file, for a one-time code: in PEM also P-384 and RSA. @throws as `readPublicKeys` */
+export function readKeyToCertify(content: Uint8Array, path: string): CertifiedKey | undefined {
+  const text = decodeText(content);
+  if (!isPem(text) || BLOCK_IN_CELL.test(text)) return readPublicKeys(content, path)[0];
+  return pemKeys(text, path, (key) => key)[0]?.key;
+}
+
+function pemKeys<Key>(text: string, path: string, accept: (key: CertifiedKey) => Key): { readonly key: Key; readonly name: string }[] {
   const reading = <T>(read: () => T, where = ""): T => {
     try {
       return read();
@@ -79,11 +88,11 @@ function pemKeys(text: string, path: string): { readonly key: DeviceKey; readonl
     if (label !== "PUBLIC KEY" && !REQUEST_LABELS.includes(label)) {
       throw bad(path, unexpected(block, "PUBLIC KEY or CERTIFICATE REQUEST").message);
     }
-    const read = (): DeviceKey =>
+    const read = (): CertifiedKey =>
       label === "PUBLIC KEY"
-        ? deviceKeyOf(createPublicKey({ key: Buffer.from(der), format: "der", type: "spki" }))
+        ? (readTlsOnlyKey(new DerReader(der, "key")) ?? deviceKeyOf(createPublicKey({ key: Buffer.from(der), format: "der", type: "spki" })))
         : verifyCertificateRequest(der, nativeSignatures).key;
-    return { key: reading(read, `${name}: `), name };
+    return { key: reading(() => accept(read()), `${name}: `), name };
   });
 }
 

@@ -5,7 +5,6 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_REQUESTED_NAMES, X509_OID } from "../../../base/statements/x509.js";
-import type { CertificateFields } from "../certificate.js";
 import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
@@ -18,6 +17,7 @@ import type { MeshAuthority } from "../x509/x509-authority.js";
 import { derNumber, readNumber } from "../../../base/encoding/x509/x509-extensions.js";
 import { leafToSign } from "../x509/x509-leaf-frame.js";
 import { isDnsName, meshName, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
+import type { LeafFields } from "../x509/x509-leaf.js";
 
 const SERVER = derOid(X509_OID.server);
 const DIGITS = /^[0-9]+$/;
@@ -54,7 +54,7 @@ function notAllowed(message: string): Refusal {
 }
 
 export interface ServerFields extends Pick<
-  CertificateFields,
+  LeafFields,
   "serial" | "notBefore" | "expires" | "key" | "scope" | "generation" | "index"
 > {
   /** SHA-256 of the ACME account's public key, 32 bytes (RFC 7638). */

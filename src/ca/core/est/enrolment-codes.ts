@@ -7,7 +7,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { bytes, expectAscending, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { isScope } from "../../../base/statements/scope.js";
@@ -83,6 +83,6 @@ export function hashOfCode(code: string): Uint8Array {
   return sha256(utf8ToBytes(code));
 }
 
-export function hashOfKey(key: DeviceKey): Uint8Array {
+export function hashOfKey(key: CertifiedKey): Uint8Array {
   return sha256(subjectPublicKeyInfo(key));
 }

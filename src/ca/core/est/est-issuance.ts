@@ -4,12 +4,12 @@
  * validator could choose, and nothing that it sees enrols another key: it can only have the device's own key certified,
  * or refuse.
  */
-import { type CertificateFields, certificateSerial } from "../certificate.js";
+import { certificateSerial } from "../certificate.js";
 import { readRequestedNames } from "../x509/csr-names.js";
 import { type CertificateRequest, verifyCertificateRequest } from "../x509/pkcs10.js";
 import { requestIdentity } from "../x509/request-identity.js";
 import { meshAuthority } from "../x509/x509-authority.js";
-import { deviceCertificateToSign } from "../x509/x509-leaf.js";
+import { type LeafFields, deviceCertificateToSign } from "../x509/x509-leaf.js";
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { EnrolmentCode } from "./enrolment-codes.js";
@@ -21,13 +21,15 @@ import type { EstProof, EstRequest } from "./est-request.js";
 /** A certificate that may be signed. */
 export interface EstOrder<Code extends EnrolmentCode> {
   readonly serial: DeviceSerial;
-  readonly fields: CertificateFields;
+  readonly fields: LeafFields;
   /** TBSCertificate, DER: the bytes to sign. */
   readonly message: Uint8Array;
   /** Code that has to be marked as used for this certificate. */
   readonly code: Code | undefined;
   /** Identity of the checked request, 32 bytes (`requestIdentity`). */
   readonly identity: Uint8Array;
+  /** The checked request. */
+  readonly csr: CertificateRequest;
 }
 
 /**
@@ -35,7 +37,7 @@ export interface EstOrder<Code extends EnrolmentCode> {
  * Anyone who has seen a request can repeat it; that only gives the device one more certificate for its own key, within
  * its quota.
  */
-export function repeatableFrom({ notBefore, expires }: Pick<CertificateFields, "notBefore" | "expires">): number {
+export function repeatableFrom({ notBefore, expires }: Pick<LeafFields, "notBefore" | "expires">): number {
   return notBefore + Math.floor((expires - notBefore) / 2);
 }
 
@@ -62,7 +64,7 @@ function orderFor<Code extends EnrolmentCode>(
   const device = { label: meshLabel(meshId), index, scope, names };
   const wanted = certifiedNames(readRequestedNames(csr), device, () => hostNamesOf(context.device.fleetId));
   const message = deviceCertificateToSign(fields, wanted, meshAuthority(trust));
-  return { serial: { index, period, k }, fields, message, code, identity: requestIdentity(csr) };
+  return { serial: { index, period, k }, fields, message, code, identity: requestIdentity(csr), csr };
 }
 
 /** Usefulness of an error for the client, by its subject; the first of equals is reported. */

@@ -2,7 +2,8 @@
  * Proofs of identity in a certificate request of an EST client (docs/protocol.md, section 14.2): each determines the
  * device, its scope and class.
  */
-import { type DeviceKey, verifyByDevice } from "../../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
+import { verifyByDevice } from "../../../base/encoding/cose-key.js";
 import { enrolmentOf, renewalProofOf, renewedKeyProof } from "../x509/csr-proofs.js";
 import { checkManifest } from "../manifest.js";
 import type { ManifestNodes } from "../manifest-nodes.js";
@@ -133,7 +134,7 @@ function byCertificate<Code extends EnrolmentCode>(
 
 function checkRenewedKey(
   csr: CertificateRequest,
-  current: { readonly key: DeviceKey },
+  current: { readonly key: CertifiedKey },
   proof: Uint8Array,
   signatures: DeviceSignatures,
 ): void {

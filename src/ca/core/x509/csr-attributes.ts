@@ -62,7 +62,7 @@ const OID = {
 };
 
 /**
- * Requirements of this CA in the form of RFC 9908, section 3.2: a P-256 key, and a signature with SHA-256. Ed25519 is
+ * Requirements of this CA in the form of RFC 9908, section 3.2: a P-256 key, and a signature with SHA-256. Other keys are
  * accepted too, but cannot be listed, since a client has to meet all of the list. Extensions are not listed, because
  * the swarm sets all of them.
  */

@@ -12,6 +12,7 @@ import { TAG } from "../../../base/statements/tags.js";
 import { X509_OID } from "../../../base/statements/x509.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { Signer } from "../../../base/encoding/cose.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { DER, DerReader, der, derInteger, derOid, derSequence } from "../../../base/encoding/der.js";
 import { type CertificateRequest, EXTENSION_REQUEST } from "./pkcs10.js";
@@ -111,7 +112,7 @@ export function renewalProofOf(request: CertificateRequest): Uint8Array | undefi
  * toSign.length; // => 32
  * ```
  */
-export function renewedKeyProof(meshId: Uint8Array, index: number, serial: Uint8Array, key: DeviceKey): Uint8Array {
+export function renewedKeyProof(meshId: Uint8Array, index: number, serial: Uint8Array, key: CertifiedKey): Uint8Array {
   const tag = utf8ToBytes(TAG.renewedKey);
   return sha256(concatBytes(tag, meshId, toBytes(index, 8), serial, subjectPublicKeyInfo(key)));
 }

@@ -1,20 +1,15 @@
 /**
- * Certificate requests (PKCS#10, RFC 2986) with an Ed25519 or P-256 key, which prove possession of the key. The
+ * Certificate requests (PKCS#10, RFC 2986), which prove possession of the key. The
  * requested names are read in `csr-names.ts`.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { KEY_TYPE } from "../../../base/statements/cose.js";
-import { type DeviceKey, verifyByDevice } from "../../../base/encoding/cose-key.js";
-import { DER, DerReader, derOid, derSequence, readSequence } from "../../../base/encoding/der.js";
-import {
-  readAlgorithmName,
-  readSignatureBits,
-  readSubjectPublicKeyInfo,
-  signatureAlgorithm,
-} from "../../../base/encoding/public-key-info.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
+import { DER, DerReader, derOid, readSequence } from "../../../base/encoding/der.js";
+import { readCertifiedKey } from "../../../base/encoding/public-key-info.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
+import { type RequestSignature, isRequestSigned, readRequestSignature } from "./csr-signature.js";
 
 /** Maximum length of a request in bytes. */
 export const MAXIMUM_CSR_LENGTH = 4_096;
@@ -22,23 +17,18 @@ export const MAXIMUM_CSR_LENGTH = 4_096;
 /** Labels of requests in PEM: the first is that of RFC 7468, the second is written by older software. */
 export const REQUEST_LABELS: readonly string[] = ["CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST"];
 
-export interface CertificateRequest {
-  readonly key: DeviceKey;
+export interface CertificateRequest extends RequestSignature {
+  readonly key: CertifiedKey;
   /** The Name, DER. Ignored by Swarmkeep. */
   readonly subject: Uint8Array;
   /** CertificationRequestInfo, DER: the signed data. */
   readonly signed: Uint8Array;
-  /** 64 bytes. */
-  readonly signature: Uint8Array;
   /** Value sets of its attributes, DER without the set's header, by the hex of their DER object identifier. */
   readonly attributes: ReadonlyMap<string, Uint8Array>;
 }
 
 /** The attribute with requested extensions (RFC 2985, section 5.4.2). */
 export const EXTENSION_REQUEST: Uint8Array = derOid("1.2.840.113549.1.9.14");
-
-/** RFC 5758 omits the parameters of ecdsa-with-SHA256, but mbed TLS 2.28 writes NULL. They are not signed. */
-const ECDSA_WITH_NULL = derSequence(derOid("1.2.840.10045.4.3.2"), Uint8Array.of(0x05, 0));
 
 /**
  * Decodes without verification. @throws Refusal `malformed`, or `wrong-kind` for an unsupported key
@@ -56,27 +46,15 @@ export function decodeCertificateRequest(encoded: Uint8Array): CertificateReques
   const info = new DerReader(signed, "csr").enter(DER.sequence, "info");
   if (info.integer(1)[0] !== 0) throw info.problem("has a version that is not 1 (0 in the encoding)");
   const subject = info.whole(DER.sequence);
-  const key = readSubjectPublicKeyInfo(info);
+  const key = readCertifiedKey(info);
   // RFC 2986 requires the attributes field even if it is empty, but requests of embedded devices lack it.
   const attributes = info.done
     ? new Map<string, Uint8Array>()
     : readAttributes(info.enter(DER.context(0), "attributes"));
   info.end();
-  const isNamed =
-    request.skipIf(signatureAlgorithm(key.type)) || (key.type === KEY_TYPE.p256 && request.skipIf(ECDSA_WITH_NULL));
-  if (!isNamed) {
-    const wanted = key.type === KEY_TYPE.ed25519 ? "Ed25519" : "ECDSA with SHA-256";
-    throw new Refusal(
-      "wrong-kind",
-      `the request is signed with ${readAlgorithmName(request)}, but its key requires ${wanted}`,
-      {
-        advice: "Sign it with ECDSA and SHA-256 for a P-256 key, or with Ed25519 for an Ed25519 key.",
-      },
-    );
-  }
-  const signature = readSignatureBits(key.type, request, "csr.signature");
+  const signature = readRequestSignature(key, request);
   request.end();
-  return { key, subject, signed, signature, attributes };
+  return { key, subject, signed, ...signature, attributes };
 }
 
 function readAttributes(list: DerReader): Map<string, Uint8Array> {
@@ -100,7 +78,7 @@ function readAttributes(list: DerReader): Map<string, Uint8Array> {
  */
 export function verifyCertificateRequest(encoded: Uint8Array, signatures: DeviceSignatures): CertificateRequest {
   const request = decodeCertificateRequest(encoded);
-  if (!verifyByDevice(request.key, request.signed, request.signature, signatures)) {
+  if (!isRequestSigned(request.key, request.signed, request, signatures)) {
     throw new Refusal("bad-signature", "the certificate request is not signed by its own key", {
       advice: "Sign the request with the private key of its public key.",
     });

@@ -1,6 +1,6 @@
 /** What all X.509 certificates of the swarm for TLS have in common (docs/protocol.md, section 6.2). */
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { encodeTbsCertificate, keyIdentifier } from "../../../base/encoding/x509/x509.js";
 import { type MeshAuthority, type X509Issuer, authorityAsIssuer } from "./x509-authority.js";
 import {
@@ -18,7 +18,7 @@ export interface Leaf {
   readonly subject: Uint8Array;
   readonly notBefore: number;
   readonly expires: number;
-  readonly key: DeviceKey;
+  readonly key: CertifiedKey;
   readonly names: AlternativeNames;
   /** Swarmkeep's extensions, one after the other. */
   readonly own: Uint8Array;
@@ -44,7 +44,7 @@ export function leafUnder(leaf: Leaf, { name, keyType, keyId, crlUrl }: X509Issu
     key,
     issuerKeyType: keyType,
     extensions: [
-      ...endEntityExtensions(isClient),
+      ...endEntityExtensions(isClient, key.type === "rsa"),
       subjectKeyIdentifier(keyIdentifier(key)),
       authorityKeyIdentifier(keyId),
       subjectAltName(names),

@@ -13,7 +13,7 @@ import { isScope } from "../../../base/statements/scope.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { X509_OID } from "../../../base/statements/x509.js";
 import { type CertificateFields, checkValidity } from "../certificate.js";
-import type { DeviceKey } from "../../../base/encoding/cose-key.js";
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
@@ -52,6 +52,11 @@ const MEMBER = derOid(X509_OID.member);
 
 // ---- Devices -------------------------------------------------------------------------------------------------------
 
+/** The fields of the compact form, with any key that EST certifies. */
+export interface LeafFields extends Omit<CertificateFields, "key"> {
+  readonly key: CertifiedKey;
+}
+
 /**
  * The TBSCertificate of a device.
  * @param requested additional names, strictly ascending
@@ -63,7 +68,7 @@ const MEMBER = derOid(X509_OID.member);
  * ```
  */
 export function deviceCertificateToSign(
-  fields: CertificateFields,
+  fields: LeafFields,
   requested: readonly string[],
   authority: MeshAuthority,
 ): Uint8Array {
@@ -82,7 +87,7 @@ export function deviceCertificateToSign(
 }
 
 /** A decoded device certificate. */
-export interface DeviceCertificate extends CertificateFields {
+export interface DeviceCertificate extends LeafFields {
   readonly x509: X509Certificate;
   /** All DNS names. */
   readonly names: readonly string[];
@@ -148,7 +153,7 @@ export interface MemberFields {
   readonly notBefore: number;
   readonly expires: number;
   /** P-256: the registered TLS key. */
-  readonly key: DeviceKey;
+  readonly key: CertifiedKey;
   /** Host of its endpoint, if the authority's name constraints permit it. */
   readonly hosts: MemberHosts;
 }
@@ -271,7 +276,7 @@ export function trusted<Certificate extends DeviceCertificate | MemberCertificat
 }
 
 /** Converts the error for a key that is not a point of its curve. */
-function buildable(build: () => Uint8Array, key: DeviceKey): Uint8Array {
+function buildable(build: () => Uint8Array, key: CertifiedKey): Uint8Array {
   try {
     return build();
   } catch (cause) {

@@ -13,6 +13,7 @@ import { type EstOrder, judgeProofs, judgeEst, repeatableFrom } from "../../core
 import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../../core/est/est-request.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { abilitiesFor } from "../issuing/abilities.js";
 import { neededAuthority } from "../issuing/authority.js";
 import {
   type FrostTopic,
@@ -174,7 +175,7 @@ export class EstEnrolment {
       const fresh = { period, k: issued.nextSerial(order.serial.index, period), notBefore: now };
       const chosen = earlier?.period === period ? earlier : fresh;
       const encode = (k: number): Uint8Array => encodeEstRequest({ ...chosen, k, csr, ...proof, hostNames });
-      const wanted = { kind: FROST_KIND.est, k: chosen.k, encode };
+      const wanted = { kind: FROST_KIND.est, k: chosen.k, encode, needs: abilitiesFor(order.csr) };
       const certificate = await collectCertificate(this.#office().signing, wanted, signal);
       this.#recent.set(name, { certificate, until: now + RETRY_SECONDS });
       return certificate;

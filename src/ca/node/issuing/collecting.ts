@@ -5,6 +5,7 @@ import { GatherError } from "../../../committee/core/gather.js";
 import type { FrostKind } from "../../../committee/core/member-messages.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type FrostSigning, signByCommittee } from "../../../committee/node/published.js";
+import { type Ability, expectAble, tooFewToSign } from "./abilities.js";
 
 /** Attempts with serials that other members report as free. */
 const MAXIMUM_TRIES = 8;
@@ -15,17 +16,20 @@ export interface CertificateOrder {
   readonly k: number;
   /** Returns the request to members for the certificate with this number. */
   readonly encode: (k: number) => Uint8Array;
+  /** Abilities that a member needs to judge the request. */
+  readonly needs?: readonly Ability[];
 }
 
 /**
  * Returns the certificate, DER.
- * @throws the refusal that more than f members report; HttpError `too-few-validators`; errors of this member's own topic
+ * @throws the refusal that more than f members report; HttpError `too-few-validators`, `members-outdated`; errors of this member's own topic
  */
 export async function collectCertificate(
   signing: FrostSigning,
-  { kind, k: first, encode }: CertificateOrder,
+  { kind, k: first, encode, needs = [] }: CertificateOrder,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
+  await expectAble(signing, needs, signal);
   for (let k = first, attempt = 1; ; attempt++) {
     try {
       const { message, signature } = await signByCommittee(signing, { kind, number: 0, request: encode(k) }, signal);
@@ -46,14 +50,7 @@ function reliable(error: unknown, refusals: readonly SwarmkeepError[], f: number
   if (!(error instanceof GatherError)) return error;
   const said = refusals.find(({ code }) => refusals.filter((other) => other.code === code).length > f);
   if (said !== undefined && said.kind === "refused") return said;
-  return new HttpError("too few validators respond to sign a certificate", {
-    status: 503,
-    kind: "network",
-    code: "too-few-validators",
-    advice: "Send the same request again after the time in Retry-After.",
-    retryAfter: 2,
-    cause: error,
-  });
+  return tooFewToSign(error);
 }
 
 export function isRefusal(error: unknown, code: string): error is SwarmkeepError {

@@ -22,6 +22,7 @@ import type { Signer } from "../../../base/encoding/cose.js";
 import { openTokenRoot, otherKey, readTokenRoot, rememberTokenRoot } from "./root-token.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { decodeText } from "../../../base/statements/text.js";
+import { expectDeviceKey } from "../../../base/encoding/certified-key.js";
 
 export interface RootAuthority {
   /** X.509, DER. */
@@ -138,7 +139,7 @@ function certificateOf(text: string): Uint8Array {
 }
 
 function rootKey(certificate: Uint8Array): DeviceKey {
-  return checked(() => verifyRootCertificate(certificate, nativeSignatures).key);
+  return checked(() => expectDeviceKey(verifyRootCertificate(certificate, nativeSignatures).key));
 }
 
 /** Reports errors of `work` as problems of the root certificate. */

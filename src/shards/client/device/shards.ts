@@ -65,6 +65,7 @@ import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-exclusion.js
 import type { DeviceStore } from "../../../ca/client/device/store.js";
 import { type SigningChecks, signByBls } from "../../../ca/client/device/swarm-signing.js";
 import { derOfPem } from "../../../ca/client/device/x509-files.js";
+import { expectDeviceKey } from "../../../base/encoding/certified-key.js";
 
 export interface DeviceShardsOptions {
   readonly store: DeviceStore;
@@ -266,7 +267,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     const stored = await store.pemFile("certificate");
     const certificate = stored && derOfPem(stored);
     if (certificate === undefined) throw noCertificate();
-    return { certificate, identity: await keystore.find(decodeDeviceCertificate(certificate).key) };
+    return { certificate, identity: await keystore.find(expectDeviceKey(decodeDeviceCertificate(certificate).key)) };
   };
   const signedRequest = (request: Uint8Array, { certificate, identity }: SigningDevice) => ({
     path: SHARD_PATH.signed,

@@ -28,6 +28,7 @@ import { codeOf, errorOf } from "../../../errors.js";
 import { BUILT_SOURCES, run, withTool } from "../../../tools.js";
 import { plainKey } from "../../core/issuer/made-chain.js";
 import { CRL_LIFETIME, DAY, type OperatorWorld, issuerKey, operatorWorld, recordsOf } from "./operator-world.js";
+import { expectDeviceKey } from "../../../../src/base/encoding/certified-key.js";
 
 describe("the operator of the P-256 issuer", () => {
   let folder: string;
@@ -232,7 +233,7 @@ describe("the operator of the P-256 issuer", () => {
     const second = await openRoot(path, world.keeper.sealer);
     const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign("root", tbs);
     const fields = { ...chain.root, commonName: "Renewed", serial: new Uint8Array(16).fill(2), sign };
-    await writeFile(join(path, "root.pem"), pem("CERTIFICATE", await createRootCertificate(fields)));
+    await writeFile(join(path, "root.pem"), pem("CERTIFICATE", await createRootCertificate({ ...fields, key: expectDeviceKey(fields.key) })));
     const { rootCrl } = (await world.operator().add({ replaceRoot: true })).chain;
     expect(numbers()).to.deep.equal([3]);
     expect(issuers.map(({ certificate }) => isListed(rootCrl, certificate))).to.deep.equal([true, true]);

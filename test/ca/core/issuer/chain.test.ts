@@ -16,6 +16,7 @@ import {
 import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
 import { madeChain, madeRoot, plainKey } from "./made-chain.js";
+import { expectDeviceKey } from "../../../../src/base/encoding/certified-key.js";
 
 const now = 1_800_000_000;
 const meshId = new Uint8Array(32).fill(7);
@@ -51,7 +52,7 @@ describe("the issuer chain", () => {
     let list: Uint8Array = new Uint8Array();
     await createRootCrl(rootCrl, root, (tbs) => {
       const signature = made.second.sign(tbs);
-      list = derSequence(tbs, signatureAlgorithm(root.key.type), derBitString(negated(signature).toBytes("der")));
+      list = derSequence(tbs, signatureAlgorithm(expectDeviceKey(root.key).type), derBitString(negated(signature).toBytes("der")));
       return signature;
     });
     expect(verifyRootCrl(list, root, nativeSignatures).encoded).to.deep.equal(rootCrl.encoded);

@@ -12,6 +12,7 @@ import {
 import { distinguishedName } from "../../../../src/base/encoding/x509/x509.js";
 import { subjectAltName } from "../../../../src/base/encoding/x509/x509-extensions.js";
 import type { Holder } from "../fixtures.js";
+import { expectDeviceKey } from "../../../../src/base/encoding/certified-key.js";
 
 /** @param names requested DNS names */
 export function makeCsr(holder: Holder, version = 0, names: readonly string[] = []): Uint8Array {
@@ -40,5 +41,5 @@ export function flipSignature(csr: Uint8Array): Uint8Array {
   const { key, signed, signature } = decodeCertificateRequest(csr);
   const s = numberToBytesBE(p256.Point.Fn.ORDER - bytesToNumberBE(signature.subarray(32)), 32);
   const pair = derSequence(derInteger(signature.subarray(0, 32)), derInteger(s));
-  return derSequence(signed, signatureAlgorithm(key.type), derBitString(pair));
+  return derSequence(signed, signatureAlgorithm(expectDeviceKey(key).type), derBitString(pair));
 }

@@ -67,11 +67,12 @@ describe("certificate request (PKCS#10)", () => {
 
   withTool("openssl", "refusals of another algorithm", () => {
     for (const [options, problem] of [
-      [["-newkey", "rsa:1024"], "the public key has the type RSA; expected Ed25519 or P-256"],
-      [["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:secp384r1"], "the public key has the type P-384; expected"],
+      [["-newkey", "rsa:1024"], "the RSA key has 1024 bits; expected 2048 to 4096"],
+      [["-newkey", "rsa:2048", "-pkeyopt", "rsa_keygen_pubexp:3"], "needs an odd exponent from 65537"],
+      [["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:secp521r1"], "the public key has the type P-521; expected"],
       [
-        ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-sha512"],
-        "the request is signed with ECDSA with SHA-512, but its key requires ECDSA with SHA-256",
+        ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-sha1"],
+        "the request is signed with ECDSA with SHA-1, but its key requires ECDSA with SHA-256, SHA-384 or SHA-512",
       ],
     ] as const) {
       it(`is refused with the found and the expected value: ${problem}`, () => {

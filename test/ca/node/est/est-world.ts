@@ -49,6 +49,7 @@ import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { addresses } from "../../../committee/node/addresses.js";
 import { applierTo, registerFleet } from "../../../base/ledger/support/events.js";
+import type { CertifiedKey } from "../../../../src/base/encoding/certified-key.js";
 
 export const BASE = 512;
 export const SCOPE = "grp:city/lamps";
@@ -59,7 +60,7 @@ export const registrar = Wallet.createRandom();
 
 /** Message of a registrar with codes of its fleet for keys, in ascending order of device. */
 export function codesMessage(
-  codes: readonly (readonly [index: number, characters: string, key: Holder["key"] | "none"])[],
+  codes: readonly (readonly [index: number, characters: string, key: CertifiedKey | "none"])[],
   {
     expiry = NOW + 600,
     fleetId = FLEET,

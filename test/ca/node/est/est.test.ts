@@ -39,6 +39,7 @@ import { flipSignature } from "../../core/x509/csr-fixture.js";
 import { CERTMONGER_CSR } from "../../core/certmonger-csr.js";
 import { BASE, type EstWorld, codesMessage, context, estWorld, hostNamesMessage, plainRequest } from "./est-world.js";
 import { codeOf } from "../../../errors.js";
+import { KEY_ADVICE } from "../../../../src/base/encoding/certified-key.js";
 
 const holders = [p256Holder("est a"), ed25519Holder("est b"), p256Holder("est c")] as const;
 const [first] = holders;
@@ -158,7 +159,7 @@ describe("EST with hostile clients", () => {
     const [curve, rsa] = [hexToBytes("2a8648ce3d030107"), hexToBytes("2a864886f70d010101")];
     const other = Buffer.from(await plainRequest(first));
     other[other.indexOf(curve) + curve.length - 1] = 6;
-    expect(await said(other)).to.equal("Use a P-256 or Ed25519 key.");
+    expect(await said(other)).to.equal(KEY_ADVICE);
     const rsaInfo = derSequence(
       derInteger(Uint8Array.of(0)),
       distinguishedName("x"),
@@ -166,7 +167,7 @@ describe("EST with hostile clients", () => {
       der(DER.context(0)),
     );
     const rsaRequest = derSequence(rsaInfo, derSequence(der(DER.oid, rsa)), derBitString(seed("signature")));
-    expect(await said(rsaRequest)).to.equal("Use a P-256 or Ed25519 key.");
+    expect(await said(rsaRequest)).to.equal(KEY_ADVICE);
     const attributes = [derSequence(derOid(X509_OID.enrolment), der(DER.set, der(DER.octetString, seed("x"))))];
     const broken = { commonName: "x", key: first.key, attributes };
     expect(await said(await makeCertificateRequest(broken, async (message) => first.sign(message)))).to.match(

@@ -1,0 +1,89 @@
+/**
+ * Kinds of requests that members of a released version cannot judge (docs/protocol.md, section 9). A member records a
+ * code or a serial as used before it asks the others, so it first makes sure that enough of them know the kind.
+ */
+import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { HttpError } from "../../../base/net/error-body.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { GatherError, gather } from "../../../committee/core/gather.js";
+import type { CalledRoute, FrostSigning } from "../../../committee/node/published.js";
+import { CA_PATH } from "../../core/paths.js";
+import type { CertificateRequest } from "../../core/x509/pkcs10.js";
+
+/** By their name between members, with the words for errors. */
+const ABILITIES = {
+  "key-types": "requests with RSA, P-384 or another hash than SHA-256",
+} as const;
+
+export type Ability = keyof typeof ABILITIES;
+
+/** Returns the abilities that a certificate request needs. */
+export function abilitiesFor({ scheme }: CertificateRequest): Ability[] {
+  return scheme === undefined ? [] : ["key-types"];
+}
+
+const LIMITS = { maximumLength: 4_096, maximumDepth: 1 } as const;
+
+export const abilitiesRoute: CalledRoute = {
+  method: "GET",
+  path: CA_PATH.abilities,
+  handle: () => ({ body: encodeCbor(Object.keys(ABILITIES)) }),
+};
+
+type Members = Pick<FrostSigning, "committee" | "peers">;
+
+/** Returns whether a member has all of these abilities. @throws SwarmkeepError if it does not answer */
+async function isAble({ peers }: Members, seat: number, needs: readonly Ability[], signal: AbortSignal): Promise<boolean> {
+  try {
+    const answer = await peers.get(seat, CA_PATH.abilities, { signal, maximumAnswerBytes: LIMITS.maximumLength });
+    const named = decodeCbor(answer, "abilities", LIMITS);
+    return Array.isArray(named) && needs.every((one) => named.includes(one));
+  } catch (error) {
+    if (error instanceof SwarmkeepError && error.code === "not-found") return false;
+    throw error;
+  }
+}
+
+/** Resolves once t members, including this one, have all abilities. @throws HttpError `members-outdated`, `too-few-validators` */
+export async function expectAble(signing: Members, needs: readonly Ability[], signal: AbortSignal): Promise<void> {
+  if (needs.length === 0) return;
+  const outdated: number[] = [];
+  try {
+    await gather({
+      members: signing.peers.seats.map((seat) => ({ seat })),
+      needed: signing.committee.quorum.t - 1,
+      signal,
+      async ask({ seat }) {
+        if (await isAble(signing, seat, needs, signal)) return true;
+        outdated.push(seat);
+        throw membersOutdated(needs, [seat]);
+      },
+    });
+  } catch (error) {
+    if (!(error instanceof GatherError)) throw error;
+    throw outdated.length > 0 ? membersOutdated(needs, outdated) : tooFewToSign(error);
+  }
+}
+
+function membersOutdated(needs: readonly Ability[], seats: readonly number[]): HttpError {
+  const what = needs.map((one) => ABILITIES[one]).join(" and ");
+  const sorted = seats.toSorted((a, b) => a - b).join(", ");
+  return new HttpError(`too many validators have an earlier version, which does not know ${what} (seats: ${sorted})`, {
+    // Not 503: clients would repeat the request in silence.
+    status: 403,
+    kind: "refused",
+    code: "members-outdated",
+    advice: "Ask the operators of these validators to update them. No code and no quota was used.",
+  });
+}
+
+export function tooFewToSign(cause: unknown): HttpError {
+  return new HttpError("too few validators respond to sign a certificate", {
+    status: 503,
+    kind: "network",
+    code: "too-few-validators",
+    advice: "Send the same request again after the time in Retry-After.",
+    retryAfter: 2,
+    cause,
+  });
+}
