@@ -14,6 +14,8 @@ const issue = x509Issuer();
 const server = createServer(async (request, response) => {
   const { certificate_request: text } = (await json(request)) as { certificate_request: string };
   const { key } = verifyCertificateRequest(parsePem(text)[0]?.der as Uint8Array, nativeSignatures);
-  response.end(JSON.stringify({ success: true, result: { certificate: pem("CERTIFICATE", await issue(expectDeviceKey(key))) } }));
+  response.end(
+    JSON.stringify({ success: true, result: { certificate: pem("CERTIFICATE", await issue(expectDeviceKey(key))) } }),
+  );
 });
 server.listen(0, "127.0.0.1", () => parentPort?.postMessage((server.address() as AddressInfo).port, []));

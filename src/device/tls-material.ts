@@ -73,7 +73,7 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
   }
   if (issuer === "p256") {
     const twins = await (await agent.twins()).files(certificate, { signal, onWarning });
-    const key = await keystore.privateKey(twins.key).catch((error: unknown) => {
+    const key = await keystore.privateKey(expectDeviceKey(twins.key)).catch((error: unknown) => {
       const isReplaced = !isSameKey(twins.key, decodeDeviceCertificate(certificate).key);
       if (isReplaced && error instanceof SwarmkeepError && error.code === "key-missing") return undefined;
       throw error;

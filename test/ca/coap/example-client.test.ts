@@ -114,7 +114,8 @@ withHeaders(["mbedtls/ssl.h", "sodium.h"], "libmbedtls-dev and libsodium-dev", (
       "is not signed by the swarm": () => ({ answer: (csr) => flipped(honest(csr)) }),
       "is for another key": () => ({ answer: () => deviceCertificate({ index: INDEX }) }),
       "is for another device": () => ({
-        answer: (csr) => deviceCertificate({ index: 10 + INDEX, key: expectDeviceKey(decodeCertificateRequest(csr).key) }),
+        answer: (csr) =>
+          deviceCertificate({ index: 10 + INDEX, key: expectDeviceKey(decodeCertificateRequest(csr).key) }),
       }),
       "malformed DER": () => ({ answer: (csr) => honest(csr).slice(0, -1) }),
       "no valid response": () => ({ answer: () => new Uint8Array(5_000) }),

@@ -92,7 +92,11 @@ export function endEntityExtensions(isClient: boolean, enciphers = false): Uint8
   return [
     extension(OID.basicConstraints, true, derSequence()),
     // digitalSignature is bit 0, keyEncipherment bit 2.
-    extension(OID.keyUsage, true, enciphers ? derBitString(Uint8Array.of(0xa0), 5) : derBitString(Uint8Array.of(0x80), 7)),
+    extension(
+      OID.keyUsage,
+      true,
+      enciphers ? derBitString(Uint8Array.of(0xa0), 5) : derBitString(Uint8Array.of(0x80), 7),
+    ),
     extension(OID.extendedKeyUsage, false, derSequence(SERVER_AUTH, ...(isClient ? [CLIENT_AUTH] : []))),
   ];
 }

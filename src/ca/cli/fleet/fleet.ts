@@ -114,7 +114,8 @@ async function code(
   const index = parseCount(options.device, "--device");
   const lifetimeSeconds = parseDuration(options.expires, "--expires");
   if (options.scope !== undefined) checkedScope(options.scope);
-  const key = options.csr === undefined ? undefined : readKeyToCertify(await readInput(options.csr, 1 << 16), options.csr);
+  const key =
+    options.csr === undefined ? undefined : readKeyToCertify(await readInput(options.csr, 1 << 16), options.csr);
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));

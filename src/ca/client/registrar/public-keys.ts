@@ -75,7 +75,11 @@ export function readKeyToCertify(content: Uint8Array, path: string): CertifiedKe
   return pemKeys(text, path, (key) => key)[0]?.key;
 }
 
-function pemKeys<Key>(text: string, path: string, accept: (key: CertifiedKey) => Key): { readonly key: Key; readonly name: string }[] {
+function pemKeys<Key>(
+  text: string,
+  path: string,
+  accept: (key: CertifiedKey) => Key,
+): { readonly key: Key; readonly name: string }[] {
   const reading = <T>(read: () => T, where = ""): T => {
     try {
       return read();
@@ -90,7 +94,8 @@ function pemKeys<Key>(text: string, path: string, accept: (key: CertifiedKey) =>
     }
     const read = (): CertifiedKey =>
       label === "PUBLIC KEY"
-        ? (readTlsOnlyKey(new DerReader(der, "key")) ?? deviceKeyOf(createPublicKey({ key: Buffer.from(der), format: "der", type: "spki" })))
+        ? (readTlsOnlyKey(new DerReader(der, "key")) ??
+          deviceKeyOf(createPublicKey({ key: Buffer.from(der), format: "der", type: "spki" })))
         : verifyCertificateRequest(der, nativeSignatures).key;
     return { key: reading(() => accept(read()), `${name}: `), name };
   });

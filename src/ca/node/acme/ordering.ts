@@ -10,6 +10,7 @@ import type { Clock } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { InOfficeParts } from "../../../committee/node/published.js";
+import { type Ability, abilitiesFor } from "../issuing/abilities.js";
 import { collectCertificate, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";
@@ -162,13 +163,14 @@ export class Ordering {
     onIssued: (certificate: Uint8Array) => void,
   ): Promise<void> {
     expectReady(order);
-    const names = requestedNames(this.#options.proofs.requestOf(request, subscriber));
+    const csr = this.#options.proofs.requestOf(request, subscriber);
+    const names = requestedNames(csr);
     if (names.join() !== order.names.join()) throw otherNames(order.names);
     let isAwaited = !this.#signatures.isBusy;
     order.isWorking = true;
     const work = this.#signatures
       .run(async () => {
-        order.certificate = await this.#sign(order, subscriber, request, signal);
+        order.certificate = await this.#sign(order, subscriber, request, abilitiesFor(csr), signal);
         onIssued(order.certificate);
       })
       .catch((error: unknown) => {
@@ -184,7 +186,13 @@ export class Ordering {
   }
 
   /** Repeats the same request while members are busy, which uses no further serial. */
-  async #sign({ account }: Order, { index }: Subscriber, request: Uint8Array, stop: AbortSignal): Promise<Uint8Array> {
+  async #sign(
+    { account }: Order,
+    { index }: Subscriber,
+    request: Uint8Array,
+    needs: readonly Ability[],
+    stop: AbortSignal,
+  ): Promise<Uint8Array> {
     const { office, clock, collect = collectCertificate } = this.#options;
     const { period, k: first, notBefore, ends } = this.#nextTerms(index);
     const encode = (k: number): Uint8Array => encodeAcmeOrder({ period, k, notBefore, account, request });
@@ -193,7 +201,7 @@ export class Ordering {
       stop.throwIfAborted();
       const signal = AbortSignal.timeout(SIGNING.milliseconds);
       try {
-        return await collect(office().signing, { kind: FROST_KIND.acme, k: first, encode }, signal);
+        return await collect(office().signing, { kind: FROST_KIND.acme, k: first, encode, needs }, signal);
       } catch (raised) {
         const error = raised === signal.reason ? tooFew(raised) : raised;
         if (!isPassing(error) || clock.now() - begun > SIGNING.repeatedFor)

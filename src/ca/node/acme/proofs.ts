@@ -9,6 +9,8 @@ import { expectServerNames, serverCertificateToSign } from "../../core/acme/serv
 import { meshAuthority } from "../../core/x509/x509-authority.js";
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder, encodeAcmeAccount } from "../../core/acme/acme.js";
@@ -132,7 +134,7 @@ export class Proofs {
     return { subscriber, names, message };
   }
 
-  /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`, `account-unknown`; Refusal */
+  /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`, `account-unknown`, `bad-csr` */
   requestOf(body: Uint8Array, subscriber: Subscriber): CertificateRequest {
     const jws = parseJws(parseJson(Buffer.from(body).toString("utf8"), "body"));
     if (!isSignedBy(subscriber.key, jws)) throw badRequest("it is not signed by the account's key");
@@ -141,7 +143,12 @@ export class Proofs {
       throw badRequest("it is signed for another account than that of the order");
     const { csr } = parseJson(jws.payload.toString("utf8"), "payload");
     if (typeof csr !== "string") throw badRequest("the payload has no certificate request");
-    return verifyCertificateRequest(new Uint8Array(Buffer.from(csr, "base64url")), this.#options.checks.device);
+    try {
+      return verifyCertificateRequest(new Uint8Array(Buffer.from(csr, "base64url")), this.#options.checks.device);
+    } catch (cause) {
+      if (!(cause instanceof Refusal)) throw cause;
+      throw new HttpError(cause.message, { status: 400, kind: "usage", code: "bad-csr", advice: cause.advice, cause });
+    }
   }
 }
 

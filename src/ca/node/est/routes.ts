@@ -206,6 +206,8 @@ function answered(error: unknown): unknown {
       challenge: 'Basic realm="swarmkeep", charset="UTF-8"',
     });
   }
+  // The equivalent of ACME's badCSR. Client certificates of another kind are no proof, and cause no error.
+  if (code === "wrong-kind") return new HttpError(message, { status: 400, kind: "usage", code, advice, cause: error });
   // `malformed` may also refer to a client's certificate, which is a different error.
   if (!(error instanceof Refusal) || code !== "malformed" || !/^csr\b/.test(error.field ?? "")) return error;
   return new HttpError(message, {

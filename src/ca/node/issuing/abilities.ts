@@ -33,7 +33,12 @@ export const abilitiesRoute: CalledRoute = {
 type Members = Pick<FrostSigning, "committee" | "peers">;
 
 /** Returns whether a member has all of these abilities. @throws SwarmkeepError if it does not answer */
-async function isAble({ peers }: Members, seat: number, needs: readonly Ability[], signal: AbortSignal): Promise<boolean> {
+async function isAble(
+  { peers }: Members,
+  seat: number,
+  needs: readonly Ability[],
+  signal: AbortSignal,
+): Promise<boolean> {
   try {
     const answer = await peers.get(seat, CA_PATH.abilities, { signal, maximumAnswerBytes: LIMITS.maximumLength });
     const named = decodeCbor(answer, "abilities", LIMITS);

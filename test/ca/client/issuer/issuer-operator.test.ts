@@ -233,7 +233,10 @@ describe("the operator of the P-256 issuer", () => {
     const second = await openRoot(path, world.keeper.sealer);
     const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign("root", tbs);
     const fields = { ...chain.root, commonName: "Renewed", serial: new Uint8Array(16).fill(2), sign };
-    await writeFile(join(path, "root.pem"), pem("CERTIFICATE", await createRootCertificate({ ...fields, key: expectDeviceKey(fields.key) })));
+    await writeFile(
+      join(path, "root.pem"),
+      pem("CERTIFICATE", await createRootCertificate({ ...fields, key: expectDeviceKey(fields.key) })),
+    );
     const { rootCrl } = (await world.operator().add({ replaceRoot: true })).chain;
     expect(numbers()).to.deep.equal([3]);
     expect(issuers.map(({ certificate }) => isListed(rootCrl, certificate))).to.deep.equal([true, true]);

@@ -52,7 +52,11 @@ describe("the issuer chain", () => {
     let list: Uint8Array = new Uint8Array();
     await createRootCrl(rootCrl, root, (tbs) => {
       const signature = made.second.sign(tbs);
-      list = derSequence(tbs, signatureAlgorithm(expectDeviceKey(root.key).type), derBitString(negated(signature).toBytes("der")));
+      list = derSequence(
+        tbs,
+        signatureAlgorithm(expectDeviceKey(root.key).type),
+        derBitString(negated(signature).toBytes("der")),
+      );
       return signature;
     });
     expect(verifyRootCrl(list, root, nativeSignatures).encoded).to.deep.equal(rootCrl.encoded);

@@ -163,7 +163,10 @@ describe("EST with hostile clients", () => {
     const rsaInfo = derSequence(
       derInteger(Uint8Array.of(0)),
       distinguishedName("x"),
-      derSequence(derSequence(der(DER.oid, rsa), der(0x05)), derBitString(derSequence(derInteger(seed("n"))))),
+      derSequence(
+        derSequence(der(DER.oid, rsa), der(0x05)),
+        derBitString(derSequence(derInteger(seed("n")), derInteger(Uint8Array.of(1, 0, 1)))),
+      ),
       der(DER.context(0)),
     );
     const rsaRequest = derSequence(rsaInfo, derSequence(der(DER.oid, rsa)), derBitString(seed("signature")));
