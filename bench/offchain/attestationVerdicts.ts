@@ -1,7 +1,7 @@
 /** Verdicts on evidence of each kind, for each second of a member's processor time. */
 import { appraise } from "../../src/attestation/evidence/appraisal.js";
 import { decodePolicy, encodePolicy } from "../../src/attestation/evidence/policy.js";
-import { policyFor } from "../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../src/attestation/evidence/policy-making.js";
 import { NONCE, oneOfEachKind } from "../../test/attestation/evidence/made-evidence.js";
 import { NOW } from "../../test/attestation/evidence/test-vendor.js";
 import type { OffchainFigure } from "../figure.js";

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile, parsePolicyFile } from "../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../src/attestation/evidence/policy-making.js";
 import { encodePolicy } from "../../src/attestation/evidence/policy.js";
 import { ATTESTATION_REASON } from "../../src/ca/core/attestation-record.js";
 import { softwareSource } from "../../src/attestation/client/collectors/software.js";

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
 import { encodePolicy } from "../../src/attestation/evidence/policy.js";
-import { policyFor } from "../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../src/attestation/evidence/policy-making.js";
 import { softwareSource } from "../../src/attestation/client/collectors/software.js";
 import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { openDevice } from "../../src/device/open.js";

@@ -9,7 +9,8 @@ import { ENDORSEMENT_AUTHORITY, type Claims } from "../evidence/evidence.js";
 import { MAXIMUM_EVIDENCE_FILE, encodeEvidenceFile } from "../evidence/evidence-file.js";
 import { evidenceKind } from "../evidence/kinds.js";
 import { encodePolicy, policyDigest, RECORD_AGE } from "../evidence/policy.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../evidence/policy-file.js";
+import { formatPolicyFile, parsePolicyFile } from "../evidence/policy-file.js";
+import { policyFor } from "../evidence/policy-making.js";
 import { evidenceFromFiles } from "../evidence/vendor-files.js";
 import { kindName } from "../evidence/words.js";
 import {

@@ -1,7 +1,7 @@
 /** Options of commands that show what this machine runs. */
 import type { Command } from "commander";
 
-import { REGISTERS } from "../evidence/event-log.js";
+import { REGISTERS } from "../evidence/tpm/banks.js";
 import { SOFTWARE } from "../evidence/kinds/software.js";
 import { TPM2 } from "../evidence/kinds/tpm2.js";
 import { isPem, parsePem } from "../../base/encoding/pem.js";

@@ -4,7 +4,7 @@
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { ATTESTATION_REASON, type AttestationVerdict, attestationPayload } from "../../ca/core/attestation-record.js";
+import { type AttestationVerdict, attestationPayload } from "../../ca/core/attestation-record.js";
 import { attestationNonce } from "../core/attestation-request.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
@@ -13,36 +13,15 @@ import { isSameKey } from "../../base/encoding/same-key.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { EvidenceError } from "./errors.js";
 import { type Claims, ENDORSEMENT_AUTHORITY, type EvidenceKind } from "./evidence.js";
+import { judge } from "./findings.js";
 import { evidenceKind } from "./kinds.js";
-import { type AttestationPolicy, type KindPolicy, decodePolicy, policyDigest } from "./policy.js";
+import { type AttestationPolicy, decodePolicy, policyDigest } from "./policy.js";
+import { type Revision, revisionOfPolicy } from "./revision.js";
 import { type ActivationTrust, verifyActivation } from "./tpm/activation.js";
 
 /** Digest of the CBOR array [[name, value], ...] by ascending name. */
 export function measurementsDigest({ measurements }: Pick<Claims, "measurements">): Uint8Array {
   return sha256(encodeCbor([...measurements].toSorted(([a], [b]) => (a < b ? -1 : 1))));
-}
-
-function judge(
-  claims: Claims,
-  kind: EvidenceKind,
-  policy: KindPolicy | undefined,
-): Omit<AttestationVerdict, "measurements"> {
-  if (policy === undefined) return { reason: ATTESTATION_REASON.kind, detail: kind.name };
-  if (claims.isDebug && !policy.acceptsDebug) return { reason: ATTESTATION_REASON.debug, detail: "" };
-  for (const { name, values } of policy.measurements) {
-    const found = claims.measurements.get(name);
-    if (found === undefined) return { reason: ATTESTATION_REASON.missing, detail: name };
-    if (!values.some((value) => equalBytes(value, found)))
-      return { reason: ATTESTATION_REASON.measurement, detail: name };
-  }
-  for (const { name, minimum } of policy.versions) {
-    if (!((claims.versions.get(name) ?? -1) >= minimum)) return { reason: ATTESTATION_REASON.version, detail: name };
-  }
-  const { status } = claims;
-  const isAccepted = status === undefined || status === kind.currentStatus || policy.statuses.includes(status);
-  return isAccepted
-    ? { reason: ATTESTATION_REASON.accepted, detail: "" }
-    : { reason: ATTESTATION_REASON.status, detail: status };
 }
 
 /** The machine that shows evidence, and the keys that verify what the swarm stated about its hardware. */
@@ -78,18 +57,20 @@ export interface AppraisalOptions {
   readonly attester: Attester;
 }
 
-/** @throws Refusal or EvidenceError if the evidence is not genuine, not valid at the time, or bound to other data */
-export function appraise(
-  kind: EvidenceKind,
-  evidence: Uint8Array,
-  { policy, nonce, time, attester }: AppraisalOptions,
-): AttestationVerdict {
+/** @throws as `appraise` */
+function boundClaims(kind: EvidenceKind, evidence: Uint8Array, { nonce, time, attester }: AppraisalOptions): Claims {
   const claims = withEndorsement(kind.verify(evidence, time), attester);
-  if (!equalBytes(claims.nonce, nonce)) {
-    throw new EvidenceError("evidence-unbound", "evidence.nonce", "belongs to another request, machine or mesh");
-  }
-  const own = policy.kinds.find((one) => one.kind === kind.number);
-  return { ...judge(claims, kind, own), measurements: measurementsDigest(claims) };
+  if (equalBytes(claims.nonce, nonce)) return claims;
+  throw new EvidenceError("evidence-unbound", "evidence.nonce", "belongs to another request, machine or mesh");
+}
+
+function verdictOn(kind: EvidenceKind, claims: Claims, policy: AttestationPolicy): AttestationVerdict {
+  return { ...judge(claims, kind, policy), measurements: measurementsDigest(claims) };
+}
+
+/** @throws Refusal or EvidenceError if the evidence is not genuine, not valid at the time, or bound to other data */
+export function appraise(kind: EvidenceKind, evidence: Uint8Array, options: AppraisalOptions): AttestationVerdict {
+  return verdictOn(kind, boundClaims(kind, evidence, options), options.policy);
 }
 
 /** All inputs of a record. */
@@ -108,18 +89,32 @@ export interface Appraisal {
   readonly trust: ActivationTrust;
 }
 
+export interface Appraised {
+  readonly payload: Uint8Array;
+  readonly claims: Claims;
+  /** The lowest revision of members that arrive at this payload. */
+  readonly revision: Revision;
+}
+
 /**
  * Returns the payload of the record about a machine. Subject and members compute it independently.
  * @throws Refusal or EvidenceError: see `appraise`
  */
-export function recordPayload(appraisal: Appraisal): Uint8Array {
+export function appraised(appraisal: Appraisal): Appraised {
   const { index, key, kind, evidence, head, trust } = appraisal;
   const { generation, externalAad } = trust;
   const { issued } = head.head;
   const policy = decodePolicy(appraisal.policy);
   const policyHash = policyDigest(appraisal.policy);
   const nonce = attestationNonce(head, { index, key, policyHash }, externalAad);
-  const verdict = appraise(evidenceKind(kind), evidence, { policy, nonce, time: issued, attester: { key, trust } });
+  const claims = boundClaims(evidenceKind(kind), evidence, { policy, nonce, time: issued, attester: { key, trust } });
+  const verdict = verdictOn(evidenceKind(kind), claims, policy);
   const times = { issued, expires: issued + policy.maximumAge };
-  return attestationPayload({ generation, index, key, kind, policy: policyHash, nonce, ...times, ...verdict });
+  const payload = attestationPayload({ generation, index, key, kind, policy: policyHash, nonce, ...times, ...verdict });
+  return { payload, claims, revision: claims.revision ?? revisionOfPolicy(policy) };
+}
+
+/** @throws as `appraised` */
+export function recordPayload(appraisal: Appraisal): Uint8Array {
+  return appraised(appraisal).payload;
 }

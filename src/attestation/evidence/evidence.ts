@@ -1,6 +1,7 @@
 /** The interface of all kinds of evidence. A kind is one file in `kinds/`, and its line in `kinds.ts`. */
 
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import type { Boot } from "./boot/events.js";
 
 /**
  * SHA-256 of the certificate of the authority that certifies a machine's endorsement key. Appraisal adds this measurement, since
@@ -31,6 +32,12 @@ export interface Claims {
   /** Whether the owner of the host can read or change the machine's memory. */
   readonly isDebug: boolean;
   readonly endorsement?: Endorsement | undefined;
+  /** Events behind the registers of a TPM, if the evidence has a log. */
+  readonly boot?: Boot | undefined;
+  /** Whether the registers or their signature rely on SHA-1, which needs the approval of a policy. */
+  readonly usesSha1?: boolean | undefined;
+  /** 2 if members of revision 1 refuse this evidence (`revision.ts`). */
+  readonly revision?: 2 | undefined;
 }
 
 export interface EvidenceKind {

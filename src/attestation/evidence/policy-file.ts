@@ -2,70 +2,71 @@
  * The file in which a registrar writes an appraisal policy: JSON with comments, in any encoding that editors use. Digests are
  * accepted as tools print them: in either case, with `0x`, spaces or colons.
  */
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
 import { compareBytes } from "../../base/crypto/bytes.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { isJsonObject, parseJsonObject } from "../../base/statements/json.js";
+import { parseJsonObject } from "../../base/statements/json.js";
 import { decodeText, wholeNumber } from "../../base/statements/text.js";
-import type { Claims, EvidenceKind } from "./evidence.js";
+import { BOOT_FIELDS, bootFields, bootRulesAt } from "./boot/rules-file.js";
+import type { EvidenceKind } from "./evidence.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
-import { type AttestationPolicy, type KindPolicy, RECORD_AGE, decodePolicy, encodePolicy } from "./policy.js";
+import { type AttestationPolicy, type KindPolicy, RECORD_AGE, decodePolicy, encodePolicy, isUnset } from "./policy.js";
+import { type Refuse, digestsAt, expectKnown, flagAt, listOf, objectAt } from "./policy-fields.js";
 
 const FIELDS = ["maximumAge", "evidence"];
 const KIND_FIELDS = ["measurements", "minimumVersions", "acceptStatus", "acceptDebug"];
+const TCB_STATUSES = [
+  "UpToDate",
+  "SWHardeningNeeded",
+  "ConfigurationNeeded",
+  "ConfigurationAndSWHardeningNeeded",
+  "TDRelaunchAdvised",
+  "TDRelaunchAdvisedConfigurationNeeded",
+  "OutOfDate",
+  "OutOfDateConfigurationNeeded",
+  "Revoked",
+];
 const DEFAULT_AGE = "24h";
 
-type Fields = Readonly<Record<string, unknown>>;
-
-/** Reports a problem at a place in the file. */
-type Refuse = (place: string, problem: string) => SwarmkeepError;
-
-function objectAt(value: unknown, place: string, refuse: Refuse): Fields {
-  if (isJsonObject(value)) return value as Fields;
-  throw refuse(place, `must be an object in braces, not ${JSON.stringify(value) ?? "nothing"}`);
+function measurementsAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refuse): KindPolicy["measurements"] {
+  const measured = objectAt(value ?? {}, place, refuse);
+  if (kind.measurements !== undefined) expectKnown(measured, [...kind.measurements.keys()], place, refuse);
+  const measurements = Object.entries(measured).map(([name, listed]) => {
+    const values = digestsAt(listed, kind.measurements?.get(name) ?? [32], `${place}.${name}`, refuse);
+    if (values.length === 0) throw refuse(`${place}.${name}`, "has no approved value");
+    if (name === "secureBoot" && kind.measurements !== undefined && values.some(([state = 0]) => state > 1)) {
+      throw refuse(`${place}.${name}`, "must be 01 for on, or 00 for off");
+    }
+    return { name, values };
+  });
+  const { names, otherwise } = kind.identifying ?? { names: Object.keys(measured), otherwise: "any machine" };
+  const identifying = measurements.filter(({ name }) => names.includes(name));
+  if (identifying.some(({ values }) => !values.some(isUnset))) return measurements;
+  const wanted = names.length === 0 ? "a measurement" : names.join(" or ");
+  const zeros =
+    identifying.length === 0 ? "" : ` with values other than zeros, which stand for an unset ${identifying[0]?.name}`;
+  throw refuse(place, `must list ${wanted}${zeros}: without it, the policy accepts ${otherwise}`);
 }
 
-function expectKnown(fields: Fields, known: readonly string[], place: string, refuse: Refuse): void {
-  const unknown = Object.keys(fields).find((name) => !known.includes(name));
-  if (unknown === undefined) return;
-  const shown = known.length > 12 ? `${known.slice(0, 6).join(", ")}, ... ${known.at(-1)}` : known.join(", ");
-  throw refuse(place === "" ? unknown : `${place}.${unknown}`, `is not known here; there are ${shown}`);
-}
-
-/** A value that may stand alone instead of in a list. */
-const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [value]);
-
-function digestAt(value: unknown, lengths: readonly number[], place: string, refuse: Refuse): Uint8Array {
-  const digits = typeof value === "string" ? value.replaceAll(/[\s:]/g, "").replace(/^0x/i, "").toLowerCase() : "";
-  if (/^(?:[0-9a-f]{2})+$/.test(digits) && lengths.includes(digits.length / 2)) return hexToBytes(digits);
-  const wanted = lengths.map((length) => 2 * length).join(" or ");
-  const found = /^[0-9a-f]+$/.test(digits) ? `has ${digits.length}` : `is ${JSON.stringify(value) ?? "missing"}`;
-  throw refuse(place, `must have ${wanted} hexadecimal digits, but ${found}`);
+function statusesAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refuse): string[] {
+  const statuses = listOf(value ?? []).map((status, at) => {
+    if (kind.currentStatus === undefined)
+      throw refuse(`${place}[${at}]`, `is not for ${kind.name}, which has no status`);
+    const known = TCB_STATUSES.filter((one) => one !== "Revoked");
+    if (typeof status === "string" && known.includes(status as never)) return status;
+    throw refuse(`${place}[${at}]`, `must be a name of ${known.join(", ")}, not ${JSON.stringify(status)}`);
+  });
+  return [...new Set(statuses)];
 }
 
 function kindAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refuse): KindPolicy {
   const fields = objectAt(value, place, refuse);
-  expectKnown(fields, KIND_FIELDS, place, refuse);
-  const measured = objectAt(fields["measurements"] ?? {}, `${place}.measurements`, refuse);
-  if (kind.measurements !== undefined) {
-    expectKnown(measured, [...kind.measurements.keys()], `${place}.measurements`, refuse);
-  }
-  const measurements = Object.entries(measured).map(([name, values]) => {
-    const lengths = kind.measurements?.get(name) ?? [32];
-    const read = listOf(values).map((one, at) =>
-      digestAt(one, lengths, `${place}.measurements.${name}[${at}]`, refuse),
-    );
-    if (read.length === 0) throw refuse(`${place}.measurements.${name}`, "has no approved value");
-    return { name, values: [...new Map(read.map((digest) => [bytesToHex(digest), digest])).values()] };
-  });
-  const { names, otherwise } = kind.identifying ?? { names: Object.keys(measured), otherwise: "any machine" };
-  if (!names.some((name) => measured[name] !== undefined)) {
-    const wanted = names.length === 0 ? "a measurement" : names.join(" or ");
-    throw refuse(`${place}.measurements`, `must list ${wanted}: without it, the policy accepts ${otherwise}`);
-  }
+  const hasTpm = kind.measurements?.has("secureBoot") === true;
+  expectKnown(fields, hasTpm ? [...KIND_FIELDS, ...BOOT_FIELDS] : KIND_FIELDS, place, refuse);
+  const measurements = measurementsAt(kind, fields["measurements"], `${place}.measurements`, refuse);
   const minimum = objectAt(fields["minimumVersions"] ?? {}, `${place}.minimumVersions`, refuse);
   expectKnown(minimum, kind.versions, `${place}.minimumVersions`, refuse);
   const versions = Object.entries(minimum).map(([name, value]) => {
@@ -76,15 +77,10 @@ function kindAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refus
       `must be a whole number up to 65535, not ${JSON.stringify(value)}`,
     );
   });
-  const statuses = listOf(fields["acceptStatus"] ?? []).map((status, at) => {
-    if (typeof status === "string" && /^[A-Za-z]{1,64}$/.test(status) && kind.currentStatus !== undefined)
-      return status;
-    const why = kind.currentStatus === undefined ? `is not for ${kind.name}, which has no status` : "must be a name";
-    throw refuse(`${place}.acceptStatus[${at}]`, why);
-  });
-  const acceptsDebug = fields["acceptDebug"] ?? false;
-  if (typeof acceptsDebug !== "boolean") throw refuse(`${place}.acceptDebug`, "must be true or false");
-  return { kind: kind.number, measurements, versions, statuses: [...new Set(statuses)], acceptsDebug };
+  const statuses = statusesAt(kind, fields["acceptStatus"], `${place}.acceptStatus`, refuse);
+  const acceptsDebug = flagAt(fields["acceptDebug"], `${place}.acceptDebug`, refuse);
+  const rules = hasTpm ? bootRulesAt(fields, measurements, place, refuse) : undefined;
+  return { kind: kind.number, measurements, versions, statuses, acceptsDebug, rules };
 }
 
 /** @throws SwarmkeepError `bad-policy`, with the place and the correct form */
@@ -127,15 +123,6 @@ function ageOf(value: unknown, refuse: Refuse): number {
   }
 }
 
-/** Returns a policy that a machine satisfies, as long as it runs the same software. */
-export function policyFor(kind: EvidenceKind, claims: Claims, maximumAge: number): AttestationPolicy {
-  const measurements = [...claims.measurements].map(([name, digest]) => ({ name, values: [digest] }));
-  const versions = [...claims.versions].map(([name, minimum]) => ({ name, minimum }));
-  const { status } = claims;
-  const statuses = status === undefined || status === kind.currentStatus ? [] : [status];
-  return { maximumAge, kinds: [{ kind: kind.number, measurements, versions, statuses, acceptsDebug: claims.isDebug }] };
-}
-
 /** Formats seconds in the largest unit that divides them. */
 function durationText(seconds: number): string {
   const units = [
@@ -149,7 +136,7 @@ function durationText(seconds: number): string {
 
 /** Formats a policy as people edit it: one value a line, so that a new version of firmware is one more line. */
 export function formatPolicyFile({ maximumAge, kinds }: AttestationPolicy): string {
-  const evidence = kinds.map(({ kind, measurements, versions, statuses, acceptsDebug }) => {
+  const evidence = kinds.map(({ kind, measurements, versions, statuses, acceptsDebug, rules }) => {
     const name = EVIDENCE_KINDS.find(({ number }) => number === kind)?.name ?? String(kind);
     const hex = measurements.map(({ name, values }) => [name, values.toSorted(compareBytes).map(bytesToHex)] as const);
     const fields = {
@@ -159,6 +146,7 @@ export function formatPolicyFile({ maximumAge, kinds }: AttestationPolicy): stri
       }),
       ...(statuses.length > 0 && { acceptStatus: statuses }),
       ...(acceptsDebug && { acceptDebug: true }),
+      ...bootFields(rules),
     };
     return [name, fields] as const;
   });

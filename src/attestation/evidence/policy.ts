@@ -7,13 +7,14 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { boolean, bytes, expectAscending, list, text, tuple, uint } from "../../base/encoding/reader.js";
+import { boolean, bytes, expectAscending, extendedTuple, list, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import { compareBytes } from "../../base/crypto/bytes.js";
+import { compareBytes, equalBytes } from "../../base/crypto/bytes.js";
+import { type BootRules, bootRulesValue, readBootRules } from "./boot/rules.js";
 
 /** Limits of a record's validity in seconds. It starts at the time of a revocation head, which may be half an hour old. */
 export const RECORD_AGE = { minimum: 3_600, maximum: 30 * 86_400 } as const;
-const LIMITS: CborLimits = { maximumLength: MAXIMUM_POLICY_LENGTH, maximumDepth: 6 };
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_POLICY_LENGTH, maximumDepth: 7 };
 const MAXIMUM_VALUES = 4_096;
 const MAXIMUM_NAMES = 64;
 
@@ -28,6 +29,8 @@ export interface KindPolicy {
   /** The vendor's statuses that are accepted besides that of a current platform. */
   readonly statuses: readonly string[];
   readonly acceptsDebug: boolean;
+  /** For evidence with a quote of a TPM. A policy without them has the encoding of revision 1. */
+  readonly rules?: BootRules | undefined;
 }
 
 export interface AttestationPolicy {
@@ -41,13 +44,16 @@ const name = text("a name of 1 to 128 characters of ASCII", (value) => /^[\x20-\
 const readPolicy = tuple<AttestationPolicy>({
   maximumAge: uint(RECORD_AGE.maximum),
   kinds: list(
-    tuple<KindPolicy>({
-      kind: uint(255),
-      measurements: list(tuple({ name, values: list(bytes(1, 66), 1, MAXIMUM_VALUES) }), 1, MAXIMUM_NAMES),
-      versions: list(tuple({ name, minimum: uint(0xffff) }), 0, MAXIMUM_NAMES),
-      statuses: list(name, 0, MAXIMUM_NAMES),
-      acceptsDebug: boolean,
-    }),
+    extendedTuple(
+      {
+        kind: uint(255),
+        measurements: list(tuple({ name, values: list(bytes(1, 66), 1, MAXIMUM_VALUES) }), 1, MAXIMUM_NAMES),
+        versions: list(tuple({ name, minimum: uint(0xffff) }), 0, MAXIMUM_NAMES),
+        statuses: list(name, 0, MAXIMUM_NAMES),
+        acceptsDebug: boolean,
+      },
+      { rules: readBootRules },
+    ),
     1,
     MAXIMUM_NAMES,
   ),
@@ -59,12 +65,13 @@ const byName = <T extends { readonly name: string }>(a: T, b: T): number => (a.n
 export function encodePolicy({ maximumAge, kinds }: AttestationPolicy): Uint8Array {
   const rows = kinds
     .toSorted((a, b) => a.kind - b.kind)
-    .map(({ kind, measurements, versions, statuses, acceptsDebug }) => [
+    .map(({ kind, measurements, versions, statuses, acceptsDebug, rules }) => [
       kind,
       measurements.toSorted(byName).map(({ name, values }) => [name, values.toSorted(compareBytes)]),
       versions.toSorted(byName).map(({ name, minimum }) => [name, minimum]),
       statuses.toSorted(),
       acceptsDebug,
+      ...[bootRulesValue(rules)].filter((value) => value !== undefined),
     ]);
   return encodeCbor([maximumAge, rows]);
 }
@@ -89,7 +96,15 @@ export function decodePolicy(encoded: Uint8Array): AttestationPolicy {
     expectAscending(statuses, `${field}.statuses`);
     for (const { name, values } of measurements) expectAscending(values.map(bytesToHex), `${field}.${name}`);
   }
+  if (policy.kinds.some(({ rules }) => rules !== undefined) && !equalBytes(encodePolicy(policy), encoded)) {
+    throw malformed(`${field}.rules`, "must have each value once and in ascending order, and no rule that is off");
+  }
   return policy;
+}
+
+/** Returns whether a measurement consists of zeros, as hardware reports one that was never set. */
+export function isUnset(value: Uint8Array): boolean {
+  return value.every((byte) => byte === 0);
 }
 
 /** The name of a policy: SHA-256 of its encoding. */

@@ -1,5 +1,7 @@
 /** Explains records for people. */
 import { ATTESTATION_REASON, type AttestationRecord } from "../../ca/core/attestation-record.js";
+import { registerNamed } from "./boot/needs.js";
+import { SHA1 } from "./findings.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
 
 /** Returns the name of a kind in policies; kinds of later releases have only a number. */
@@ -13,6 +15,15 @@ export function verdictInWords({
   detail,
   kind,
 }: Pick<AttestationRecord, "reason" | "detail" | "kind">): string {
+  // Software evidence has paths as names, and no events.
+  const [name, cause] = kindName(kind) === "software" ? [detail] : detail.split(/: (.*)/);
+  if (cause !== undefined) {
+    const what =
+      registerNamed(name ?? "") === undefined
+        ? `the rule ${name} is not satisfied`
+        : `the measurement ${name} does not have an approved value`;
+    return `${name === SHA1 ? "the policy does not accept SHA-1" : what}: ${cause}`;
+  }
   const words = {
     [ATTESTATION_REASON.accepted]: "the machine satisfies the policy",
     [ATTESTATION_REASON.kind]: `the policy does not accept evidence of the kind ${kindName(kind)}`,

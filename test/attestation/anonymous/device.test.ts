@@ -6,7 +6,8 @@ import { expect } from "chai";
 
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/policy.js";
-import { formatPolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { decodePeriodPayload, periodPayload } from "../../../src/attestation/core/anonymous/credential-period.js";
 import { verifyAnonymousPresentation } from "../../../src/api/verify.js";
 import { concatBytes } from "../../../src/base/crypto/bytes.js";

@@ -6,7 +6,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
-import { formatPolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { decodeAttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { verifyClaimDisclosure } from "../../../src/api/verify.js";

@@ -6,7 +6,8 @@ import { expect } from "chai";
 
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/policy.js";
-import { formatPolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { verifyAnonymousPresentation } from "../../../src/api/verify.js";
 import { commit, g1 } from "../../../src/base/crypto/group.js";
 import { storeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";

@@ -6,7 +6,8 @@ import { expect } from "chai";
 
 import { encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
 import { encodePolicy } from "../../../src/attestation/evidence/policy.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import {
   ATTESTATION_REASON,

@@ -6,7 +6,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { TPM2, decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
-import { formatPolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { type AttestationPolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
 import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { verifyClaimDisclosure } from "../../../src/attestation/core/anonymous/claim-disclosure.js";

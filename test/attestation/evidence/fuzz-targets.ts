@@ -7,7 +7,8 @@ import { decodeSevSnp, encodeSevSnp } from "../../../src/attestation/evidence/ki
 import { TPM2, decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
 import { parseQuote } from "../../../src/attestation/evidence/tpm/quote.js";
 import { decodePolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import {
   type ActivationRequest,
   decodeActivationRequest,

@@ -241,9 +241,10 @@ describe("TPM quotes", () => {
     }
   });
 
-  it("are refused with the log of another boot", () => {
+  it("do not show Secure Boot with the log of another boot", () => {
     const { registers } = bootedMachine(0);
-    expect(refusal(tpmMachine({ registers, eventLog: bootedMachine(1).eventLog }))).to.equal("evidence-forged");
+    const { measurements } = claimsOf(tpmMachine({ registers, eventLog: bootedMachine(1).eventLog }));
+    expect(measurements.has("secureBoot")).to.equal(false);
   });
 
   it("do not show Secure Boot if the system measured it later, or if PCR 7 is not quoted", () => {

@@ -9,7 +9,8 @@ import {
   encodePolicy,
   policyDigest,
 } from "../../../src/attestation/evidence/policy.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { verdictInWords } from "../../../src/attestation/evidence/words.js";
 import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { type CborValue, encodeCbor } from "../../../src/base/encoding/cbor.js";
@@ -96,7 +97,9 @@ describe("an appraisal policy", () => {
       /measurements\.launch\[0\] must have 96 hexadecimal digits, but has 4/,
     );
     expect(problemOf(snp('"measurements": {"pcr0": "ab"}'))).to.match(/pcr0 is not known here; there are launch/);
-    expect(problemOf('{"evidence": {"tpm2": {"measurements": {"pcr0": "ab"}}}}')).to.match(/pcr0\[0\] must have 64/);
+    expect(problemOf('{"evidence": {"tpm2": {"measurements": {"pcr0": "ab"}}}}')).to.match(
+      /pcr0\[0\] must have 40 or 64/,
+    );
     const registers = `{"evidence": {"tpm2": {"measurements": {"pcr0": "${"ab".repeat(32)}"}}}}`;
     expect(problemOf(registers)).to.match(
       /must list attestationKey or endorsementAuthority: without it, the policy accepts any TPM/,

@@ -2,7 +2,8 @@ import { expect } from "chai";
 
 import { appraise } from "../../../src/attestation/evidence/appraisal.js";
 import { PSA, encodePsa } from "../../../src/attestation/evidence/kinds/psa.js";
-import { formatPolicyFile, parsePolicyFile, policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-files.js";
 import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { pem } from "../../../src/base/encoding/pem.js";

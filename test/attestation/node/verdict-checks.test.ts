@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { recordPayload } from "../../../src/attestation/evidence/appraisal.js";
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/policy.js";
-import { policyFor } from "../../../src/attestation/evidence/policy-file.js";
+import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
 import { softwareSource } from "../../../src/attestation/client/collectors/software.js";
 import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/device/identity.js";

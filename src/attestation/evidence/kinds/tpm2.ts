@@ -10,10 +10,12 @@ import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encod
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
-import { FIRMWARE_REGISTERS, MAXIMUM_EVENT_LOG, SECURE_BOOT_REGISTER, replayEventLog } from "../event-log.js";
+import { bootClaims } from "../boot/claims.js";
+import { IMAGE_SIGNER } from "../boot/image-signature.js";
+import { MAXIMUM_EVENT_LOG } from "../event-log.js";
 import { MAXIMUM_ACTIVATION_LENGTH } from "../tpm/activation.js";
 import { BANKS, REGISTERS } from "../tpm/banks.js";
-import { type SignedQuote, type VerifiedQuote, verifyQuote } from "../tpm/quote.js";
+import { type SignedQuote, verifyQuote } from "../tpm/quote.js";
 import {
   type TpmKey,
   isSignedByTpm,
@@ -72,24 +74,6 @@ export function decodeTpm2(evidence: Uint8Array): Tpm2Evidence {
   return readEvidence(decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 }), "evidence");
 }
 
-/** Checks the registers that only firmware extends against its log, and returns what the log adds. */
-function measurementsInLog(
-  { eventLog }: Tpm2Evidence,
-  { bank, registers }: VerifiedQuote,
-): ReadonlyMap<string, Uint8Array> {
-  if (eventLog === null || bank === "sha1") return new Map();
-  const log = replayEventLog(eventLog, bank);
-  for (const [number, quoted] of registers) {
-    const value = log.registers.get(number);
-    if (number >= FIRMWARE_REGISTERS || value === undefined) continue;
-    if (equalBytes(value, quoted)) continue;
-    const problem = `has a value of PCR ${number} that differs from the quote`;
-    throw new EvidenceError("evidence-forged", "evidence.eventLog", problem);
-  }
-  const isQuoted = log.secureBoot !== undefined && registers.has(SECURE_BOOT_REGISTER);
-  return new Map(isQuoted ? [["secureBoot", log.secureBoot]] : []);
-}
-
 /** Checks that the attestation key certifies the device's key, as one that cannot leave the TPM. */
 function checkEndorsement(
   { activation, deviceKey, certification, signature: encoded }: Tpm2Endorsement,
@@ -117,8 +101,8 @@ export const TPM2: EvidenceKind = {
   maximumLength: MAXIMUM_LENGTH,
   measurements: new Map([
     ...lengths(["attestationKey"], 34, 50, 66),
-    ...lengths([ENDORSEMENT_AUTHORITY], 32),
-    ...lengths(REGISTER_NAMES, 32, 48, 64),
+    ...lengths([ENDORSEMENT_AUTHORITY, IMAGE_SIGNER], 32),
+    ...lengths(REGISTER_NAMES, 20, 32, 48, 64),
     ...lengths(["secureBoot"], 1),
   ]),
   versions: [],
@@ -128,16 +112,20 @@ export const TPM2: EvidenceKind = {
     const parts = decodeTpm2(evidence);
     const quote = verifyQuote(parts);
     const { attestationKey } = quote;
+    const { measurements, boot, revision } = bootClaims({ ...quote, eventLog: parts.eventLog });
     return {
       nonce: quote.nonce,
       measurements: new Map([
         ["attestationKey", attestationKey.name],
         ...[...quote.registers].map(([number, value]) => [`pcr${number}`, value] as const),
-        ...measurementsInLog(parts, quote),
+        ...measurements,
       ]),
       versions: new Map(),
       status: undefined,
       isDebug: false,
+      boot,
+      usesSha1: quote.usesSha1,
+      revision: quote.isNew ? 2 : revision,
       endorsement: parts.endorsement && checkEndorsement(parts.endorsement, attestationKey),
     };
   },

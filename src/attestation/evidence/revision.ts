@@ -1,0 +1,32 @@
+/**
+ * Revisions of the rules of appraisal (docs/protocol.md, section 22.11). A later one gives the same verdict wherever an earlier one
+ * gives any, except under a policy that needs the later one.
+ */
+import type { AttestationPolicy } from "./policy.js";
+
+/** 1 is that of the releases up to 566d5392. */
+export type Revision = 1 | 2;
+export const REVISION: Revision = 2;
+
+/** Names of measurements and versions in revision 1, by the number of the kind. Software evidence has any names. */
+const FIRST_NAMES: ReadonlyMap<number, RegExp> = new Map([
+  [1, /^(?:attestationKey|endorsementAuthority|pcr\d+|secureBoot)$/],
+  [2, /^(?:launch|hostData|idKey|guestPolicy|vmpl|bootloader|tee|snp|microcode|fmc|revocationLists)$/],
+  [3, /^(?:enclave|signer|product|tcbEvaluation)$/],
+  [4, /^(?:mrtd|rtmr\d|configId|owner|ownerConfig|attributes|tcbEvaluation)$/],
+  [5, /^pcr\d+$/],
+  [6, /^/],
+  [7, /^(?:attestationKey|implementation|components|component\d+)$/],
+]);
+
+/** Returns the parts of a policy that members of revision 1 cannot read, or would judge differently. */
+export function laterParts({ kinds }: AttestationPolicy): string[] {
+  return kinds.flatMap(({ kind, measurements, versions, rules = {} }) => [
+    ...[...measurements, ...versions].map(({ name }) => name).filter((name) => !FIRST_NAMES.get(kind)?.test(name)),
+    ...Object.entries(rules).flatMap(([name, rule]) => (rule ? [name] : [])),
+  ]);
+}
+
+export function revisionOfPolicy(policy: AttestationPolicy): Revision {
+  return laterParts(policy).length === 0 ? 1 : 2;
+}
