@@ -64,6 +64,8 @@ export interface DealingInput {
   /** Resharing: the dealer's own shares of both keys, which become f(0) and h(0). Omitted in a key generation. */
   readonly constants?: { readonly g1: bigint; readonly ed25519: bigint };
   readonly random: Randomness;
+  /** Gets the secret point that the dealer shares with each seat, to seal further values to it. */
+  readonly onShared?: (seat: number, shared: G1Point) => void;
 }
 
 /** Creates the bytes to post. The polynomials and e are not kept, so the same dealing cannot be created again. */
@@ -84,7 +86,9 @@ export function makeDealing(input: DealingInput): Uint8Array {
       g1: encodeScalar(evaluate(f, seat, g1.order)),
       ed25519: encodeScalar(evaluate(h, seat, ed.order)),
     };
-    const sealed = sealShares(context, dealer, seat, key.multiply(ephemeral), shares);
+    const shared = key.multiply(ephemeral);
+    input.onShared?.(seat, shared);
+    const sealed = sealShares(context, dealer, seat, shared, shares);
     wipe(shares);
     return sealed;
   });

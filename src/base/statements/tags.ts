@@ -63,6 +63,9 @@ export const TAG = {
   custodyMessage: "swarmkeep/custody-message/v1",
   custodyPolicy: "swarmkeep/custody-policy/v1",
   custodyPart: "swarmkeep/custody-part/v1",
+  /** ECDSA keys in custody: the pad of a dealt share, and a custodian's signature over its term keys. */
+  custodyEcdsaShare: "swarmkeep/custody-ecdsa-share/v1",
+  custodyTermKey: "swarmkeep/custody-term-key/v1",
   /** Entries of a custodian's log, and its signature under the newest. */
   custodyAudit: "swarmkeep/custody-audit/v1",
   custodyAuditHead: "swarmkeep/custody-audit-head/v1",

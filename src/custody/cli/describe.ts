@@ -1,21 +1,21 @@
 /** Public keys of custody in the forms that stock software reads, and their policies. */
-import type { KeyObject } from "node:crypto";
+import { computeAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { ristrettoKey } from "../core/threshold-oprf.js";
 import { ageIdentity, ageRecipient, x25519PublicKey } from "../core/age-format.js";
-import { type KeyPlan, shareCount } from "../core/plan.js";
+import { type KeyPlan, isEcdsa, shareCount, signersOf } from "../core/plan.js";
 import { describeHours } from "../core/hours.js";
 import { type KeyPolicy, OPERATION } from "../core/policy.js";
-import type { KeyRecord } from "../core/record.js";
-import { SSH_ED25519, sshPublicKey } from "../core/ssh-format.js";
+import { type KeyRecord, ecdsaPublicKey } from "../core/record.js";
+import { SSH_ED25519, sshPublicKey, sshString } from "../core/ssh-format.js";
 import { describeUser } from "../core/users.js";
 import type { PendingChange } from "../client/changes.js";
 import type { KeyFolder } from "../client/key-folder.js";
 import { custodianText } from "../client/new-key.js";
 import { recoveryPaths } from "../client/recovery-files.js";
+import { publicKeyObject } from "../client/signatures.js";
 import type { WholeKey } from "../client/whole-key/whole-key.js";
-import { ed25519Key } from "../../base/runtime/device-signatures.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, type Printable, describe } from "../../cli/shared/command.js";
 
@@ -36,6 +36,18 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
     // Copies of such a key may exist outside custody.
     imported: plan.imported === undefined ? undefined : true,
   };
+  if (isEcdsa(plan.kind)) {
+    return {
+      ...common,
+      signers: signersOf(plan),
+      note: ecdsaNote(plan),
+      publicKey: toHex0x(ecdsaPublicKey(record)),
+      ...(plan.kind === "p256"
+        ? { ssh: p256Line(name, record) }
+        : { address: computeAddress(toHex0x(ecdsaPublicKey(record))) }),
+      pem: publicKeyObject(record).export({ format: "pem", type: "spki" }) as string,
+    };
+  }
   if (plan.kind === "x25519") {
     return {
       ...common,
@@ -50,20 +62,34 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
     ...common,
     publicKey: toHex0x(keys.ed25519),
     ssh: sshLine(name, keys.ed25519),
-    pem: (ed25519Key(keys.ed25519) as KeyObject).export({ format: "pem", type: "spki" }) as string,
+    pem: publicKeyObject(record).export({ format: "pem", type: "spki" }) as string,
   };
 }
 
-/** One line for `keys list`: that of an SSH public key, a recipient of age, or the public key of a `prf` key. */
+function ecdsaNote(plan: KeyPlan): string {
+  const [signers, shares] = [signersOf(plan), shareCount(plan)];
+  const away = shares === signers ? "none can be away" : `${shares - signers} can be away`;
+  return `Any ${plan.threshold} shares reveal this key, and signing takes ${signers} of its ${shares}: ${away}. Threshold ECDSA is experimental.`;
+}
+
+/** One line for `keys list`: that of an SSH public key, a recipient of age, or the kind with its address or public key. */
 export function publicLine(name: string, record: KeyRecord): string {
   const { plan, keys } = record;
   if (plan.kind === "x25519") return `${ageRecipient(record)} ${name}`;
+  if (plan.kind === "p256") return p256Line(name, record);
+  if (plan.kind === "secp256k1") return `secp256k1 ${computeAddress(toHex0x(ecdsaPublicKey(record)))} ${name}`;
   if (plan.kind === "bls") return `bls ${toHex0x(keys.bls)} ${name}`;
   return plan.kind === "prf" ? `prf ${toHex0x(ristrettoKey(keys.ed25519))} ${name}` : sshLine(name, keys.ed25519);
 }
 
 function sshLine(name: string, publicKey: Uint8Array): string {
   return `${SSH_ED25519} ${Buffer.from(sshPublicKey(publicKey)).toString("base64")} ${name}`;
+}
+
+/** RFC 5656, section 3.1. */
+function p256Line(name: string, record: KeyRecord): string {
+  const type = "ecdsa-sha2-nistp256";
+  return `${type} ${Buffer.concat([type, "nistp256", ecdsaPublicKey(record)].map(sshString)).toString("base64")} ${name}`;
 }
 
 export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Printable } {

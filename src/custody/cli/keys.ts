@@ -42,7 +42,14 @@ import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js
 import { registerRotate } from "./rotate.js";
 import { registerUse } from "./use.js";
 
-const KINDS = { ed25519: "ed25519", x25519: "x25519", prf: "prf", bls: "bls" } as const;
+const KINDS = {
+  ed25519: "ed25519",
+  x25519: "x25519",
+  prf: "prf",
+  bls: "bls",
+  p256: "p256",
+  secp256k1: "secp256k1",
+} as const;
 const COORDINATORS = { client: "client", custodian: "custodian" } as const;
 
 interface InitOptions {
@@ -91,7 +98,11 @@ export function register(group: Command): void {
       .command("create")
       .description("have custodians create a key in shares; repeat the command if it was interrupted")
       .argument("<name>", "name of the key in this folder")
-      .option("--kind <kind>", "ed25519 and bls sign, x25519 decrypts, prf derives keys", "ed25519"),
+      .option(
+        "--kind <kind>",
+        "ed25519 and bls sign, x25519 decrypts, prf derives keys; p256 and secp256k1 sign by ECDSA (experimental) with 2 * threshold - 1 shares",
+        "ed25519",
+      ),
   ).action(
     action<NewKeyOptions & { readonly kind: string }>(async (context, options, name = "") => {
       checkedName(name);

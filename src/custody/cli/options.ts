@@ -116,7 +116,10 @@ export function withNewKeyOptions(command: Command): Command {
     )
     .option("--attested <digest...>", "appraisal policies (`attest policy check`): trust machines that satisfy one")
     .option("--shares <n>", "shares in all, divided among the custodians by trust (default: one for each)")
-    .option("--threshold <n>", "shares that an operation needs (default: more than half)")
+    .option(
+      "--threshold <n>",
+      "shares that an operation needs (default: more than half); ECDSA needs 2n - 1 (default: half)",
+    )
     .option("--user <user...>", "others that may use the key: pins of clients, device:<index>, account:<address>")
     .option("--allow <operation...>", `what the key may sign: ${Object.keys(OPERATIONS).join(", ")}`, ["any"])
     .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit", "0")

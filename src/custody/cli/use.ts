@@ -2,7 +2,8 @@
 import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { expectKind } from "../core/plan.js";
+import { derSignature, rawSignature } from "../core/ecdsa-format.js";
+import { expectKind, isEcdsa } from "../core/plan.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../core/requests.js";
 import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../age/age-files.js";
 import { usableRecord } from "../client/custody-keys.js";
@@ -18,15 +19,19 @@ import { using } from "./access.js";
 export function registerUse(group: Command): void {
   group
     .command("sign")
-    .description("sign a file with Ed25519 (RFC 8032) or BLS; prints the signature in hexadecimal")
+    .description(
+      "sign a file with Ed25519 (RFC 8032), BLS, or ECDSA with SHA-256 (in DER); prints the signature in hexadecimal",
+    )
     .argument("<name>")
     .argument("<file>", `at most ${MAXIMUM_MESSAGE_BYTES} bytes; - for standard input`)
-    .option("--out <file>", "also write the signature's bytes: 64, or 96 with BLS")
+    .option("--out <file>", "also write the signature's bytes: 64, 96 with BLS, or DER with ECDSA")
     .action(
       action<{ readonly out?: string }>(async (context, options, name = "", file = "") => {
         const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
         await using(context, async ({ folder, custodians }) => {
-          const signature = await signMessage(custodians, await usableRecord(folder, name), message);
+          const record = await usableRecord(folder, name);
+          const signed = await signMessage(custodians, record, message);
+          const signature = isEcdsa(record.plan.kind) ? derSignature(signed) : signed;
           if (options.out !== undefined) await writeOutput(options.out, signature, PUBLIC_FILE);
           context.print({ signature: toHex0x(signature) }, toHex0x(signature));
         });
@@ -38,13 +43,15 @@ export function registerUse(group: Command): void {
     .description("verify a signature of `keys sign`, offline")
     .argument("<name>")
     .argument("<file>", "the signed file; - for standard input")
-    .argument("<signature>", "in hexadecimal")
+    .argument("<signature>", "in hexadecimal; of ECDSA in DER, or r and s")
     .action(
       action(async (context, _options, name = "", file = "", text = "") => {
         const signature = parseHex(text, "the signature");
         const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
         await using(context, async ({ folder }) => {
-          if (!isSignature(await usableRecord(folder, name), message, signature)) {
+          const record = await usableRecord(folder, name);
+          const forms = isEcdsa(record.plan.kind) ? [signature, rawSignature(signature)] : [signature];
+          if (!forms.some((form) => form !== undefined && isSignature(record, message, form))) {
             throw new SwarmkeepError(`the signature does not match this file and the key ${name}`, {
               kind: "refused",
               code: "wrong-signature",

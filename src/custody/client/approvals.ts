@@ -5,6 +5,7 @@ import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
 import { decodeFileKeyStanza } from "../core/age-format.js";
 import { peerPoint } from "../core/decryption.js";
 import { type ApprovalSubject, type OperationRequest, isSameSubject } from "../core/operation-approval.js";
+import { isEcdsa, signersOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { sshString } from "../core/ssh-format.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -44,11 +45,13 @@ async function inform(
     (sum, one, i) => sum + (answers[i]?.status === "fulfilled" ? one.shares : 0),
     0,
   );
-  if (shares < plan.threshold) {
+  // A deletion takes no signers.
+  const needed = subject === null || subject.action === "delete" ? plan.threshold : signersOf(plan);
+  if (shares < needed) {
     const reason = answers.find((one) => one.status === "rejected")?.reason as Error;
     if (reason instanceof SwarmkeepError && reason.kind === "refused") throw reason;
     const missing = plan.custodians.filter((_, i) => answers[i]?.status === "rejected").map(({ endpoint }) => endpoint);
-    const answered = `custodians with ${shares} of the ${plan.threshold} shares that the key needs responded`;
+    const answered = `custodians with ${shares} of the ${needed} shares that the key needs responded`;
     throw new SwarmkeepError(`${answered}; missing: ${missing.join(", ")} (${reason.message})`, {
       kind: "network",
       code: "custody-silent",
@@ -70,7 +73,7 @@ async function inform(
 /** Digests under which custodians know the signature or the decryption of a file. */
 export function digestsOf({ plan }: KeyRecord, content: Uint8Array): readonly Uint8Array[] {
   if (plan.kind === "x25519") return senderKeys(content).map((key) => sha256(peerPoint(key)));
-  if (plan.kind !== "ed25519") return [sha256(content)];
+  if (plan.kind !== "ed25519" && !isEcdsa(plan.kind)) return [sha256(content)];
   const hash = createHash("sha512").update(content).digest();
   const signed = NAMESPACES.map((name) =>
     concatBytes(new TextEncoder().encode("SSHSIG"), ...[name, "", "sha512", hash].map(sshString)),

@@ -14,7 +14,7 @@ import {
   runnersUp,
 } from "../core/choice.js";
 import { REFRESH } from "../core/mandate.js";
-import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
+import { type KeyPlan, defaultThreshold, expectSigners, positionOf, shareCount } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import type { Observation } from "../core/trust.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
@@ -127,11 +127,12 @@ async function choose(
   access: KeyAccess,
   name: string,
   count: number,
-  settings: Pick<KeySettings, "shares" | "threshold" | "candidates" | "policies" | "standby" | "refresh">,
+  settings: Pick<KeySettings, "kind" | "shares" | "threshold" | "candidates" | "policies" | "standby" | "refresh">,
   failed: ReadonlyMap<string, string>,
 ): Promise<NamedKeySettings> {
   const { folder } = access;
-  const { shares = count, threshold = Math.floor(shares / 2) + 1, policies = [] } = settings;
+  const { shares = count, kind = "ed25519", threshold = defaultThreshold(kind, shares), policies = [] } = settings;
+  expectSigners({ kind, threshold }, shares);
   const { refresh = REFRESH.standard } = settings;
   const asIn = ({ custodians, mandate }: KeyPlan): NamedKeySettings => ({
     custodians: custodians.map(custodianText),

@@ -7,7 +7,10 @@ import { AUDIT_ANSWER_BYTES, KEPT_ENTRIES, decodeAuditAnswer, encodeAuditRequest
 import type { ShownLog } from "../core/audit-check.js";
 import { BEACON_ANSWER_BYTES, type BeaconAnswer, decodeBeaconAnswer, encodeBeaconRequest } from "../core/beacon.js";
 import type { Coordination } from "../core/ceremony.js";
+import type { EcdsaInput } from "../core/ecdsa-requests.js";
+import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import type { Target } from "../core/mandate.js";
+import { STEP } from "../core/message.js";
 import {
   type ApprovalSubject,
   type OperationRequest,
@@ -15,7 +18,7 @@ import {
   decodeOperationRequests,
   encodeApproveRequest,
 } from "../core/operation-approval.js";
-import { type KeyPlan, encodePlan, expectKind, positionOf } from "../core/plan.js";
+import { type KeyPlan, encodePlan, expectKind, isEcdsa, positionOf } from "../core/plan.js";
 import { type KeyRecord, encodeRecord, recordDigest } from "../core/record.js";
 import {
   type CustodyStatus,
@@ -112,7 +115,11 @@ export class CustodianClient {
         const signal = AbortSignal.timeout(RUN_MILLISECONDS);
         const limits = { timeoutMilliseconds: RUN_MILLISECONDS, maximumAnswerBytes: RUN_ANSWER_BYTES };
         // Dealing overloads a custodian, so each step is repeated until it has time; its answer stays the same.
-        return this.#connections.postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true);
+        return this.#connections
+          .postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true)
+          .catch((error: unknown) => {
+            throw step === STEP.join ? withoutKind(target, plan, error) : error;
+          });
       },
     };
   }
@@ -120,7 +127,9 @@ export class CustodianClient {
   /** Has a custodian erase shares that are older than the record's. */
   async finish(target: Target, record: KeyRecord, receipts: readonly Uint8Array[]): Promise<void> {
     const body = encodeFinishRequest({ record: encodeRecord(record), receipts });
-    await this.#connections.post(target, CUSTODY_PATH.finish, { body });
+    await this.#connections.post(target, CUSTODY_PATH.finish, { body }).catch((error: unknown) => {
+      throw withoutKind(target, record.plan, error);
+    });
   }
 
   /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */
@@ -154,6 +163,11 @@ export class CustodianClient {
       expectKind(newest.plan, "bls");
       return this.#ordering?.sign(newest, message, signal) ?? this.#operations.signBls(newest, message, signal);
     });
+  }
+
+  /** Returns the signature of a `p256` or `secp256k1` key, verified. @throws SwarmkeepError as `signEcdsaWithShares` */
+  signEcdsa(record: KeyRecord, input: EcdsaInput, signal?: AbortSignal): Promise<EcdsaSignature> {
+    return this.#withNewest(record, (newest) => (this.#ordering ?? this.#operations).signEcdsa(newest, input, signal));
   }
 
   /** Returns the output of a `prf` key for an input, 64 bytes. @throws SwarmkeepError as `evaluateWithShares` */
@@ -291,4 +305,16 @@ export class CustodianClient {
     const body = encodeChangeRequest({ keyId, plan: plan === undefined ? null : encodePlan(plan) });
     return uint()(decodeCbor(await this.#manage(target, CUSTODY_PATH.change, { body }), "change"), "change");
   }
+}
+
+/** Explains the refusal of a custodian whose release has no ECDSA keys, and so cannot read their plans. */
+function withoutKind({ endpoint }: Target, { kind }: KeyPlan, error: unknown): unknown {
+  if (!isEcdsa(kind) || !(error instanceof SwarmkeepError) || error.code !== "malformed") return error;
+  return new SwarmkeepError(`${endpoint} runs a release without keys of the kind ${kind}`, {
+    kind: "refused",
+    code: "custody-kind-unknown",
+    advice: "Have its operator update Swarmkeep, or name other custodians with --custodian.",
+    details: { endpoint, kind },
+    cause: error,
+  });
 }

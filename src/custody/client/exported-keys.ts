@@ -1,8 +1,10 @@
 /** Keys that another client has exported. */
 import { malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { CURVES } from "../../base/crypto/ecdsa/curve.js";
 import { isBlsKey, isEd25519Key } from "../../base/crypto/points.js";
-import { type KeyRecord, decodeRecord, recordDigest } from "../core/record.js";
+import { isEcdsa } from "../core/plan.js";
+import { type KeyRecord, decodeRecord, publicKeysOf, recordDigest } from "../core/record.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { DirectoryClient } from "./directory-client.js";
 import type { KeyFolder } from "./key-folder.js";
@@ -12,13 +14,15 @@ export function exportedRecord(exported: Uint8Array): KeyRecord {
   const record = decodeRecord(exported);
   if (!isEd25519Key(record.keys.ed25519)) throw malformed("record.ed25519", "is not a valid Ed25519 key");
   if (!isBlsKey(record.keys.bls)) throw malformed("record.bls", "is not a valid BLS key");
+  const { kind, threshold } = record.plan;
+  if (isEcdsa(kind)) CURVES[kind].points(record.keys.ecdsa as Uint8Array, threshold, "record.ecdsa");
   return record;
 }
 
 /** Whether two records can be versions of one key. The ledger does not show that: a forged record can name another customer. */
 function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
-  const identity = ({ plan: { kind, keyId, customer }, keys: { ed25519, bls } }: KeyRecord): Buffer =>
-    Buffer.concat([Buffer.from(kind), keyId, customer, ed25519, bls]);
+  const identity = ({ plan: { kind, keyId, customer }, keys }: KeyRecord): Buffer =>
+    Buffer.concat([Buffer.from(kind), keyId, customer, publicKeysOf({ keys })]);
   return identity(one).equals(identity(other));
 }
 

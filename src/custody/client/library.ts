@@ -1,8 +1,8 @@
 /** Keys in custody for programs: the operations of the commands `swarmkeep keys`, on the same folder. */
-import { type KeyObject, createPublicKey } from "node:crypto";
+import type { KeyObject } from "node:crypto";
 
-import { x25519PublicKey } from "../core/age-format.js";
 import { authenticationCode, deriveKey } from "../core/derivation.js";
+import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import type { OperationRequest } from "../core/operation-approval.js";
 import { expectKind } from "../core/plan.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
@@ -31,7 +31,7 @@ import { type SecretKey, secretAs } from "./import/secret-key.js";
 import { KEYS_ROLE, initialiseKeys } from "./key-folder.js";
 import { type KeySettings, parseCustodian } from "./new-key.js";
 import { type DataBinding, openData, sealData } from "./sealed-data.js";
-import { isSignature, signMessage } from "./signatures.js";
+import { isSignature, publicKeyObject, signMessage } from "./signatures.js";
 import { expectNotInferred } from "./whole-key/inferred.js";
 import { WholeKey } from "./whole-key/whole-key.js";
 
@@ -146,9 +146,14 @@ export class CustodyKeys {
     }
   }
 
-  /** A signature by a key of the kind `ed25519` or `bls` over at most 65,536 bytes. */
+  /** A signature by a key of the kind `ed25519` or `bls` over at most 65,536 bytes, or r | s of ECDSA with SHA-256. */
   async sign(name: string, message: Uint8Array): Promise<Uint8Array> {
     return signMessage(this.#access.custodians, await this.record(name), message);
+  }
+
+  /** An ECDSA signature over 32 bytes that the caller has hashed. @throws SwarmkeepError `custody-kind`, `custody-digest` */
+  async signDigest(name: string, digest: Uint8Array): Promise<EcdsaSignature> {
+    return this.#access.custodians.signEcdsa(await this.record(name), { digest });
   }
 
   async verify(name: string, message: Uint8Array, signature: Uint8Array): Promise<boolean> {
@@ -253,16 +258,11 @@ export class CustodyKeys {
   }
 
   /**
-   * The public key for Node's `crypto`: to verify Ed25519 signatures, or for X25519 key agreement. Node's `sign` and `tls` take
+   * The public key for Node's `crypto`: to verify Ed25519 and ECDSA signatures, or for X25519 key agreement. Node's `sign` and `tls` take
    * only private keys that are in the process, which a key in custody never is.
    */
   async publicKey(name: string): Promise<KeyObject> {
-    const record = await this.record(name);
-    const { kind } = record.plan;
-    if (kind !== "x25519") expectKind(record.plan, "ed25519");
-    const [crv, key] = kind === "x25519" ? ["X25519", x25519PublicKey(record)] : ["Ed25519", record.keys.ed25519];
-    const jwk = { kty: "OKP", crv, x: Buffer.from(key).toString("base64url") };
-    return createPublicKey({ key: jwk, format: "jwk" });
+    return publicKeyObject(await this.record(name));
   }
 
   /** A key of the kind `bls` as the owner of an Ethereum account: see `CustodyAccountSigner`. */

@@ -2,7 +2,7 @@
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { type Custodian, type KeyKind, shareCount } from "../core/plan.js";
+import { type Custodian, type KeyKind, defaultThreshold, shareCount } from "../core/plan.js";
 import type { PermittedHours } from "../core/hours.js";
 import { type Mandate, SILENCE, type Target } from "../core/mandate.js";
 import { DELETION_DELAY, OPERATION, type Operation } from "../core/policy.js";
@@ -11,7 +11,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { NewKey } from "./custody-keys.js";
 
 export interface KeySettings {
-  /** `ed25519` (default) and `bls` sign, `x25519` decrypts, `prf` derives keys. */
+  /** `ed25519` (default) and `bls` sign, `x25519` decrypts, `prf` derives keys. `p256` and `secp256k1` sign by ECDSA (experimental). */
   readonly kind?: KeyKind;
   /** Custodians as `pin@host:port`, and `pin@host:port,2` for two shares; or their number, to have them chosen. */
   readonly custodians: readonly string[] | number;
@@ -21,11 +21,11 @@ export interface KeySettings {
   readonly policies?: readonly Uint8Array[];
   /** Shares in all, divided among the custodians by trust; one for each by default. */
   readonly shares?: number | undefined;
-  /** Shares that an operation needs; more than half by default. */
+  /** Shares that an operation needs; more than half by default. ECDSA needs 2 * threshold - 1, and has half by default. */
   readonly threshold?: number | undefined;
   /** Pins of other clients that may use the key. */
   readonly users?: readonly Uint8Array[];
-  /** What an Ed25519 key may sign; anything by default. */
+  /** What an Ed25519 or P-256 key may sign; anything by default. */
   readonly operations?: readonly Operation[];
   /** Operations a day that each share takes part in; no limit by default. */
   readonly dailyLimit?: number;
@@ -74,7 +74,7 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
   return {
     kind: settings.kind ?? "ed25519",
     custodians,
-    threshold: settings.threshold ?? Math.floor((settings.shares ?? shareCount({ custodians })) / 2) + 1,
+    threshold: settings.threshold ?? defaultThreshold(settings.kind, settings.shares ?? shareCount({ custodians })),
     policy: {
       users,
       operations: settings.operations ?? [OPERATION.any],

@@ -1,13 +1,18 @@
 /** Operations of each kind of key, by the party that coordinates them: the client, or a custodian that has its order. */
 import { randomBytes } from "node:crypto";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import type { PartialSecret } from "../core/threshold-x25519.js";
 import { signBlsWithShares } from "../core/bls-signing.js";
 import { type DecryptionRounds, collectSecrets, decryptWithShares, peerPoint } from "../core/decryption.js";
 import { type EvaluationRounds, collectEvaluations, evaluateWithShares, expectBlinded } from "../core/derivation.js";
+import { type EcdsaInput, decodeEcdsaInput } from "../core/ecdsa-requests.js";
+import { type EcdsaSignature, KnownSigners, ecdsaSubject, signEcdsaWithShares } from "../core/ecdsa-signing.js";
 import type { OrderResult } from "../core/order.js";
-import { seatsOf } from "../core/plan.js";
-import type { KeyRecord } from "../core/record.js";
+import { isEcdsa, seatsOf } from "../core/plan.js";
+import { type KeyRecord, recordDigest } from "../core/record.js";
 import {
   decodeCommitAnswer,
   decodeEvaluateAnswer,
@@ -29,18 +34,26 @@ import { signWithShares } from "../core/signing.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import type { Connections } from "./custodian-connections.js";
 import { type ShareRounds, prepareRounds } from "./share-rounds.js";
 import type { TrustBook } from "./trust-book.js";
 
+/** Signers of the ECDSA keys that were used last, by the digests of their records. */
+export function signerCache(): BoundedMap<string, KnownSigners> {
+  return new BoundedMap(256);
+}
+
 export class Operations {
   readonly #connections: Connections;
   readonly #trust: TrustBook | undefined;
+  readonly #signers: BoundedMap<string, KnownSigners>;
 
   /** @param trust without it, custodians are asked in the order of their plans */
-  constructor(connections: Connections, trust: TrustBook | undefined) {
+  constructor(connections: Connections, trust: TrustBook | undefined, signers = signerCache()) {
     this.#connections = connections;
     this.#trust = trust;
+    this.#signers = signers;
   }
 
   /** @throws SwarmkeepError as `signWithShares` */
@@ -74,6 +87,19 @@ export class Operations {
     });
   }
 
+  /** @param subject of an order, which custodians compare byte by byte. @throws SwarmkeepError as `signEcdsaWithShares` */
+  async signEcdsa(
+    record: KeyRecord,
+    input: EcdsaInput,
+    signal?: AbortSignal,
+    subject = ecdsaSubject(record.plan, input),
+  ): Promise<EcdsaSignature> {
+    const { step: ask, given } = await this.#rounds(record, subject, signal);
+    const known = this.#signers.remember(bytesToHex(recordDigest(record)), () => new KnownSigners());
+    const tools = { engine: publicEcdsaEngine, signatures: nativeSignatures, now: () => performance.now() };
+    return signEcdsaWithShares(record, input, { ...tools, known, ask, ...given }, subject);
+  }
+
   /** @throws SwarmkeepError as `decryptWithShares` */
   async decrypt<T>(
     record: KeyRecord,
@@ -91,11 +117,15 @@ export class Operations {
     return evaluateWithShares(record, input, { random: (length) => new Uint8Array(randomBytes(length)), ...rounds });
   }
 
-  /** The verified result of an order. @param input the message, the sender's X25519 key, or the blinded input */
+  /** The verified result of an order. @param input the message, the subject of ECDSA, the sender's X25519 key, or the blinded input */
   async carryOut(record: KeyRecord, input: Uint8Array, signal: AbortSignal): Promise<OrderResult> {
     const { kind } = record.plan;
     if (kind === "ed25519") return [{ seat: 0, part: await this.sign(record, input, signal) }];
     if (kind === "bls") return [{ seat: 0, part: await this.signBls(record, input, signal) }];
+    if (isEcdsa(kind)) {
+      const { signature, recovery } = await this.signEcdsa(record, decodeEcdsaInput(input), signal, input);
+      return [{ seat: 0, part: Uint8Array.of(...signature, recovery) }];
+    }
     const rounds = await this.#rounds(record, input, signal);
     if (kind === "x25519") {
       const parts = await collectSecrets(record, input, secretRounds(rounds, input));
@@ -115,7 +145,11 @@ export class Operations {
   #accuse(record: KeyRecord, proof: PartProof): void {
     const { plan } = record;
     if (plan.mandate === undefined) return;
-    if (culpritOfPart(record, proof, { signatures: nativeSignatures, bls: blstBls }) === undefined) return;
+    if (
+      culpritOfPart(record, proof, { signatures: nativeSignatures, bls: blstBls, ecdsa: publicEcdsaEngine }) ===
+      undefined
+    )
+      return;
     const body = encodeReport({ keyId: plan.keyId, proof });
     for (const [i, target] of plan.custodians.entries()) {
       if (seatsOf(plan)[i]?.includes(proof.seat)) continue;

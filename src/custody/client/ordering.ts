@@ -11,6 +11,8 @@ import { blindInput, verifyEvaluation } from "../core/threshold-oprf.js";
 import { blindPeer, combineSecret, verifyPartialSecret } from "../core/threshold-x25519.js";
 import { peerPoint } from "../core/decryption.js";
 import { outputOf } from "../core/derivation.js";
+import { type EcdsaInput, digestOf } from "../core/ecdsa-requests.js";
+import { type EcdsaSignature, ecdsaSubject } from "../core/ecdsa-signing.js";
 import type { Target } from "../core/mandate.js";
 import {
   type Order,
@@ -31,7 +33,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
 import type { Connections } from "./custodian-connections.js";
 import { PART_MILLISECONDS } from "./share-rounds.js";
-import { isSignature } from "./signatures.js";
+import { isRecoverable, isSignature } from "./signatures.js";
 
 /** Time for the coordinator to wait for one custodian in vain, and to begin again. */
 const ORDER_MILLISECONDS = 2 * PART_MILLISECONDS;
@@ -53,6 +55,15 @@ export class Ordering {
   sign(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     return this.#order(record, message, signal, ([{ part } = { part: new Uint8Array() }]) => {
       if (isSignature(record, message, part)) return part;
+      throw wrongResult();
+    });
+  }
+
+  /** As `CustodianClient.signEcdsa`. */
+  signEcdsa(record: KeyRecord, input: EcdsaInput, signal?: AbortSignal): Promise<EcdsaSignature> {
+    return this.#order(record, ecdsaSubject(record.plan, input), signal, ([{ part } = { part: new Uint8Array() }]) => {
+      const signed = { signature: part.subarray(0, -1), recovery: part.at(-1) ?? 0 };
+      if (isRecoverable(record, digestOf(input), signed)) return signed;
       throw wrongResult();
     });
   }

@@ -19,14 +19,14 @@ export class PartWatch {
   }
 
   /** Round one. Its time is not measured, since it may include that of a new connection. */
-  async begun<T>(holder: ShareHolder, target: Target, asked: Promise<T>, abort: AbortSignal): Promise<T> {
+  async begun<T>(holder: ShareHolder, target: Target, asked: Promise<T>, abort?: AbortSignal): Promise<T> {
     const start = performance.now();
     try {
       return await asked;
     } catch (error) {
       // Others were faster: that is a failure only if this one took longer than usual.
       const milliseconds = performance.now() - start;
-      if (abort.aborted) {
+      if (abort?.aborted) {
         const isLate = milliseconds > (this.#selection?.patienceWith(holder.custodian) ?? Infinity);
         if (isLate) this.#trust.note(target.pin, { kind: "failed", milliseconds });
       } else if (isUnreachable(error)) this.#trust.note(target.pin, { kind: "failed" });

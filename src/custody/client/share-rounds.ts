@@ -1,9 +1,13 @@
 /** The two rounds of an operation with the shares of a key: selects custodians, sends them their requests, and observes them. */
+import { decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
+import { ECDSA_BODY_BYTES, decodeStepAnswer, encodeShareStep } from "../core/ecdsa-requests.js";
 import type { Target } from "../core/mandate.js";
+import { CUSTODY_PATH } from "../core/paths.js";
+import { signersOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { selectCustodians } from "../core/selection.js";
 import type { ShareHolder } from "../core/share-holders.js";
-import { type PartProof, decodeSignedPart } from "../core/signed-part.js";
+import { type PartProof, decodePartProof, decodeSignedPart } from "../core/signed-part.js";
 import type { Connections } from "./custodian-connections.js";
 import { PartWatch } from "./part-watch.js";
 import type { TrustBook } from "./trust-book.js";
@@ -32,7 +36,7 @@ export async function prepareRounds(
   const { plan } = record;
   const version = { keyId: plan.keyId, record: recordDigest(record) };
   const standings = await trust?.standings(plan.custodians.map(({ pin }) => pin));
-  const selection = standings && selectCustodians(plan, standings, bytes);
+  const selection = standings && selectCustodians({ ...plan, threshold: signersOf(plan) }, standings, bytes);
   const watch = trust && new PartWatch(trust, selection);
   const inputs = new Map<number, Uint8Array>();
   const signed = new Map<number, PartProof>();
@@ -66,6 +70,23 @@ export async function prepareRounds(
       const input = inputs.get(holder.seat) as Uint8Array;
       signed.set(holder.seat, { record: version.record, seat: holder.seat, input, request: body, ...answer });
       return answer.part;
+    },
+    /** Sends a step of an ECDSA signature, and keeps the signed account that follows a wrong one. */
+    step: async (holder: ShareHolder, request: Uint8Array) => {
+      const body = encodeShareStep({ ...version, seat: holder.seat, request });
+      const limits = { timeoutMilliseconds: PART_MILLISECONDS, maximumAnswerBytes: ECDSA_BODY_BYTES };
+      let asked = connections.postPatiently(target(holder), CUSTODY_PATH.ecdsa, {
+        body,
+        ...limits,
+        ...(signal && { signal }),
+      });
+      if (watch !== undefined) {
+        const isSecond = decodeEcdsaRequest(request).kind === "sign";
+        asked = isSecond ? watch.performed(target(holder), asked) : watch.begun(holder, target(holder), asked, signal);
+      }
+      const { answer, proof } = decodeStepAnswer(await asked);
+      if (proof !== null) signed.set(holder.seat, decodePartProof(proof));
+      return answer;
     },
   };
 }

@@ -2,7 +2,7 @@
 import { when } from "../../base/statements/time.js";
 import type { AuditEntry } from "./audit.js";
 import type { Finding } from "./audit-check.js";
-import { type KeyPlan, seatsOf } from "./plan.js";
+import { type KeyPlan, seatsOf, signersOf } from "./plan.js";
 
 /** Something that was done or refused, as one or more custodians have recorded it. */
 export interface AuditedEvent extends Omit<AuditEntry, "seats" | "omitted"> {
@@ -114,7 +114,7 @@ function contradictions(
       if (!recorded.has(seat) && shows(custodian)) missing.set(custodian, [...(missing.get(custodian) ?? []), first]);
     }
     const hidden = [...custodianOf.values()].filter((custodian) => !shows(custodian)).length;
-    if (named.size === recorded.size && recorded.size + hidden < plan.threshold) incomplete.push(first);
+    if (named.size === recorded.size && recorded.size + hidden < signersOf(plan)) incomplete.push(first);
   }
   const describe = ([first]: readonly AuditEntry[]): string => (first ? `${first.action} at ${when(first.time)}` : "");
   return [

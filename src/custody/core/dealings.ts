@@ -14,24 +14,51 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { type Randomness, bytesToNumberBE, chunks, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
 import {
   type Dealing,
+  type DealingInput,
   dealingLength,
   makeDealing,
   parseDealing,
   verifyDealingProof,
 } from "../../base/crypto/dealing.js";
+import { CURVES } from "../../base/crypto/ecdsa/curve.js";
+import type { Secrets } from "../../base/crypto/ecdsa/secrets.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { type G1Point, decodeScalar, ed, g1, randomScalar } from "../../base/crypto/group.js";
 import { type Commitments, decodeCommitments, isShareOf, judgeDealing } from "../../base/crypto/judging.js";
 import { proveOpening, verifyOpening } from "../../base/crypto/opening.js";
-import { type GroupKeys, combineShares, deriveGroupKeys } from "../../base/crypto/outcome.js";
+import { combineShares, deriveGroupKeys } from "../../base/crypto/outcome.js";
 import type { CeremonyKind, CeremonyContext } from "../../base/crypto/transcript.js";
 import { packG1, unpackG1 } from "../../base/crypto/points.js";
 import { type SharePair, unsealShares, wipe } from "../../base/crypto/sealing.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
-import { type KeyPlan, isImport, planId, positionOf, seatsOf, shareCount } from "./plan.js";
-import type { KeyRecord } from "./record.js";
+import {
+  type Delivery,
+  type EcdsaDealing,
+  combineEcdsaDealings,
+  combineEcdsaShares,
+  ecdsaDealingLength,
+  isRightEcdsaShare,
+  makeEcdsaDealing,
+  readEcdsaDealing,
+  receiveEcdsaShare,
+} from "./ecdsa-dealings.js";
+import { type KeyPlan, isEcdsa, isImport, planId, positionOf, seatsOf, shareCount } from "./plan.js";
+import { type KeyRecord, type RecordKeys, ecdsaPublicKey, haveSameKeys } from "./record.js";
+
+/** One seat's shares of a key, 32 bytes each, big-endian. */
+export interface Share extends SharePair {
+  /** Only of ECDSA keys. */
+  readonly ecdsa?: Uint8Array;
+}
+
+export function wipeShares(shares: Iterable<Share>): void {
+  for (const share of shares) {
+    wipe(share);
+    share.ecdsa?.fill(0);
+  }
+}
 
 /** Context in which dealings are checked: the plan, and the previous record, undefined for a new key. */
 export interface Dealt {
@@ -54,6 +81,8 @@ export interface Dealer {
 export interface CheckedDealing extends Dealer {
   readonly dealing: Dealing;
   readonly commitments: Commitments;
+  /** Only for ECDSA keys. */
+  readonly ecdsa?: EcdsaDealing;
 }
 
 function kindOf({ plan, previous }: Dealt): CeremonyKind {
@@ -79,14 +108,16 @@ export function dealersOf({ plan, previous }: Dealt): Dealer[] {
 /**
  * Returns one custodian's dealings, concatenated.
  * @param receivers keys of 96 bytes, one of each custodian. @param held its old shares by seat; empty for a new key
+ * @param ecdsa arithmetic on the curve of an ECDSA key, as in all functions here
  * @throws CryptoError `point` if a receiver's key is invalid
  */
 export function makeDealings(
   dealt: Dealt,
   custodian: number,
   receivers: readonly Uint8Array[],
-  held: ReadonlyMap<number, SharePair>,
+  held: ReadonlyMap<number, Share>,
   random: Randomness,
+  ecdsa?: Secrets,
 ): Uint8Array {
   const bySeat = receiversBySeat(dealt.plan, receivers);
   const own = dealersOf(dealt).filter((dealer) => dealer.custodian === custodian);
@@ -96,16 +127,26 @@ export function makeDealings(
       throw new CryptoError("seats", `the share of seat ${seat} is missing`, [seat]);
     }
     const constants = pair && { g1: decodeScalar(g1, pair.g1), ed25519: decodeScalar(ed, pair.ed25519) };
-    return makeDealing({
-      context: contextOf(dealt),
-      dealer: seat,
-      t: dealt.plan.threshold,
-      receivers: bySeat,
-      ...(constants === undefined ? {} : { constants }),
-      random,
-    });
+    const input = { dealer: seat, receivers: bySeat, ...(constants && { constants }), random };
+    return dealOnce(dealt.plan, input, ecdsa, pair?.ecdsa);
   });
   return concatBytes(...dealings);
+}
+
+/** One dealing, followed by that of an ECDSA key with this constant. */
+function dealOnce(
+  plan: KeyPlan,
+  input: Omit<DealingInput, "context" | "t">,
+  ecdsa: Secrets | undefined,
+  constant: Uint8Array | undefined,
+): Uint8Array {
+  const [context, t] = [contextOf({ plan, previous: undefined }), plan.threshold];
+  if (!isEcdsa(plan.kind)) return makeDealing({ ...input, context, t });
+  const deliveries: Delivery[] = [];
+  const onShared = (receiver: number, shared: G1Point): void =>
+    void deliveries.push({ context, dealer: input.dealer, receiver, shared });
+  const dealing = makeDealing({ ...input, context, t, onShared });
+  return concatBytes(dealing, makeEcdsaDealing(ecdsa as Secrets, t, constant, deliveries));
 }
 
 function receiversBySeat(plan: KeyPlan, receivers: readonly Uint8Array[]): G1Point[] {
@@ -114,23 +155,19 @@ function receiversBySeat(plan: KeyPlan, receivers: readonly Uint8Array[]): G1Poi
 }
 
 /**
- * Returns the customer's dealing of an existing key. Its BLS part, which the key never uses, is drawn at random.
- * @param secret scalar of edwards25519, 32 bytes, big-endian. @param receivers as for `makeDealings`
+ * Returns the customer's dealing of an existing key. The parts that the key never uses are drawn at random.
+ * @param secret scalar of edwards25519 or of an ECDSA key's curve, 32 bytes, big-endian. @param receivers as for `makeDealings`
  */
 export function dealImported(
   plan: KeyPlan,
   secret: Uint8Array,
   receivers: readonly Uint8Array[],
   random: Randomness,
+  ecdsa?: Secrets,
 ): Uint8Array {
-  return makeDealing({
-    context: contextOf({ plan, previous: undefined }),
-    dealer: 1,
-    t: plan.threshold,
-    receivers: receiversBySeat(plan, receivers),
-    constants: { g1: randomScalar(g1, random), ed25519: decodeScalar(ed, secret) },
-    random,
-  });
+  const ed25519 = isEcdsa(plan.kind) ? randomScalar(ed, random) : decodeScalar(ed, secret);
+  const constants = { g1: randomScalar(g1, random), ed25519 };
+  return dealOnce(plan, { dealer: 1, receivers: receiversBySeat(plan, receivers), constants, random }, ecdsa, secret);
 }
 
 /**
@@ -153,7 +190,10 @@ export function checkDealings(
 ): CheckedDealing[] {
   const { plan, previous, imported = new Uint8Array() } = dealt;
   const [kind, n, t] = [kindOf(dealt), shareCount(plan), plan.threshold];
-  const length = dealingLength(kind, n, t);
+  const curve = isEcdsa(plan.kind) ? CURVES[plan.kind] : undefined;
+  const split = dealingLength(kind, n, t);
+  const length = split + (curve ? ecdsaDealingLength(n, t) : 0);
+  const before = previous && curve?.points(previous.keys.ecdsa as Uint8Array, previous.plan.threshold, "record.ecdsa");
   const dealers = dealersOf(dealt);
   const checked = (custodian: number, body: Uint8Array, refuse: Refuse): CheckedDealing[] => {
     const own = dealers.filter((dealer) => dealer.custodian === custodian);
@@ -161,8 +201,10 @@ export function checkDealings(
     return chunks(body, length).map((encoded, i): CheckedDealing => {
       const dealer = own[i] as Dealer;
       let dealing: Dealing;
+      let ecdsa: EcdsaDealing | undefined;
       try {
-        dealing = parseDealing(encoded, kind, n, t);
+        dealing = parseDealing(encoded.subarray(0, split), kind, n, t);
+        ecdsa = curve && readEcdsaDealing(curve, t, encoded.subarray(split));
       } catch (cause) {
         throw refuse("cannot be read", cause);
       }
@@ -172,9 +214,13 @@ export function checkDealings(
       if (owed !== undefined && !(equalBytes(firstG1, owed.g1) && equalBytes(firstEd, owed.ed25519))) {
         throw refuse("is not of the share that it holds");
       }
+      const owedEcdsa = before && curve?.commitmentAt(before, dealer.seat);
+      if (owedEcdsa !== undefined && !ecdsa?.commitments[0]?.equals(owedEcdsa)) {
+        throw refuse("is not of the share that it holds");
+      }
       const commitments = decodeCommitments(dealing);
       if ("kind" in commitments) throw refuse(`contains a commitment that is not a valid point of ${commitments.kind}`);
-      return { ...dealer, dealing, commitments };
+      return { ...dealer, dealing, commitments, ...(ecdsa && { ecdsa }) };
     });
   };
   const byCustodians = plan.custodians.flatMap(({ pin, endpoint }, custodian) => {
@@ -215,9 +261,14 @@ export function outcomeOf(dealt: Dealt, dealings: readonly CheckedDealing[]): Ke
   const { plan, previous } = dealt;
   const seats = dealings.map(({ seat }) => seat);
   const committed = dealings.map(({ commitments }) => commitments);
-  const keys: GroupKeys = deriveGroupKeys(kindOf(dealt), seats, committed, shareCount(plan));
-  const before = previous?.keys ?? { ...keys, ...(plan.imported && { ed25519: plan.imported }) };
-  if (equalBytes(keys.ed25519, before.ed25519) && equalBytes(keys.bls, before.bls)) return { plan, keys };
+  const ofCurve = dealings.flatMap(({ ecdsa }) => ecdsa ?? []);
+  const keys: RecordKeys = {
+    ...deriveGroupKeys(kindOf(dealt), seats, committed, shareCount(plan)),
+    ...(isEcdsa(plan.kind) && { ecdsa: combineEcdsaDealings(CURVES[plan.kind], kindOf(dealt), seats, ofCurve) }),
+  };
+  const record = { plan, keys };
+  const used = isEcdsa(plan.kind) ? ecdsaPublicKey(record) : keys.ed25519;
+  if (previous === undefined ? equalBytes(used, plan.imported ?? used) : haveSameKeys(record, previous)) return record;
   throw new SwarmkeepError("the dealings would change the public key", {
     kind: "internal",
     code: "custody-outcome",
@@ -273,19 +324,22 @@ export function receiveShares(
   dealings: readonly CheckedDealing[],
   secret: Uint8Array,
   random: Randomness,
-): ReadonlyMap<number, SharePair> | Extract<Verdict, { kind: "bad-share" }> {
+  ecdsa?: Secrets,
+): ReadonlyMap<number, Share> | Extract<Verdict, { kind: "bad-share" }> {
   const [context, scalar] = [contextOf(dealt), decodeScalar(g1, secret)];
-  const shares = new Map<number, SharePair>();
+  const shares = new Map<number, Share>();
   for (const receiver of seatsOf(dealt.plan)[custodian] ?? []) {
-    const received: SharePair[] = [];
-    for (const { seat: dealer, dealing } of dealings) {
+    const received: Share[] = [];
+    for (const { seat: dealer, dealing, ecdsa: ofCurve } of dealings) {
       const judgement = judgeDealing(context, dealer, dealing, receiver, scalar);
-      if (judgement.verdict === "good") {
-        received.push(judgement.shares);
-        continue;
-      }
-      wipe(...received, ...shares.values());
       const { ephemeralKey } = dealing;
+      if (judgement.verdict === "good") {
+        const delivery = ofCurve && { context, dealer, receiver, shared: ephemeralKey.multiply(scalar) };
+        const share = ofCurve && receiveEcdsaShare(ecdsa as Secrets, ofCurve, delivery as Delivery);
+        received.push({ ...judgement.shares, ...(share && { ecdsa: share }) });
+        if (ofCurve === undefined || share !== undefined) continue;
+      }
+      wipeShares([...received, ...shares.values()]);
       const points = {
         receiverKey: g1.base.multiply(scalar),
         ephemeralKey,
@@ -302,8 +356,12 @@ export function receiveShares(
       };
     }
     const seats = dealings.map(({ seat }) => seat);
-    shares.set(receiver, combineShares(kindOf(dealt), seats, received));
-    wipe(...received);
+    const onCurve = received.flatMap((share) => share.ecdsa ?? []);
+    shares.set(receiver, {
+      ...combineShares(kindOf(dealt), seats, received),
+      ...(onCurve.length > 0 && { ecdsa: combineEcdsaShares(ecdsa as Secrets, kindOf(dealt), seats, onCurve) }),
+    });
+    wipeShares(received);
   }
   return shares;
 }
@@ -336,7 +394,10 @@ export function culpritOf(
     };
     if (!verifyOpening(context, dealer, receiver, points, proof)) return custodian;
     const shares = unsealShares(context, dealer, receiver, shared, sealed);
+    const { kind } = dealt.plan;
+    const delivery = { context, dealer, receiver, shared };
     const isGood =
+      (!isEcdsa(kind) || isRightEcdsaShare(CURVES[kind], found.ecdsa as EcdsaDealing, delivery)) &&
       isShareOf(g1, found.commitments.g1, receiver, shares.g1) &&
       isShareOf(ed, found.commitments.ed25519, receiver, shares.ed25519);
     return isGood ? custodian : found.custodian;

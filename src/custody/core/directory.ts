@@ -17,9 +17,16 @@ import { TAG } from "../../base/statements/tags.js";
 import { checkReceipts } from "./ceremony.js";
 import { KEY_ID_BITS, type KeyEntry, type KeyProof, KeyTree, rootsOf } from "./key-tree.js";
 import { pinOfKey } from "./message.js";
-import { KIND_NUMBER, type KeyKind, checkSuccessor, kindOfNumber, positionOf } from "./plan.js";
+import { KIND_NUMBER, type KeyKind, checkSuccessor, isEcdsa, kindOfNumber, positionOf } from "./plan.js";
 import { type KeyPolicy, policyValue } from "./policy.js";
-import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
+import {
+  type KeyRecord,
+  compressedEcdsaKey,
+  decodeRecord,
+  encodeRecord,
+  haveSameKeys,
+  recordDigest,
+} from "./record.js";
 
 /** Keys that one update changes. */
 export const MAXIMUM_CHANGES = 8;
@@ -239,9 +246,7 @@ function expectSuccessor(record: KeyRecord, previous: KeyRecord): void {
   const listed = shortRecord(previous);
   const isNext = record.plan.previous !== null && equalBytes(record.plan.previous, listed.digest);
   if (isNext || !followsListed(record, listed)) checkSuccessor(record.plan, previous.plan, listed.digest);
-  const isSameKey =
-    equalBytes(record.keys.bls, previous.keys.bls) && equalBytes(record.keys.ed25519, previous.keys.ed25519);
-  if (!isSameKey) throw notTheRecord("would replace the public key");
+  if (!haveSameKeys(record, previous)) throw notTheRecord("would replace the public key");
 }
 
 export function wrongSignature(): SwarmkeepError {
@@ -273,7 +278,7 @@ export interface ShortRecord {
   readonly keyId: Uint8Array;
   readonly version: number;
   readonly kind: KeyKind;
-  /** The BLS key of keys that make BLS signatures, else the Ed25519 group key. */
+  /** The key of its kind: that of BLS, a compressed point of ECDSA, or else the Ed25519 group key. */
   readonly publicKey: Uint8Array;
   readonly threshold: number;
   readonly custodians: readonly { readonly pin: Uint8Array; readonly shares: number }[];
@@ -302,7 +307,7 @@ export function policyDigest(policy: KeyPolicy): Uint8Array {
 
 export function shortRecord(record: KeyRecord): ShortRecord {
   const { keyId, version, kind, threshold, custodians, policy } = record.plan;
-  const publicKey = kind === "bls" ? record.keys.bls : record.keys.ed25519;
+  const publicKey = isEcdsa(kind) ? compressedEcdsaKey(record) : kind === "bls" ? record.keys.bls : record.keys.ed25519;
   const digests = { policyDigest: policyDigest(policy), digest: recordDigest(record) };
   return { keyId, version, kind, publicKey, threshold, custodians, ...digests };
 }

@@ -11,7 +11,8 @@ import { concatBytes, toBytes } from "../../base/crypto/bytes.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
 import type { Custodian, KeyPlan } from "./plan.js";
-import { COMMIT_BODY_BYTES, MAXIMUM_MESSAGE_BYTES } from "./requests.js";
+import { ECDSA_BODY_BYTES } from "./ecdsa-requests.js";
+import { MAXIMUM_MESSAGE_BYTES } from "./requests.js";
 import { GRANT_BYTES } from "./users.js";
 
 export interface Order {
@@ -45,7 +46,7 @@ export const TURN_SECONDS = 600;
 const CERTIFICATE_BYTES = 4_096;
 const ORDER_BYTES = CERTIFICATE_BYTES + 512;
 /** Bytes of the largest request with an order or a grant. */
-export const ENVELOPE_BYTES = COMMIT_BODY_BYTES + ORDER_BYTES + 128;
+export const ENVELOPE_BYTES = ECDSA_BODY_BYTES + ORDER_BYTES + 128;
 
 const readOrder = tuple<SignedOrder>({
   keyId: bytes(16),
@@ -109,7 +110,7 @@ export interface Envelope {
 const readEnvelope = tuple<Envelope>({
   authority: bytes(1, ORDER_BYTES),
   path: text("a path of at most 64 printable characters", (path) => /^[!-~]{1,64}$/.test(path)),
-  body: bytes(1, COMMIT_BODY_BYTES),
+  body: bytes(1, ECDSA_BODY_BYTES),
 });
 
 export function encodeEnvelope({ authority, path, body }: Envelope): Uint8Array {

@@ -11,6 +11,7 @@ export const CUSTODY_PATH = {
   evaluate: "/v1/custody/evaluate",
   message: "/v1/custody/message",
   partial: "/v1/custody/partial",
+  ecdsa: "/v1/custody/ecdsa",
   status: "/v1/custody/status",
   beacon: "/v1/custody/beacon",
   delete: "/v1/custody/delete",

@@ -7,7 +7,9 @@ import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, extendedTuple, list, nullable, oneOf, tuple, uint } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
 import { type Randomness, bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
+import type { CurveName } from "../../base/crypto/ecdsa/types.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
@@ -23,8 +25,11 @@ import {
 } from "./mandate.js";
 import { DELETION_DELAY, type KeyPolicy, OPERATION, approvalProblem, policyValue, readPolicy } from "./policy.js";
 
-/** `ed25519` and `bls` keys sign, `x25519` keys decrypt, `prf` keys derive other keys. A key never has two uses. */
-export type KeyKind = "ed25519" | "x25519" | "prf" | "bls";
+/**
+ * `ed25519` and `bls` keys sign, `x25519` keys decrypt, `prf` keys derive other keys. `p256` and `secp256k1` keys sign by threshold
+ * ECDSA, which is experimental. A key never has two uses.
+ */
+export type KeyKind = "ed25519" | "x25519" | "prf" | "bls" | "p256" | "secp256k1";
 
 export interface Custodian extends Target {
   readonly shares: number;
@@ -42,25 +47,31 @@ export interface KeyPlan {
   readonly previous: Uint8Array | null;
   /** Pin of the TLS key of the customer's client, which carries out changes and deletions once they are approved. */
   readonly customer: Uint8Array;
-  /** Shares that make a signature. */
+  /** Shares that determine the key. An operation takes as many, except with ECDSA (`signersOf`). */
   readonly threshold: number;
   readonly custodians: readonly Custodian[];
   readonly policy: KeyPolicy;
   /** Undefined if custodians may change nothing without the customer. */
   readonly mandate?: Mandate;
   /**
-   * For a key that existed before: its public key as a point of edwards25519, 32 bytes. Copies of such a key may exist outside custody.
+   * For a key that existed before: its public key as a point of edwards25519, 32 bytes, or of an ECDSA key's curve, 65 bytes.
+   * Copies of such a key may exist outside custody.
    */
   readonly imported?: Uint8Array;
 }
 
-/** Numbers of kinds in plans and on the ledger. Plans of Ed25519 keys omit it unless another item follows. */
-export const KIND_NUMBER = { ed25519: 1, x25519: 2, prf: 3, bls: 4 } as const satisfies Record<KeyKind, number>;
+/** Numbers of kinds in plans and on the ledger. Plans of Ed25519 keys omit it unless another item follows. 5 marks anchors of logs. */
+export const KIND_NUMBER = { ed25519: 1, x25519: 2, prf: 3, bls: 4, p256: 6, secp256k1: 7 } as const satisfies Record<
+  KeyKind,
+  number
+>;
 const USES: Readonly<Record<KeyKind, string>> = {
   ed25519: "only signs",
   x25519: "only decrypts",
   prf: "only derives keys",
   bls: "only makes BLS signatures",
+  p256: "only makes ECDSA signatures on P-256",
+  secp256k1: "only makes ECDSA signatures on secp256k1",
 };
 
 type PlanFields = Omit<KeyPlan, "kind" | "mandate" | "imported">;
@@ -82,7 +93,7 @@ const FIELDS: { readonly [K in keyof PlanFields]: Reader<PlanFields[K]> } = {
   policy: readPolicy,
 };
 const readShort = extendedTuple<PlanFields, { kind: number }>(FIELDS, {
-  kind: oneOf(KIND_NUMBER.x25519, KIND_NUMBER.prf, KIND_NUMBER.bls),
+  kind: oneOf(KIND_NUMBER.x25519, KIND_NUMBER.prf, KIND_NUMBER.bls, KIND_NUMBER.p256, KIND_NUMBER.secp256k1),
 });
 const readWithMandate = tuple<PlanFields & { kind: number; mandate: Mandate }>({
   ...FIELDS,
@@ -91,9 +102,9 @@ const readWithMandate = tuple<PlanFields & { kind: number; mandate: Mandate }>({
 });
 const readImported = tuple<PlanFields & { kind: number; mandate: Mandate | null; imported: Uint8Array }>({
   ...FIELDS,
-  kind: oneOf(KIND_NUMBER.ed25519, KIND_NUMBER.x25519),
+  kind: oneOf(KIND_NUMBER.ed25519, KIND_NUMBER.x25519, KIND_NUMBER.p256, KIND_NUMBER.secp256k1),
   mandate: nullable(readMandate),
-  imported: bytes(32),
+  imported: bytes(32, 65),
 });
 
 type DecodedPlan = PlanFields & { kind?: number; mandate?: Mandate | null; imported?: Uint8Array };
@@ -120,6 +131,10 @@ export function decodePlan(encoded: Uint8Array): KeyPlan {
     kind: kindOfNumber(kind ?? KIND_NUMBER.ed25519),
     ...(mandate && { mandate }),
   };
+  const length = isEcdsa(plan.kind) ? 65 : 32;
+  if (plan.imported !== undefined && plan.imported.length !== length) {
+    throw malformed("plan.imported", `takes ${length} bytes`);
+  }
   checkPlan(plan);
   return plan;
 }
@@ -175,6 +190,37 @@ export function shareCount({ custodians }: Pick<KeyPlan, "custodians">): number 
   return custodians.reduce((sum, { shares }) => sum + shares, 0);
 }
 
+export function isEcdsa(kind: KeyKind): kind is CurveName {
+  return kind === "p256" || kind === "secp256k1";
+}
+
+/** Shares that an operation takes. ECDSA multiplies two sharings, which doubles their degree. */
+export function signersOf({ kind, threshold }: Pick<KeyPlan, "kind" | "threshold">): number {
+  return isEcdsa(kind) ? 2 * threshold - 1 : threshold;
+}
+
+/** More than half of the shares; for ECDSA the highest threshold at which one of four or more shares can be away. */
+export function defaultThreshold(kind: KeyKind | undefined, shares: number): number {
+  const half = Math.floor(shares / 2);
+  return kind !== undefined && isEcdsa(kind) ? Math.max(2, half) : half + 1;
+}
+
+/** @throws SwarmkeepError `custody-shares` if an ECDSA key could never sign */
+export function expectSigners(plan: Pick<KeyPlan, "kind" | "threshold">, shares: number): void {
+  const { kind, threshold } = plan;
+  const signers = signersOf(plan);
+  if (!isEcdsa(kind) || signers <= shares) return;
+  throw new SwarmkeepError(
+    `a ${kind} key with a threshold of ${threshold} takes ${signers} shares to sign, and would have only ${shares}`,
+    {
+      kind: "usage",
+      code: "custody-shares",
+      advice: `ECDSA signs with 2 * threshold - 1 shares: use ${signers} custodians or more, or a lower threshold. With 2 of 4, one custodian can be away.`,
+      details: { threshold, shares, signers },
+    },
+  );
+}
+
 /** Seats of each custodian's shares, counted from 1 in the order of the plan. */
 export function seatsOf({ custodians }: Pick<KeyPlan, "custodians">): readonly (readonly number[])[] {
   let next = 1;
@@ -194,6 +240,7 @@ export function positionOf({ custodians }: Pick<KeyPlan, "custodians">, pin: Uin
 export function checkPlan(plan: KeyPlan): void {
   const { kind, threshold, custodians, policy, mandate } = plan;
   const n = shareCount(plan);
+  expectSigners(plan, n);
   const most = Math.min(threshold - 1, n - threshold);
   const wrong = custodians.find(({ shares }) => shares < 1 || shares > most);
   if (wrong !== undefined || n > MAXIMUM_COMMITTEE) {
@@ -212,7 +259,8 @@ export function checkPlan(plan: KeyPlan): void {
   const pins = [...custodians, ...(mandate?.standby ?? [])].map(({ pin }) => pin);
   const isRepeated = pins.some((pin, i) => pins.findIndex((one) => equalBytes(one, pin)) !== i);
   const isFirst = plan.version === 1;
-  const isForSsh = kind !== "ed25519" && policy.operations.some((operation) => operation !== OPERATION.any);
+  const isForSsh =
+    kind !== "ed25519" && kind !== "p256" && policy.operations.some((operation) => operation !== OPERATION.any);
   const contradiction = approvalProblem(policy, kind) ?? (mandate && problemOfMandate(mandate));
   if (
     isRepeated ||
@@ -250,6 +298,12 @@ export function expectKind({ kind }: KeyPlan, needed: KeyKind): void {
     advice: `Use a key that was created with --kind ${needed}.`,
     details: { kind, needed },
   });
+}
+
+/** @throws SwarmkeepError `custody-kind` unless the key makes ECDSA signatures */
+export function curveOf(plan: KeyPlan): CurveName {
+  if (!isEcdsa(plan.kind)) expectKind(plan, "p256");
+  return plan.kind as CurveName;
 }
 
 /** Shares that a custodian has in a plan; 0 if it is not in it. */

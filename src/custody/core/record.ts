@@ -6,34 +6,43 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { bytes, tuple } from "../../base/encoding/reader.js";
+import { bytes, extendedTuple } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import { chunks, concatBytes } from "../../base/crypto/bytes.js";
+import { chunks, concatBytes, equalBytes } from "../../base/crypto/bytes.js";
 import type { SharedEdKey } from "../../base/crypto/frost.js";
 import type { GroupKeys, VerificationKey } from "../../base/crypto/outcome.js";
 import type { SharedBlsKey } from "../../base/crypto/threshold-bls.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
-import { type KeyPlan, decodePlan, encodePlan, shareCount } from "./plan.js";
+import { type KeyPlan, curveOf, decodePlan, encodePlan, isEcdsa, shareCount } from "./plan.js";
 
 export interface KeyRecord {
   readonly plan: KeyPlan;
   /** Both public keys, and those of all shares in seat order. A key of one kind never uses the other. */
-  readonly keys: GroupKeys;
+  readonly keys: RecordKeys;
+}
+
+export interface RecordKeys extends GroupKeys {
+  /** Only of ECDSA keys, which use no other: `threshold` commitments of 65 bytes (SEC 1). The first is the public key. */
+  readonly ecdsa?: Uint8Array;
 }
 
 const VERIFICATION_KEY_LENGTH = 48 + 32;
+const ECDSA_POINT_LENGTH = 65;
 
-const readRecord = tuple({
-  plan: bytes(1, 16_384),
-  bls: bytes(48),
-  ed25519: bytes(32),
-  verificationKeys: bytes(VERIFICATION_KEY_LENGTH, MAXIMUM_COMMITTEE * VERIFICATION_KEY_LENGTH),
-});
+const readRecord = extendedTuple(
+  {
+    plan: bytes(1, 16_384),
+    bls: bytes(48),
+    ed25519: bytes(32),
+    verificationKeys: bytes(VERIFICATION_KEY_LENGTH, MAXIMUM_COMMITTEE * VERIFICATION_KEY_LENGTH),
+  },
+  { ecdsa: bytes(ECDSA_POINT_LENGTH, MAXIMUM_COMMITTEE * ECDSA_POINT_LENGTH) },
+);
 
 export function encodeRecord({ plan, keys }: KeyRecord): Uint8Array {
   const verificationKeys = concatBytes(...keys.verificationKeys.flatMap(({ g1, ed25519 }) => [g1, ed25519]));
-  return encodeCbor([encodePlan(plan), keys.bls, keys.ed25519, verificationKeys]);
+  return encodeCbor([encodePlan(plan), keys.bls, keys.ed25519, verificationKeys, ...(keys.ecdsa ? [keys.ecdsa] : [])]);
 }
 
 /** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
@@ -50,7 +59,33 @@ export function decodeRecord(encoded: Uint8Array): KeyRecord {
     g1: pair.slice(0, 48),
     ed25519: pair.slice(48),
   }));
-  return { plan, keys: { bls: fields.bls, ed25519: fields.ed25519, verificationKeys } };
+  const { bls, ed25519, ecdsa } = fields;
+  const commitments = isEcdsa(plan.kind) ? plan.threshold : 0;
+  if ((ecdsa?.length ?? 0) !== commitments * ECDSA_POINT_LENGTH) {
+    throw malformed("record.ecdsa", `takes ${commitments} points of ${ECDSA_POINT_LENGTH} bytes`);
+  }
+  return { plan, keys: { bls, ed25519, verificationKeys, ...(ecdsa && { ecdsa }) } };
+}
+
+/** All public keys of a record, which no later version changes. */
+export function publicKeysOf({ keys }: Pick<KeyRecord, "keys">): Uint8Array {
+  return concatBytes(keys.ed25519, keys.bls, keys.ecdsa?.subarray(0, ECDSA_POINT_LENGTH) ?? new Uint8Array());
+}
+
+export function haveSameKeys(one: Pick<KeyRecord, "keys">, other: Pick<KeyRecord, "keys">): boolean {
+  return equalBytes(publicKeysOf(one), publicKeysOf(other));
+}
+
+/** The public key of an ECDSA key, 65 bytes (SEC 1, uncompressed). @throws SwarmkeepError `custody-kind` */
+export function ecdsaPublicKey({ plan, keys }: KeyRecord): Uint8Array {
+  curveOf(plan);
+  return Uint8Array.from((keys.ecdsa as Uint8Array).subarray(0, ECDSA_POINT_LENGTH));
+}
+
+/** As `ecdsaPublicKey`, 33 bytes (SEC 1, compressed). */
+export function compressedEcdsaKey(record: KeyRecord): Uint8Array {
+  const key = ecdsaPublicKey(record);
+  return Uint8Array.of(2 + ((key[64] as number) & 1), ...key.subarray(1, 33));
 }
 
 /**

@@ -16,13 +16,14 @@ import { bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/en
 import { malformed } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type Randomness, concatBytes, equalBytes } from "../../base/crypto/bytes.js";
+import type { Secrets } from "../../base/crypto/ecdsa/secrets.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { commit, encodeScalar, g1, randomScalar } from "../../base/crypto/group.js";
 import { packG1, unpackG1 } from "../../base/crypto/points.js";
-import type { SharePair } from "../../base/crypto/sealing.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import {
+  type Share,
   checkDealings,
   dealingsHash,
   decodeVerdict,
@@ -41,14 +42,14 @@ import {
   openMessages,
   signMessage,
 } from "./message.js";
-import { type KeyPlan, decodePlan, encodePlan, planId } from "./plan.js";
+import { type KeyPlan, decodePlan, encodePlan, isEcdsa, planId } from "./plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
 
 /** A custodian's shares of one version of a key. */
 export interface HeldKey {
   readonly record: KeyRecord;
   /** By seat. */
-  readonly shares: ReadonlyMap<number, SharePair>;
+  readonly shares: ReadonlyMap<number, Share>;
   /** When it was stored, in seconds since 1970. */
   readonly stored?: number;
   /** Of all custodians of the record, once this custodian has them. */
@@ -84,6 +85,8 @@ export interface RunTools {
   readonly held: HeldKey | undefined;
   /** For the step `judge` of an imported key: the customer's dealing. */
   readonly imported?: Uint8Array;
+  /** For an ECDSA key: arithmetic on its curve. */
+  readonly ecdsa?: Secrets | undefined;
 }
 
 /** The result of a step: store `keep`, then `state`, and only then send the response. */
@@ -148,12 +151,12 @@ interface Work {
 
 function work(state: RunState, step: Step, bodies: readonly Uint8Array[], tools: RunTools): Work {
   const { plan } = state;
-  const { position, held, random, imported } = tools;
+  const { position, held, random, imported, ecdsa } = tools;
   const dealt = { plan, previous: held?.record, ...(imported && { imported }) };
   switch (step) {
     case STEP.commit: {
       checkReceivingKeys(plan, bodies);
-      const dealings = makeDealings(dealt, position, bodies, held?.shares ?? new Map(), random);
+      const dealings = makeDealings(dealt, position, bodies, held?.shares ?? new Map(), random, ecdsa);
       const pin = (plan.custodians[position] as { pin: Uint8Array }).pin;
       return { body: dealingsHash(pin, dealings), changes: { dealings } };
     }
@@ -162,7 +165,7 @@ function work(state: RunState, step: Step, bodies: readonly Uint8Array[], tools:
     case STEP.judge: {
       const dealings = checkDealings(dealt, bodies, state.hashes);
       const record = outcomeOf(dealt, dealings);
-      const shares = receiveShares(dealt, position, dealings, state.secret, random);
+      const shares = receiveShares(dealt, position, dealings, state.secret, random, ecdsa);
       if ("kind" in shares) return { body: encodeVerdict(shares), changes: {} };
       const body = encodeVerdict({ kind: "good", record: recordDigest(record) });
       return { body, changes: { result: { record, shares } } };
@@ -233,21 +236,22 @@ function wrongStep({ transcripts, plan }: RunState, step: Step): SwarmkeepError 
   );
 }
 
-const pair = 64;
 const STATE_LIMITS = { maximumLength: 1 << 20, maximumDepth: 3 };
 
 const readHeld = extendedTuple(
   {
     record: bytes(1, 32_768),
     seats: list(uint(MAXIMUM_COMMITTEE), 1, MAXIMUM_COMMITTEE),
-    shares: bytes(pair, MAXIMUM_COMMITTEE * pair),
+    shares: bytes(64, MAXIMUM_COMMITTEE * 96),
   },
   { stored: uint(), receipts: list(bytes(1, 1_024), 0, MAXIMUM_COMMITTEE) },
 );
 
 /** Encodes the shares of one version with their record for a sealed file. The caller wipes the bytes. */
 export function encodeHeld({ record, shares, stored, receipts = [] }: HeldKey): Uint8Array {
-  const secrets = concatBytes(...[...shares.values()].flatMap(({ g1: bls, ed25519 }) => [bls, ed25519]));
+  const secrets = concatBytes(
+    ...[...shares.values()].flatMap(({ g1: bls, ed25519, ecdsa = NOTHING }) => [bls, ed25519, ecdsa]),
+  );
   const completion = stored === undefined ? [] : [stored, [...receipts]];
   const encoded = encodeCbor([encodeRecord(record), [...shares.keys()], secrets, ...completion]);
   secrets.fill(0);
@@ -256,16 +260,24 @@ export function encodeHeld({ record, shares, stored, receipts = [] }: HeldKey): 
 
 /** @throws Refusal `malformed` */
 export function decodeHeld(encoded: Uint8Array): HeldKey {
-  const { record, seats, shares, ...completion } = readHeld(decodeCbor(encoded, "shares", STATE_LIMITS), "shares");
+  const {
+    record: encodedRecord,
+    seats,
+    shares,
+    ...completion
+  } = readHeld(decodeCbor(encoded, "shares", STATE_LIMITS), "shares");
+  const record = decodeRecord(encodedRecord);
+  const size = isEcdsa(record.plan.kind) ? 96 : 64;
   const isAscending = seats.every((seat, i) => i === 0 || seat > (seats[i - 1] as number));
-  if (!isAscending || shares.length !== seats.length * pair) {
-    throw malformed("shares", `takes ascending seats and ${pair} bytes for each`);
+  if (!isAscending || shares.length !== seats.length * size) {
+    throw malformed("shares", `takes ascending seats and ${size} bytes for each`);
   }
-  const at = (i: number): SharePair => ({
-    g1: shares.slice(i * pair, i * pair + 32),
-    ed25519: shares.slice(i * pair + 32, (i + 1) * pair),
+  const at = (i: number): Share => ({
+    g1: shares.slice(i * size, i * size + 32),
+    ed25519: shares.slice(i * size + 32, i * size + 64),
+    ...(size > 64 && { ecdsa: shares.slice(i * size + 64, (i + 1) * size) }),
   });
-  return { ...completion, record: decodeRecord(record), shares: new Map(seats.map((seat, i) => [seat, at(i)])) };
+  return { ...completion, record, shares: new Map(seats.map((seat, i) => [seat, at(i)])) };
 }
 
 const readState = tuple({

@@ -10,6 +10,7 @@ import { bytes, extendedTuple, tuple, uint } from "../../base/encoding/reader.js
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
+import type { PublicEngine } from "../../base/crypto/ecdsa/engine.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { checkSession, verifySignatureShare } from "../../base/crypto/frost.js";
 import type { Bls } from "../../base/crypto/bls.js";
@@ -18,8 +19,10 @@ import { verifyEvaluation } from "./threshold-oprf.js";
 import { verifyPartialSecret } from "./threshold-x25519.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
+import { provesPart } from "./ecdsa-account.js";
+import { ecdsaKey } from "./ecdsa-requests.js";
 import { type MessageSigner, pinOfKey } from "./message.js";
-import { seatsOf } from "./plan.js";
+import { isEcdsa, seatsOf } from "./plan.js";
 import {
   type KeyRecord,
   blsKey,
@@ -43,7 +46,7 @@ export interface PartSubject {
   /** Digest of the record whose share was used. */
   readonly record: Uint8Array;
   readonly seat: number;
-  /** What the share was used on: the message, point or element of round one. */
+  /** What the share was used on: the message, point or element of round one; for ECDSA the statement of an account. */
   readonly input: Uint8Array;
   /** Body of the request of round two. */
   readonly request: Uint8Array;
@@ -136,6 +139,7 @@ export function decodeReport(encoded: Uint8Array): Report {
 export interface ProofTools {
   readonly signatures: DeviceSignatures;
   readonly bls: Bls;
+  readonly ecdsa: PublicEngine;
 }
 
 /**
@@ -153,7 +157,12 @@ export function culpritOfPart(record: KeyRecord, proof: PartProof, tools: ProofT
 }
 
 /** Also true for a request that an honest custodian refuses: its signature below it proves nothing that concerns the share. */
-function isRight(record: KeyRecord, { seat, input, request, part }: PartProof, { bls }: ProofTools): boolean {
+function isRight(
+  record: KeyRecord,
+  { seat, input, request, part }: PartProof,
+  { signatures, bls, ecdsa }: ProofTools,
+): boolean {
+  if (isEcdsa(record.plan.kind)) return provesPart(ecdsa, ecdsaKey(record, signatures), seat, input, part);
   if (record.plan.kind === "ed25519") {
     const key = signingKey(record);
     try {

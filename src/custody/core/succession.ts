@@ -10,7 +10,7 @@ import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { checkReceipts } from "./ceremony.js";
 import type { Mandate, Target } from "./mandate.js";
 import { type KeyPlan, encodePlan, needsApproval, positionOf, supersedes } from "./plan.js";
-import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
+import { type KeyRecord, decodeRecord, encodeRecord, haveSameKeys, recordDigest } from "./record.js";
 
 /** A record and the receipts of all its custodians, which show that it is complete (docs/protocol.md, section 21.3). */
 export interface CompleteRecord {
@@ -158,12 +158,7 @@ export function isCompleteVersion(
 }
 
 function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
-  return (
-    one.plan.kind === other.plan.kind &&
-    equalBytes(one.plan.keyId, other.plan.keyId) &&
-    equalBytes(one.keys.ed25519, other.keys.ed25519) &&
-    equalBytes(one.keys.bls, other.keys.bls)
-  );
+  return one.plan.kind === other.plan.kind && equalBytes(one.plan.keyId, other.plan.keyId) && haveSameKeys(one, other);
 }
 
 /**

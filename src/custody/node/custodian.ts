@@ -8,6 +8,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type Randomness, equalBytes } from "../../base/crypto/bytes.js";
+import { Secrets } from "../../base/crypto/ecdsa/secrets.js";
+import { loadEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../core/audit.js";
 import {
   acceptedFrom,
@@ -24,7 +26,7 @@ import {
 import { type OperationRequest, decodeApproveRequest } from "../core/operation-approval.js";
 import { checkReceipts } from "../core/ceremony.js";
 import { type MessageSigner, STEP, type Step } from "../core/message.js";
-import { type KeyPlan, decodePlan, hasCustomerNonce, needsApproval, positionOf } from "../core/plan.js";
+import { type KeyPlan, decodePlan, hasCustomerNonce, isEcdsa, needsApproval, positionOf } from "../core/plan.js";
 import { expectUser } from "../core/policy.js";
 import { decodeRecord, recordDigest } from "../core/record.js";
 import {
@@ -150,7 +152,8 @@ export class Custodian {
           ? withoutShares(plan, decodeRecord(previous), identity.pin)
           : expectHeld(plan, kept);
       const random: Randomness = (length) => new Uint8Array(randomBytes(length));
-      const tools = { position, signer: this.#signer, signatures, random, held, ...(imported && { imported }) };
+      const ecdsa = isEcdsa(plan.kind) ? new Secrets(await loadEcdsaEngine(), plan.kind, random) : undefined;
+      const tools = { position, signer: this.#signer, signatures, random, held, ecdsa, ...(imported && { imported }) };
       if (step === STEP.join && run === undefined) {
         await this.#expectPermitted(plan, kept, held, isOfCustomer);
         expectRoom(kept?.versions ?? [], plan, isOfCustomer);

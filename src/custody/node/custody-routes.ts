@@ -2,6 +2,7 @@
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { encodeAuditAnswer } from "../core/audit.js";
+import { ECDSA_BODY_BYTES } from "../core/ecdsa-requests.js";
 import { encodeOperationRequests } from "../core/operation-approval.js";
 import { ENVELOPE_BYTES, decodeEnvelope, encodeOrderResult } from "../core/order.js";
 import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../core/requests.js";
@@ -23,6 +24,7 @@ const BODY_BYTES: Readonly<Record<string, number>> = {
   [CUSTODY_PATH.finish]: RUN_BODY_BYTES,
   [CUSTODY_PATH.commit]: COMMIT_BODY_BYTES,
   [CUSTODY_PATH.message]: COMMIT_BODY_BYTES,
+  [CUSTODY_PATH.ecdsa]: ECDSA_BODY_BYTES,
   [CUSTODY_PATH.report]: REPORT_BYTES,
   [CUSTODY_PATH.record]: RECORD_REQUEST_BYTES,
   [CUSTODY_PATH.granted]: ENVELOPE_BYTES,

@@ -10,7 +10,7 @@ import {
   positionOf,
   supersedes,
 } from "../core/plan.js";
-import { type KeyRecord, recordDigest } from "../core/record.js";
+import { type KeyRecord, haveSameKeys, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import type { Report } from "../core/signed-part.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -43,7 +43,7 @@ export function isParty({ plan }: KeyRecord, user: Uint8Array): boolean {
 
 /** Whether two records are of one key. The same id does not prove that, since ids are not secret. */
 export function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
-  return equalBytes(one.keys.ed25519, other.keys.ed25519) && equalBytes(one.keys.bls, other.keys.bls);
+  return haveSameKeys(one, other);
 }
 
 /** Whether custodians with a threshold of a known version's shares have signed a rival of it, both under the mandate. */

@@ -13,6 +13,7 @@ import { type KeyRecord, recordDigest } from "../core/record.js";
 import { type PartProof, culpritOfPart } from "../core/signed-part.js";
 import { type CompleteRecord, isSuccessor, replacedByMandate } from "../core/succession.js";
 import { blstBls } from "../../base/runtime/blst.js";
+import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { Contacts } from "./contacts.js";
 import type { KeptKey } from "./kept-key.js";
@@ -134,7 +135,8 @@ export class Mandates {
    */
   async accuse(record: KeyRecord, proof: PartProof): Promise<boolean> {
     const { files, signatures } = this.#options;
-    if (culpritOfPart(record, proof, { signatures, bls: blstBls }) === undefined) throw provesNothing();
+    if (culpritOfPart(record, proof, { signatures, bls: blstBls, ecdsa: publicEcdsaEngine }) === undefined)
+      throw provesNothing();
     const id = bytesToHex(record.plan.keyId);
     const known = await files.proofs(id);
     if (known.some(({ key }) => equalBytes(key, proof.key))) return false;

@@ -1,4 +1,6 @@
 /** The two rounds of each kind of operation, by their paths. */
+import { decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
+import { decodeShareStep, encodeStepAnswer } from "../core/ecdsa-requests.js";
 import {
   type CommitRequest,
   decodeBeginRequest,
@@ -12,9 +14,10 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import type { ShareOperations } from "./share-operations.js";
 
 export interface OperationHandler {
-  answer(body: Uint8Array, user: Uint8Array): Promise<Uint8Array>;
+  /** @param coordinator pin of the custodian that asks with an order of the user */
+  answer(body: Uint8Array, user: Uint8Array, coordinator?: Uint8Array): Promise<Uint8Array>;
   /** For a first round: the share, and what it is to be used on. */
-  subjectOf?(body: Uint8Array): CommitRequest;
+  subjectOf?(body: Uint8Array): CommitRequest | undefined;
 }
 
 export function operationHandlers(operations: ShareOperations): ReadonlyMap<string, OperationHandler> {
@@ -32,6 +35,10 @@ export function operationHandlers(operations: ShareOperations): ReadonlyMap<stri
     answer: async (body, user) => encodeCommitAnswer(await operations.commit(body, user)),
     subjectOf: decodeCommitRequest,
   };
+  const ecdsa: OperationHandler = {
+    answer: async (body, user, coordinator) => encodeStepAnswer(await operations.ecdsa(body, user, coordinator)),
+    subjectOf: orderedNonce,
+  };
   return new Map([
     [CUSTODY_PATH.commit, commit],
     [CUSTODY_PATH.sign, second("sign")],
@@ -41,12 +48,19 @@ export function operationHandlers(operations: ShareOperations): ReadonlyMap<stri
     [CUSTODY_PATH.evaluate, second("evaluate")],
     [CUSTODY_PATH.message, first("beginBls", decodeCommitRequest)],
     [CUSTODY_PATH.partial, second("signBls")],
+    [CUSTODY_PATH.ecdsa, ecdsa],
   ]);
 }
 
 function senderKey(body: Uint8Array): CommitRequest {
   const { publicKey, ...share } = decodeBeginRequest(body);
   return { ...share, message: publicKey };
+}
+
+function orderedNonce(body: Uint8Array): CommitRequest | undefined {
+  const { request, ...share } = decodeShareStep(body);
+  const { kind, value } = decodeEcdsaRequest(request);
+  return kind === "dealNonce" ? { ...share, message: value.subject } : undefined;
 }
 
 function blindedInput(body: Uint8Array): CommitRequest {

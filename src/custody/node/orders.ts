@@ -6,6 +6,7 @@ import { verifyByDevice } from "../../base/encoding/cose-key.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { wipeShares } from "../core/dealings.js";
 import type { Target } from "../core/mandate.js";
 import {
   type Envelope,
@@ -23,7 +24,7 @@ import type { KeyRecord } from "../core/record.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { userOf } from "../client/client-settings.js";
 import { type Connections, CustodianConnections } from "../client/custodian-connections.js";
-import { Operations } from "../client/operations.js";
+import { Operations, signerCache } from "../client/operations.js";
 import type { TrustBook } from "../client/trust-book.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -56,6 +57,7 @@ export class Orders {
   readonly #uses = new Map<string, { readonly count: number; readonly until: number; readonly owner: string }>();
   /** Entries of `#uses` by their owner, which is a key and a coordinator. */
   readonly #remembered = new Map<string, number>();
+  readonly #signers = signerCache();
   /** Uses before the start are forgotten, so that earlier orders are refused. */
   readonly #started: number;
 
@@ -104,7 +106,7 @@ export class Orders {
       };
     };
     const connections = { post: relay("post"), postPatiently: relay("postPatiently") };
-    return new Operations(connections, trust).carryOut(record, input, signal);
+    return new Operations(connections, trust, this.#signers).carryOut(record, input, signal);
   }
 
   /**
@@ -117,14 +119,15 @@ export class Orders {
     const order = decodeOrder(authority);
     const user = this.#userOf(order, coordinator, identify);
     // The second round takes a session, which only the first one gives.
-    if (handler.subjectOf === undefined) return handler.answer(body, user);
-    const { keyId, record, seat, message } = handler.subjectOf(body);
+    const subject = handler.subjectOf?.(body);
+    if (subject === undefined) return handler.answer(body, user, coordinator);
+    const { keyId, record, seat, message } = subject;
     const isOrdered = equalBytes(keyId, order.keyId) && equalBytes(record, order.record);
     if (!isOrdered || !equalBytes(sha256(message), order.input)) throw wrongOrder("is for another operation");
     const { plan } = await this.#record(order);
     if (positionOf(plan, coordinator) === undefined) throw wrongOrder("names a coordinator that is not a custodian");
     this.#use(order, seat, order.attempts);
-    return handler.answer(body, user);
+    return handler.answer(body, user, coordinator);
   }
 
   #userOf(order: SignedOrder, coordinator: Uint8Array, identify: Identify): Uint8Array {
@@ -144,9 +147,7 @@ export class Orders {
   /** The record that an order names, without its shares. */
   async #record({ keyId, record }: SignedOrder): Promise<KeyRecord> {
     const kept = await readKey(this.#options.vault, bytesToHex(keyId));
-    for (const { shares } of kept?.versions ?? []) {
-      for (const { g1, ed25519 } of shares.values()) for (const share of [g1, ed25519]) share.fill(0);
-    }
+    for (const { shares } of kept?.versions ?? []) wipeShares(shares.values());
     const held = kept && versionOf(kept, record);
     if (held === undefined) throw versionUnknown();
     return held.record;

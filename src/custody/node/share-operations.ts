@@ -8,16 +8,24 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { type NonceOrder, type Request, decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
 import { FrostNonces } from "../../base/crypto/frost.js";
-import type { SharePair } from "../../base/crypto/sealing.js";
 import { evaluateByShare } from "../core/threshold-oprf.js";
 import { multiplyByShare } from "../core/threshold-x25519.js";
 import type { AuditedAction } from "../core/audit.js";
+import { type Share, wipeShares } from "../core/dealings.js";
 import { peerPoint } from "../core/decryption.js";
 import { expectBlinded } from "../core/derivation.js";
+import {
+  type ShareStep,
+  type StepAnswer,
+  decodeEcdsaInput,
+  decodeShareStep,
+  digestOf,
+} from "../core/ecdsa-requests.js";
 import type { MessageSigner } from "../core/message.js";
-import { type KeyKind, expectKind } from "../core/plan.js";
-import { expectAllowed, expectWithinQuota } from "../core/policy.js";
+import { type KeyKind, curveOf, expectKind, seatsOf } from "../core/plan.js";
+import { expectAllowed, expectUser, expectWithinQuota } from "../core/policy.js";
 import { type KeyRecord, recordDigest, signingKey, verificationKeyOf } from "../core/record.js";
 import {
   type CommitAnswer,
@@ -36,8 +44,10 @@ import type { HeldKey } from "../core/run.js";
 import { type SignedPart, signPart } from "../core/signed-part.js";
 import { SessionBook } from "../../committee/core/sessions.js";
 import { blstBls } from "../../base/runtime/blst.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { AuditLogs } from "./audit-logs.js";
+import { type EcdsaSigner, EcdsaSigners } from "./ecdsa-signers.js";
 import { versionOf } from "./kept-key.js";
 import { beingDeleted, versionUnknown } from "./key-versions.js";
 import { type ApprovedUse, type OperationApprovals, approvedUse } from "./operation-approvals.js";
@@ -53,23 +63,31 @@ export interface ShareOperationsOptions {
   readonly nowMilliseconds: () => number;
 }
 
-/** A share that the policy allows to take part in an operation. */
-interface Admitted {
-  readonly held: HeldKey;
+interface ShareUse {
+  readonly held: Pick<HeldKey, "record">;
   readonly seat: number;
-  readonly share: SharePair;
   readonly user: Uint8Array;
+}
+
+/** A share that the policy allows to take part in an operation. */
+interface Admitted extends ShareUse {
+  readonly held: HeldKey;
+  readonly share: Share;
 }
 
 /** What the log of the key has about an operation. */
 interface Operation {
   readonly id: string;
-  readonly kind: KeyKind;
-  readonly held: HeldKey | undefined;
+  readonly kind: OperationKind;
+  readonly held: Pick<HeldKey, "record"> | undefined;
   readonly seat: number;
   readonly user: Uint8Array;
-  readonly message: Uint8Array;
+  /** SHA-256 of the input, or the digest that ECDSA signs; null before either is known. */
+  readonly digest: Uint8Array | null;
 }
+
+/** The kind of key that a request is for. Both curves of ECDSA have the same requests. */
+type OperationKind = KeyKind | "ecdsa";
 
 /** A request of round two. */
 interface SecondRound {
@@ -80,10 +98,15 @@ interface SecondRound {
   readonly others?: readonly number[];
 }
 
-const ACTION = { ed25519: "sign", bls: "sign", x25519: "decrypt", prf: "derive" } as const satisfies Record<
-  KeyKind,
-  AuditedAction
->;
+const ACTION = {
+  ed25519: "sign",
+  bls: "sign",
+  p256: "sign",
+  secp256k1: "sign",
+  ecdsa: "sign",
+  x25519: "decrypt",
+  prf: "derive",
+} as const satisfies Record<OperationKind, AuditedAction>;
 
 /** An operation between its two rounds. */
 interface Pending extends Admitted {
@@ -103,11 +126,13 @@ const DAY_MILLISECONDS = 86_400_000;
 export class ShareOperations {
   readonly #options: ShareOperationsOptions;
   readonly #sessions: SessionBook<Pending>;
+  readonly #signers: EcdsaSigners;
   /** Digests of versions that a change has erased, and until when sessions may have their shares. */
   readonly #withdrawn = new Map<string, number>();
 
   constructor(options: ShareOperationsOptions) {
     this.#options = options;
+    this.#signers = new EcdsaSigners({ ...options, signatures: nativeSignatures, random });
     this.#sessions = new SessionBook({
       randomId: () => random(16),
       nowMilliseconds: options.nowMilliseconds,
@@ -184,9 +209,78 @@ export class ShareOperations {
     );
   }
 
+  /**
+   * A step of an ECDSA signature (section 21.15). The order of a nonce is round one, and its use round two.
+   * @param coordinator of an order. Signers see the sessions of all others, so a nonce serves only the party that has ordered it
+   * @throws SwarmkeepError as `Member.answer`, and as the rounds of other operations
+   */
+  async ecdsa(body: Uint8Array, user: Uint8Array, coordinator: Uint8Array = user): Promise<StepAnswer> {
+    const step = decodeShareStep(body);
+    const { kind, value } = decodeEcdsaRequest(step.request);
+    const caller = bytesToHex(user) + bytesToHex(coordinator);
+    if (kind === "termKey") return { answer: await this.#termKey(step, user, caller), proof: null };
+    if (kind === "dealNonce") return { answer: await this.#dealNonce(step, value, user, caller), proof: null };
+    const signer = this.#signers.find(step);
+    if (signer === undefined) throw unknownSession();
+    if (kind === "sign") return { answer: await this.#useNonce(signer, step, value, user, caller), proof: null };
+    const answer = await signer.answer(caller, step.request);
+    return { answer, proof: kind === "account" ? signer.proofOf(value, answer) : null };
+  }
+
+  async #termKey(step: ShareStep, user: Uint8Array, caller: string): Promise<Uint8Array> {
+    const { seat } = step;
+    const id = bytesToHex(step.keyId);
+    const kept = await readKey(this.#options.vault, id);
+    if (kept === undefined) throw versionUnknown();
+    for (const { shares } of kept.versions) wipeShares(shares.values());
+    const held = versionOf(kept, step.record);
+    return this.#recordRefusal({ kind: "ecdsa", held, seat, user, digest: null, id }, async () => {
+      if (held?.shares.has(seat) !== true) throw versionUnknown();
+      expectUser(held.record.plan.policy, user);
+      return (await this.#signers.of(held.record, step)).answer(caller, step.request);
+    });
+  }
+
+  async #dealNonce(step: ShareStep, order: NonceOrder, user: Uint8Array, caller: string): Promise<Uint8Array> {
+    const input = decodeEcdsaInput(order.subject);
+    const digest = digestOf(input);
+    // A digest shows nothing of its message, so that only the operation `any` permits it.
+    const message = "message" in input ? input.message : new Uint8Array();
+    const { held, share } = await this.#admit("ecdsa", { ...step, message }, user, digest);
+    try {
+      const signer = await this.#signers.of(held.record, step);
+      this.#signers.expectRoom(held.record);
+      return await signer.deal(caller, step.request, order, { secret: share.ecdsa as Uint8Array, digest });
+    } finally {
+      wipeShares(held.shares.values());
+    }
+  }
+
+  async #useNonce(
+    signer: EcdsaSigner,
+    step: ShareStep,
+    request: Request<"sign">,
+    user: Uint8Array,
+    caller: string,
+  ): Promise<Uint8Array> {
+    const nonce = signer.take(caller, request.session);
+    if (nonce === undefined) throw unknownSession();
+    const { record, seat } = signer;
+    const { digest, seats } = nonce;
+    const operation = { kind: "ecdsa", held: { record }, seat, user, digest, id: bytesToHex(step.keyId) } as const;
+    const answer = await this.#recordRefusal(operation, async () => {
+      if (this.#withdrawn.has(bytesToHex(step.record))) throw versionUnknown(record.plan.version);
+      await this.#countUse(operation, digest);
+      return signer.sign(nonce, step.request, request);
+    });
+    await this.#record(operation, "", seats);
+    return answer;
+  }
+
   /** Erases shares of abandoned operations from memory. */
   dropExpired(): void {
     this.#sessions.dropExpired();
+    this.#signers.dropExpired();
     for (const [digest, until] of this.#withdrawn) if (until < this.#now()) this.#withdrawn.delete(digest);
   }
 
@@ -205,26 +299,28 @@ export class ShareOperations {
 
   /** Checks everything that an operation needs, except that it is counted in round two. */
   async #admit(
-    kind: KeyKind,
-    { keyId, record: digest, seat, message }: CommitRequest,
+    kind: OperationKind,
+    { keyId, record, seat, message }: CommitRequest,
     user: Uint8Array,
+    digest: Uint8Array = sha256(message),
   ): Promise<Admitted> {
     const { vault } = this.#options;
     const id = bytesToHex(keyId);
     const kept = await readKey(vault, id);
     if (kept === undefined) throw versionUnknown();
-    const held = versionOf(kept, digest);
-    return this.#recordRefusal({ kind, held, seat, user, message, id }, async () => {
+    const held = versionOf(kept, record);
+    return this.#recordRefusal({ kind, held, seat, user, digest, id }, async () => {
       const share = held?.shares.get(seat);
       if (held === undefined || share === undefined) throw versionUnknown();
       const { plan } = held.record;
       expectAllowed(plan.policy, { user, message, nowSeconds: this.#now() });
-      expectKind(plan, kind);
+      if (kind === "ecdsa") curveOf(plan);
+      else expectKind(plan, kind);
       if (kept.deletion !== 0) throw beingDeleted(kept.deletion);
       if (plan.policy.dailyLimit !== 0) {
         expectWithinQuota(plan.policy, await vault.used(id, seat, this.#day(), held.shares.size));
       }
-      const use = this.#approvedUse({ held, seat, user }, message);
+      const use = this.#approvedUse({ held, seat, user }, digest);
       if (use !== undefined) await vault.inTurn(id, () => vault.approvals.expect(id, use));
       return { held, seat, share, user };
     });
@@ -242,13 +338,14 @@ export class ShareOperations {
     const { message, nonces: pending } = this.#sessions.take(session) ?? {};
     if (message === undefined || pending === undefined) throw unknownSession();
     const { held, seat } = pending;
-    const operation = { kind, held, seat, user, message, id: bytesToHex(held.record.plan.keyId) };
+    const digest = sha256(message);
+    const operation = { kind, held, seat, user, digest, id: bytesToHex(held.record.plan.keyId) };
     const subject = { record: recordDigest(held.record), seat, input: message, request: body };
     try {
       const part = await this.#recordRefusal(operation, async () => {
         if (!equalBytes(pending.user, user) || held.record.plan.kind !== kind) throw unknownSession();
         if (this.#withdrawn.has(bytesToHex(subject.record))) throw versionUnknown(held.record.plan.version);
-        await this.#countUse(pending, message);
+        await this.#countUse(pending, digest);
         return work(message, pending);
       });
       await this.#record(operation, "", others);
@@ -268,37 +365,38 @@ export class ShareOperations {
   }
 
   #record(operation: Operation, refusal: string, others: readonly number[] = []): Promise<void> {
-    const { kind, held, seat, user, message, id } = operation;
+    const { kind, held, seat, user, digest, id } = operation;
     return this.#options.vault.audit.record(id, {
       time: this.#now(),
       action: ACTION[kind],
       version: held?.record.plan.version ?? 0,
       user,
-      digest: sha256(message),
+      digest,
       refusal,
       seats: [seat, ...others.filter((one) => one !== seat)],
     });
   }
 
-  async #countUse(admitted: Admitted, message: Uint8Array): Promise<void> {
+  async #countUse(admitted: ShareUse, digest: Uint8Array): Promise<void> {
     const { held, seat } = admitted;
     const { vault } = this.#options;
     const { policy, keyId } = held.record.plan;
-    const use = this.#approvedUse(admitted, message);
+    const use = this.#approvedUse(admitted, digest);
     if (policy.dailyLimit === 0 && use === undefined) return;
     const id = bytesToHex(keyId);
+    const own = seatsOf(held.record.plan).find((seats) => seats.includes(seat)) ?? [];
     await vault.inTurn(id, async () => {
       if (policy.dailyLimit !== 0) {
-        expectWithinQuota(policy, await vault.used(id, seat, this.#day(), held.shares.size));
+        expectWithinQuota(policy, await vault.used(id, seat, this.#day(), own.length));
       }
       if (use !== undefined) await vault.approvals.spend(id, use);
       if (policy.dailyLimit !== 0) await vault.countUse(id, seat, this.#day());
     });
   }
 
-  #approvedUse({ held, seat, user }: Omit<Admitted, "share">, message: Uint8Array): ApprovedUse | undefined {
+  #approvedUse({ held, seat, user }: ShareUse, digest: Uint8Array): ApprovedUse | undefined {
     const action = ACTION[held.record.plan.kind];
-    return approvedUse(held, { seat, action, user, digest: sha256(message) }, this.#now());
+    return approvedUse(held, { seat, action, user, digest }, this.#now());
   }
 
   #now(): number {
@@ -313,7 +411,7 @@ export class ShareOperations {
 /** Erases the nonces and the shares of an operation: each has its own copy from the disk. */
 function discard({ nonces, held }: Pending): void {
   nonces?.discard();
-  for (const { g1, ed25519 } of held.shares.values()) for (const share of [g1, ed25519]) share.fill(0);
+  wipeShares(held.shares.values());
 }
 
 function unknownSession(): SwarmkeepError {

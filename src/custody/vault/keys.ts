@@ -17,6 +17,8 @@ const TYPE: Readonly<Record<KeyKind, string>> = {
   ed25519: "ed25519",
   prf: "hmac",
   bls: "bls12-381",
+  p256: "ecdsa-p256",
+  secp256k1: "ecdsa-secp256k1",
 };
 export const DEFAULT_TYPE = TYPE.x25519;
 

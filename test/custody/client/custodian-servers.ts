@@ -144,7 +144,7 @@ export class CustodianServer {
         key: async (id) => {
           const kept = await vault.key(id);
           for (const { shares } of kept?.versions ?? []) {
-            for (const share of [...shares.values()].flatMap(({ g1, ed25519 }) => [g1, ed25519])) flip(share, 31);
+            for (const share of [...shares.values()].flatMap((one) => Object.values(one))) flip(share, 31);
           }
           return kept;
         },
@@ -165,6 +165,7 @@ export class CustodianServer {
       "evaluate",
       "beginBls",
       "signBls",
+      "ecdsa",
     ] as const) {
       Object.assign(operations, { [name]: lying[name].bind(lying) });
     }

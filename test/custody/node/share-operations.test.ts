@@ -4,7 +4,7 @@ import { expect } from "chai";
 
 import { blindInput } from "../../../src/custody/core/threshold-oprf.js";
 import type { MessageSigner } from "../../../src/custody/core/message.js";
-import type { KeyKind } from "../../../src/custody/core/plan.js";
+import type { KeyKind as AnyKind } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import {
   encodeBeginRequest,
@@ -19,6 +19,9 @@ import { seeded } from "../../base/crypto/ceremony-fixture.js";
 import { sharedKeys } from "../core/shared-key-fixture.js";
 import { custodians, planOf, recordKeys } from "../core/custodians.js";
 import { codeOf } from "../client/custodian-servers.js";
+
+/** ECDSA has other rounds, and tests of its own. */
+type KeyKind = Exclude<AnyKind, "p256" | "secp256k1">;
 
 const random = seeded("share operations");
 const shared = sharedKeys(4, "share operations");

@@ -37,6 +37,8 @@ export interface MemberOptions extends KeyringOptions {
   readonly maximumNonces?: number;
 }
 
+type SigningHost = Pick<MemberHost, "approveSigning">;
+
 interface KeptSession {
   readonly caller: string;
   readonly expires: number;
@@ -66,10 +68,11 @@ export class Member {
 
   /**
    * Answers a request of an authenticated caller.
+   * @param signing approves an order in place of the member's host
    * @throws Refusal `malformed`; SwarmkeepError `ecdsa-bad-request`, `ecdsa-nonce-gone`, `ecdsa-busy`, `ecdsa-erased`;
    * the errors of the host
    */
-  async answer(caller: string, encoded: Uint8Array): Promise<Uint8Array> {
+  async answer(caller: string, encoded: Uint8Array, signing: SigningHost = this.#host): Promise<Uint8Array> {
     this.#tools.keyring.expectKeys();
     this.#dropExpired();
     const { kind, value } = decodeEcdsaRequest(encoded);
@@ -81,7 +84,7 @@ export class Member {
       case "takeKey":
         return encodeEcdsaAnswer(kind, await this.#takeKey(caller, value));
       case "dealNonce":
-        return encodeEcdsaAnswer(kind, await this.#dealNonce(caller, value));
+        return encodeEcdsaAnswer(kind, await this.#dealNonce(caller, value, signing));
       case "sign":
         return encodeEcdsaAnswer(kind, this.#session(caller, value.session).sign(value));
       case "testify":
@@ -179,13 +182,13 @@ export class Member {
     }
   }
 
-  async #dealNonce(caller: string, order: NonceOrder): Promise<Answer<"dealNonce">> {
+  async #dealNonce(caller: string, order: NonceOrder, host: SigningHost): Promise<Answer<"dealNonce">> {
     const { engine, secrets, keyring } = this.#tools;
     const { term, seat } = this;
     this.#expectRoom(caller);
     const place = expectSeatsOf(term, order.signers, "signers", term.t).indexOf(seat);
     if (place < 0) throw badRequest(`seat ${seat} is not among the signers`);
-    const { share, digest } = await this.#host.approveSigning(caller, order.subject);
+    const { share, digest } = await host.approveSigning(caller, order.subject);
     // Other orders may have been approved meanwhile.
     const count = this.#expectRoom(caller);
     if (!equalBytes(share.key.term.id, term.id) || !equalBytes(keyIdOf(share.key), order.key)) {

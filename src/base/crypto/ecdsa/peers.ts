@@ -17,6 +17,10 @@ export interface PeersOptions {
   now(): number;
   /** The seat that is asked first, usually the own one; the following seats come next. */
   readonly first?: number | undefined;
+  /** All seats in the order in which they are asked, in place of `first`. */
+  readonly order?: readonly number[];
+  /** Verified term keys that outlast this object. */
+  readonly termKeys?: Map<number, TermKey>;
   onFault?(fault: Fault): void;
   /** Throws to end a run instead of its blame. An owner has to stay below the signers' limit, whose refusals would hide the cheater. */
   admitBlame?(): void;
@@ -28,7 +32,7 @@ export class Peers {
   readonly term: Term;
   readonly ask: Transport;
   /** The last verified term key of each seat. */
-  readonly termKeys = new Map<number, TermKey>();
+  readonly termKeys: Map<number, TermKey>;
   readonly #options: PeersOptions;
   readonly #cheaters = new Map<number, Fault>();
   readonly #demotedUntil = new Map<number, number>();
@@ -40,6 +44,7 @@ export class Peers {
     this.engine = options.engine;
     this.term = options.term;
     this.ask = options.ask;
+    this.termKeys = options.termKeys ?? new Map();
     this.#options = options;
   }
 
@@ -53,9 +58,8 @@ export class Peers {
     const { n } = this.term;
     const now = this.#options.now();
     const rank = (seat: number): number => Math.max(this.#demotedUntil.get(seat) ?? now, now);
-    return Array.from({ length: n }, (_, i) => (((this.#options.first ?? 1) - 1 + i) % n) + 1)
-      .filter((seat) => !this.#cheaters.has(seat))
-      .sort((one, other) => rank(one) - rank(other));
+    const { first = 1, order = Array.from({ length: n }, (_, i) => ((first - 1 + i) % n) + 1) } = this.#options;
+    return order.filter((seat) => !this.#cheaters.has(seat)).sort((one, other) => rank(one) - rank(other));
   }
 
   /** Number of the blames that have ended. */
