@@ -316,8 +316,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
         });
       }
       const { activated } = await import("../attestation/client/activation.js");
-      return options.evidence((tpm, authorities, signal) =>
-        activated(context, { tpm, authorities, attempts: DEFAULT_ATTEMPTS, signal }),
+      return options.evidence((wanted, signal) =>
+        activated(context, { ...wanted, attempts: DEFAULT_ATTEMPTS, signal }),
       );
     },
 

@@ -1,6 +1,7 @@
 /**
  * Opens the agent with the usual implementations: sealed files for keys, TLS for the network, native code if available.
  */
+import type { DeviceKey } from "../base/encoding/cose-key.js";
 import { isSameKey } from "../base/encoding/same-key.js";
 import { type DeviceSignatures } from "../base/encoding/signatures.js";
 import { type Bls, nobleBls } from "../base/crypto/bls.js";
@@ -10,6 +11,7 @@ import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
 import { completeProvisioning } from "../ca/client/device/early-delivery.js";
+import type { DeviceIdentity } from "../ca/client/device/identity.js";
 import type * as Settings from "../attestation/client/collectors/settings.js";
 import {
   type DeviceSecret,
@@ -114,7 +116,7 @@ const loadSettings = (): Promise<typeof Settings> => import("../attestation/clie
 
 /**
  * Lets the agent collect evidence as the device's folder describes. The keystore then finds the device's key in its TPM too, if it
- * has one there; such a key cannot be exported for TLS.
+ * has one there; such a key cannot be exported for TLS (`key-in-tpm`).
  * @example
  * ```ts
  * const machine = withStoredEvidence(store, keystore);
@@ -126,18 +128,26 @@ export function withStoredEvidence(
   store: DeviceStore,
   sealed: SealedKeystore,
 ): { readonly keystore: SealedKeystore; readonly evidence: NonNullable<AgentOptions["evidence"]> } {
+  /** @param error of the sealed keystore, which stands unless the TPM has the key */
+  const inTpm = async (key: DeviceKey, error: unknown): Promise<DeviceIdentity> => {
+    if (!(error instanceof SwarmkeepError) || error.code !== "key-missing") throw error;
+    const found = await (await loadSettings()).hardwareKey(evidenceFile(store));
+    if (found !== undefined && isSameKey(found.key, key)) return found;
+    throw error;
+  };
   const keystore: SealedKeystore = {
     ...sealed,
-    async find(key) {
-      try {
-        return await sealed.find(key);
-      } catch (error) {
-        if (!(error instanceof SwarmkeepError) || error.code !== "key-missing") throw error;
-        const found = await (await loadSettings()).hardwareKey(evidenceFile(store));
-        if (found !== undefined && isSameKey(found.key, key)) return found;
-        throw error;
-      }
-    },
+    find: (key) => sealed.find(key).catch((error: unknown) => inTpm(key, error)),
+    privateKey: (key) =>
+      sealed.privateKey(key).catch(async (error: unknown) => {
+        await inTpm(key, error);
+        throw new SwarmkeepError("this device's key is in its TPM, and cannot be exported", {
+          kind: "usage",
+          code: "key-in-tpm",
+          advice:
+            "Run `swarmkeep device run` without --form, and give tls.crt to software that uses the TPM: OpenSSL's provider tpm2 takes the key as handle:0x81010a7f.",
+        });
+      }),
   };
   return {
     keystore,

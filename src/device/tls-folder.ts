@@ -3,7 +3,7 @@
  * the start and after each change, for example to reload a server.
  *
  * ```
- * tls.key      private key of the certificate, PKCS#8 PEM, readable by the owner only
+ * tls.key      private key of the certificate, PKCS#8 PEM, readable by the owner only; none for a key in a TPM
  * tls.crt      the device's certificate with its chain
  * ca.crt       trust anchors: the mesh's own certificate; with p256 its issuers and their root
  * crl.pem      the newest revocation list; with p256 that of each issuer, and the root's
@@ -100,31 +100,42 @@ export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSi
 
 async function writeMaterial(options: TlsFolderOptions, partial: PartialTlsMaterial): Promise<TlsFileName[]> {
   const { folder, forms = [] } = options;
-  const material = completeTlsMaterial(
-    partial,
-    partial.key === undefined ? await storedPair(folder, partial.chain) : undefined,
-  );
-  const { chain, ca, crl, root } = material;
-  const texts = { "tls.key": keyPem(material), "ca.crt": ca, "tls.crt": chain, "crl.pem": crl, "root.pem": root };
+  // Software that uses the TPM itself needs only the certificates.
+  const material =
+    partial.inTpm !== undefined && forms.length === 0
+      ? undefined
+      : completeTlsMaterial(partial, partial.key === undefined ? await storedPair(folder, partial.chain) : undefined);
+  const { chain, ca, crl, root } = material ?? partial;
+  const key = material && keyPem(material);
+  const texts = { "tls.key": key, "ca.crt": ca, "tls.crt": chain, "crl.pem": crl, "root.pem": root };
   await makeFolder(folder, PUBLIC_FOLDER);
   const changes = new Map<TlsFileName, Uint8Array>();
   const wanted: Wanted[] = [
     ...(Object.entries(texts) as [TlsFileName, string | undefined][]).flatMap(([name, text]) =>
       text === undefined ? [] : [{ name, content: async () => Buffer.from(text) }],
     ),
-    ...forms,
+    ...(material === undefined
+      ? []
+      : forms.map((form): Wanted => ({ name: form.name, content: (known) => form.content(material, known) }))),
   ];
   for (const file of wanted) {
     const known = await readIfPresent(join(folder, file.name), MAXIMUM_FILE_LENGTH);
-    const content = await file.content(material, known);
+    const content = await file.content(known);
     if (known === undefined || Buffer.compare(known, content) !== 0) changes.set(file.name, content);
   }
   const isReturning = root === undefined && changes.has("ca.crt") && (await hasP256Root(folder));
-  await replaceFiles(folder, changes, isReturning ? ["root.pem"] : []);
+  const obsolete: TlsFileName[] = isReturning ? ["root.pem"] : [];
+  // The key of a certificate from before the device used its TPM. Any other file of that name is the user's.
+  const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
+  if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
+  await replaceFiles(folder, changes, obsolete);
   return [...changes.keys()];
 }
 
-type Wanted = Pick<TlsForm, "content"> & { readonly name: TlsFileName };
+interface Wanted {
+  readonly name: TlsFileName;
+  content(known: Uint8Array | undefined): Promise<Uint8Array>;
+}
 
 function keyPem({ key }: Pick<TlsMaterial, "key">): string {
   return key.export({ format: "pem", type: "pkcs8" }) as string;

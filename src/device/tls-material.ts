@@ -1,6 +1,7 @@
 /** A device's key, certificates and revocation lists, of either issuer. */
 import type { KeyObject } from "node:crypto";
 
+import type { DeviceKey } from "../base/encoding/cose-key.js";
 import { pem } from "../base/encoding/pem.js";
 import { isSameKey } from "../base/encoding/same-key.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -40,8 +41,10 @@ export interface TlsSource extends IssuerOptions {
 }
 
 export interface PartialTlsMaterial extends Omit<TlsMaterial, "key"> {
-  /** Undefined if the device has replaced it, and the new one has no twin yet. */
+  /** Undefined if the device has replaced it, and the new one has no twin yet, or if it is in a TPM. */
   readonly key: KeyObject | undefined;
+  /** The error `key-in-tpm`, for callers that need the key. */
+  readonly inTpm?: SwarmkeepError;
   /** The nextUpdate of each list that the swarm signs, in seconds since 1970. */
   readonly crlEnds: readonly number[];
 }
@@ -55,6 +58,18 @@ export async function chosenIssuer({ agent, issuer }: Pick<TlsSource, "agent" | 
     code: "issuer-unknown",
     advice: `Give ${ISSUER_NAMES.join(" or ")}.`,
   });
+}
+
+async function exported(
+  keystore: TlsSource["keystore"],
+  key: DeviceKey,
+): Promise<Pick<PartialTlsMaterial, "key" | "inTpm">> {
+  try {
+    return { key: await keystore.privateKey(key) };
+  } catch (error) {
+    if (error instanceof SwarmkeepError && error.code === "key-in-tpm") return { key: undefined, inTpm: error };
+    throw error;
+  }
 }
 
 /** @throws SwarmkeepError `no-x509`, and those of `chosenIssuer`, `Agent.crl` and `DeviceTwins.files` */
@@ -73,18 +88,18 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
   }
   if (issuer === "p256") {
     const twins = await (await agent.twins()).files(certificate, { signal, onWarning });
-    const key = await keystore.privateKey(expectDeviceKey(twins.key)).catch((error: unknown) => {
+    const own = await exported(keystore, expectDeviceKey(twins.key)).catch((error: unknown) => {
       const isReplaced = !isSameKey(twins.key, decodeDeviceCertificate(certificate).key);
-      if (isReplaced && error instanceof SwarmkeepError && error.code === "key-missing") return undefined;
+      if (isReplaced && error instanceof SwarmkeepError && error.code === "key-missing") return { key: undefined };
       throw error;
     });
-    return { ...twins, key };
+    return { ...twins, ...own };
   }
   const list = await agent.crl(signal);
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
-  const key = await keystore.privateKey(expectDeviceKey(decodeDeviceCertificate(certificate).key));
+  const own = await exported(keystore, expectDeviceKey(decodeDeviceCertificate(certificate).key));
   return {
-    key,
+    ...own,
     chain: files.chain,
     ca: files.ca,
     crl: pem("X509 CRL", list),
@@ -92,11 +107,12 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
   };
 }
 
-/** @param previous its key and chain stay if `material` has no key. @throws SwarmkeepError `no-twin` */
+/** @param previous its key and chain stay if `material` has no key. @throws SwarmkeepError `no-twin`, `key-in-tpm` */
 export function completeTlsMaterial(
   material: PartialTlsMaterial,
   previous?: Pick<TlsMaterial, "key" | "chain">,
 ): TlsMaterial {
+  if (material.inTpm !== undefined) throw material.inTpm;
   const { key, chain } = material.key === undefined && previous !== undefined ? previous : material;
   const { ca, crl, root } = material;
   if (key !== undefined) return { key, chain, ca, crl, ...(root !== undefined && { root }) };

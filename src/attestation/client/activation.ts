@@ -12,23 +12,21 @@ import {
   verifyActivation,
 } from "../evidence/tpm/activation.js";
 import { parsePublicArea } from "../evidence/tpm/structures.js";
-import { endorsementChain } from "../evidence/vendor-certificate.js";
+import { endorsementChain, unlessRefused } from "../evidence/vendor-certificate.js";
+import { keyOfCertificate, readVendorCertificate } from "../evidence/vendor-x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { activationTrust } from "./attestation.js";
-import type { Tpm } from "./collectors/tpm.js";
+import type { WantedActivation } from "./collectors/tpm2.js";
 import type { IssuanceContext } from "../../ca/client/device/issuance.js";
 import { askPartial } from "../../ca/client/device/member-answers.js";
 import { askInRounds } from "../../ca/client/device/rounds.js";
 import { type AskPartial, combineByBls } from "../../ca/client/device/swarm-signing.js";
 
-export interface ActivationOptions {
-  readonly tpm: Tpm;
-  /** Certificates of the manufacturer up to the authority that the policy names, DER, in any order. */
-  readonly authorities: readonly Uint8Array[];
+export interface ActivationOptions extends WantedActivation {
   readonly attempts: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -36,56 +34,76 @@ export interface ActivationOptions {
 /**
  * Returns the stored statement if it is still valid. Otherwise each of t members challenges the TPM, and signs once it has
  * decrypted the challenge.
- * @throws SwarmkeepError `no-endorsement-certificate`, those of `askInRounds` and of the TPM; Refusal and EvidenceError for invalid
+ * @throws SwarmkeepError `no-endorsement-certificate`, `no-endorsement-chain`, those of `askInRounds` and of the TPM; Refusal and EvidenceError for invalid
  * certificates
  */
 export async function activated(context: IssuanceContext, options: ActivationOptions): Promise<Uint8Array> {
   const { store, mesh, checks, clock } = context;
-  const { tpm, authorities, attempts, signal } = options;
-  const attestationKey = await tpm.attestationKey(signal);
-  const { name } = parsePublicArea(attestationKey, "attestation key", "the attestation key");
+  const { tpm, attestationKey, named, attempts, signal } = options;
+  const { name } = parsePublicArea(attestationKey.area, "attestation key", "the attestation key");
   const stored = await store.activation();
-  if (stored !== undefined && isCurrent(context, stored, { name, authorities })) return stored;
-  return tpm.withEndorsementKey(async (endorsementKey) => {
-    const chain = endorsementChain(endorsementKey.certificate, authorities);
-    const request = { chain, endorsementKey: endorsementKey.key, attestationKey };
-    const encoded = await askInRounds(context, { attempts, signal }, async () => {
-      const { externalAad, generation } = mesh.trust;
-      const { activation } = checkActivationRequest({ ...request, secret: null }, generation, seconds(clock));
-      const payload = activationPayload(activation);
-      const message = activationToSign(externalAad, payload);
-      const signed = { message, digest: coseStatementDigest(message) };
-      const path = ATTESTATION_PATH.tpmActivation;
-      const ask: AskPartial = async (member, stop) => {
-        const challenged = encodeActivationRequest({ ...request, secret: null });
-        const answer = await mesh.request(member, { method: "POST", path, body: challenged, signal: stop });
-        const found = await endorsementKey.activate(decodeCredential(answer.body));
-        // A dishonest member could choose a longer secret.
-        const secret = found.subarray(0, SECRET_LENGTH);
-        const body = async (): Promise<Uint8Array> => encodeActivationRequest({ ...request, secret });
-        return askPartial(mesh, member, { path, body, signed, signal: stop }, checks);
-      };
-      return encodeActivation(payload, await combineByBls(mesh, message, ask, { checks, signal }));
-    });
-    await store.saveActivation(encoded);
-    return encoded;
-  }, signal);
+  const known = stored && unlessRefused(() => verifyActivation(stored, activationTrust(context)));
+  const isUnder = (authority: Uint8Array): boolean =>
+    known !== undefined && equalBytes(known.attestationKey, name) && equalBytes(known.authority, authority);
+  if (stored !== undefined && named.some(isUnder)) return stored;
+  const chain = await chosenChain(options, seconds(clock));
+  if (stored !== undefined && isUnder(sha256(chain.at(-1) as Uint8Array))) return stored;
+  const certified = keyOfCertificate(readVendorCertificate(chain[0] as Uint8Array, "certificate"), "certificate");
+  const endorsementKey = await tpm.endorsementKey(certified, signal);
+  const request = { chain, endorsementKey: endorsementKey.area, attestationKey: attestationKey.area };
+  const encoded = await askInRounds(context, { attempts, signal }, async () => {
+    const { externalAad, generation } = mesh.trust;
+    const { activation } = checkActivationRequest({ ...request, secret: null }, generation, seconds(clock));
+    const payload = activationPayload(activation);
+    const message = activationToSign(externalAad, payload);
+    const signed = { message, digest: coseStatementDigest(message) };
+    const path = ATTESTATION_PATH.tpmActivation;
+    const ask: AskPartial = async (member, stop) => {
+      const challenged = encodeActivationRequest({ ...request, secret: null });
+      const answer = await mesh.request(member, { method: "POST", path, body: challenged, signal: stop });
+      const found = await tpm.activate(endorsementKey, attestationKey, decodeCredential(answer.body), signal);
+      // A dishonest member could choose a longer secret.
+      const secret = found.subarray(0, SECRET_LENGTH);
+      const body = async (): Promise<Uint8Array> => encodeActivationRequest({ ...request, secret });
+      return askPartial(mesh, member, { path, body, signed, signal: stop }, checks);
+    };
+    return encodeActivation(payload, await combineByBls(mesh, message, ask, { checks, signal }));
+  });
+  await store.saveActivation(encoded);
+  return encoded;
 }
 
-/** Whether a stored statement is about this attestation key and the highest of these authorities, and signed by the keys in office. */
-function isCurrent(
-  context: IssuanceContext,
-  stored: Uint8Array,
-  { name, authorities }: { readonly name: Uint8Array; readonly authorities: readonly Uint8Array[] },
-): boolean {
-  try {
-    const { attestationKey, authority } = verifyActivation(stored, activationTrust(context));
-    const certificate = authorities.find((one) => equalBytes(sha256(one), authority));
-    const others = authorities.filter((one) => one !== certificate);
-    const isHighest = certificate !== undefined && endorsementChain(certificate, others).length === 1;
-    return isHighest && equalBytes(attestationKey, name);
-  } catch (error) {
-    if (error instanceof SwarmkeepError) return false;
-    throw error;
+/** Returns the chain of one of the TPM's certificates: up to an authority that the policy names, or else to the highest given one. */
+async function chosenChain(options: ActivationOptions, time: number): Promise<readonly Uint8Array[]> {
+  const { tpm, certificate, authorities, named, signal } = options;
+  const { certificates: inTpm, issuers } = await tpm.certificates(signal);
+  const certificates = certificate === undefined ? inTpm : [certificate];
+  if (certificates.length === 0) {
+    throw new SwarmkeepError("the TPM contains no certificate of its endorsement key", {
+      kind: "environment",
+      code: "no-endorsement-certificate",
+      advice:
+        "Get it from the manufacturer with `tpm2_getekcertificate`, and give it to --endorsement-certificate. Otherwise ask the registrar for a policy that lists the machine's attestationKey instead of endorsementAuthority.",
+    });
   }
+  const isNamed = (one: Uint8Array): boolean => named.some((digest) => equalBytes(digest, sha256(one)));
+  // Among reissued certificates of one authority, the first one is taken.
+  const others = [...authorities, ...issuers].toSorted((a, b) => Number(isNamed(b)) - Number(isNamed(a)));
+  const chains = certificates.map((one) => unlessRefused(() => endorsementChain(one, others, time)) ?? []);
+  const isGiven = (one: Uint8Array): boolean => authorities.some((given) => equalBytes(given, one));
+  for (const isEnd of [isNamed, isGiven]) {
+    for (const chain of chains) {
+      const end = chain.findLastIndex(isEnd);
+      if (end > 0) return chain.slice(0, end + 1);
+    }
+  }
+  throw new SwarmkeepError(
+    "none of the given authorities has certified this TPM, directly or through those in the TPM",
+    {
+      kind: "usage",
+      code: "no-endorsement-chain",
+      advice:
+        "Give --endorsement-authority all certificates between the TPM's and the policy's. `tpm2_getekcertificate` prints the TPM's, which names its issuer.",
+    },
+  );
 }

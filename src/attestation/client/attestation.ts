@@ -6,7 +6,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { recordPayload } from "../evidence/appraisal.js";
 import type { CollectedEvidence } from "../evidence/evidence-file.js";
-import { policyDigest } from "../evidence/policy.js";
+import { type AttestationPolicy, decodePolicy, policyDigest } from "../evidence/policy.js";
 import type { ActivationTrust } from "../evidence/tpm/activation.js";
 import { verdictInWords } from "../evidence/words.js";
 import {
@@ -33,8 +33,12 @@ import type { IssuanceContext } from "../../ca/client/device/issuance.js";
 import { askInRounds } from "../../ca/client/device/rounds.js";
 import { signByBls } from "../../ca/client/device/swarm-signing.js";
 
-/** Collects evidence on this machine that is bound to the nonce, 32 bytes. */
-export type EvidenceSource = (nonce: Uint8Array, signal?: AbortSignal) => Promise<CollectedEvidence>;
+/** Collects evidence on this machine that is bound to the nonce, 32 bytes. The policy, if any, will judge it. */
+export type EvidenceSource = (
+  nonce: Uint8Array,
+  signal?: AbortSignal,
+  policy?: AttestationPolicy,
+) => Promise<CollectedEvidence>;
 
 export interface AttestationOptions {
   readonly source: EvidenceSource;
@@ -76,7 +80,7 @@ export async function obtainRecord(context: IssuanceContext, options: Attestatio
     const head = await options.head();
     const { externalAad } = mesh.trust;
     const nonce = attestationNonce(head, { index, key, policyHash }, externalAad);
-    const { kind, evidence } = await source(nonce, signal);
+    const { kind, evidence } = await source(nonce, signal, decodePolicy(policy));
     const payload = recordPayload({ index, key, kind, evidence, policy, head, trust: activationTrust(context) });
     const hashes = { policyHash, evidenceHash: sha256(evidence), recordHash: sha256(payload) };
     const other = isSameKey(key, signer.key) ? undefined : key;

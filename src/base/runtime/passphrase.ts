@@ -70,6 +70,21 @@ const PKCS12_PASSWORD: Secret = {
   fileVariable: "SWARMKEEP_PKCS12_PASSWORD_FILE",
 };
 
+/** Authorise the hierarchies of a TPM. */
+const TPM_OWNER_PASSWORD: Secret = {
+  ...PIN,
+  name: "owner password of the TPM",
+  code: "tpm-password",
+  variable: "SWARMKEEP_TPM_OWNER_PASSWORD",
+  fileVariable: "SWARMKEEP_TPM_OWNER_PASSWORD_FILE",
+};
+const TPM_ENDORSEMENT_PASSWORD: Secret = {
+  ...TPM_OWNER_PASSWORD,
+  name: "endorsement password of the TPM",
+  variable: "SWARMKEEP_TPM_ENDORSEMENT_PASSWORD",
+  fileVariable: "SWARMKEEP_TPM_ENDORSEMENT_PASSWORD_FILE",
+};
+
 /** Replacement for bytes that are not in the text's encoding. */
 const GARBLED = "\ufffd";
 
@@ -132,6 +147,16 @@ export async function readKeyPassphrase(sources: PassphraseSources = {}): Promis
  */
 export async function readPkcs12Password(sources: PassphraseSources = {}): Promise<string> {
   return usable(PKCS12_PASSWORD, (await readSecret(PKCS12_PASSWORD, sources)).meant);
+}
+
+/**
+ * Reads the password of a TPM's hierarchy; undefined if none is given, since most TPMs have none.
+ * @throws SwarmkeepError `tpm-password-exposed`, `tpm-password-empty`, `tpm-password-garbled`, and those of files
+ */
+export async function readTpmPassword(hierarchy: "owner" | "endorsement"): Promise<string | undefined> {
+  const secret = hierarchy === "owner" ? TPM_OWNER_PASSWORD : TPM_ENDORSEMENT_PASSWORD;
+  if (!process.env[secret.fileVariable] && !process.env[secret.variable]) return undefined;
+  return usable(secret, (await readSecret(secret, {})).meant);
 }
 
 /**

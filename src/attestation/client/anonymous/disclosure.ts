@@ -1,8 +1,11 @@
 /** Discloses single measurements of this machine's attestation record, with the swarm's signature (docs/protocol.md, section 26.5). */
 import { randomBytes } from "node:crypto";
 
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
 import { evidenceKind } from "../../evidence/kinds.js";
+import { type AttestationPolicy, decodePolicy, encodePolicy, policyDigest } from "../../evidence/policy.js";
+import { parsePolicyFile } from "../../evidence/policy-file.js";
 import { verifyActivation } from "../../evidence/tpm/activation.js";
 import { decodeAttestationRecord } from "../../../ca/core/attestation-record.js";
 import {
@@ -17,6 +20,7 @@ import { coseStatementDigest } from "../../../committee/core/evidence.js";
 import { seconds } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type EvidenceSource, activationTrust } from "../attestation.js";
+import { policyOfRecord } from "../attested-issuance.js";
 import type { IssuanceContext } from "../../../ca/client/device/issuance.js";
 import { type RoundsOptions, askInRounds } from "../../../ca/client/device/rounds.js";
 import { signByBls } from "../../../ca/client/device/swarm-signing.js";
@@ -26,9 +30,32 @@ export interface DisclosureOptions extends RoundsOptions {
   readonly source: EvidenceSource;
 }
 
+/** Returns the record's policy, which decided what was measured; undefined if neither the device nor the mesh has it any more. */
+async function policyOf(
+  context: IssuanceContext,
+  record: Uint8Array,
+  signal?: AbortSignal,
+): Promise<AttestationPolicy | undefined> {
+  const file = await context.store.attestationPolicy();
+  const own = file && encodePolicy(parsePolicyFile(file, "the appraisal policy"));
+  if (own !== undefined && equalBytes(policyDigest(own), decodeAttestationRecord(record).policy))
+    return decodePolicy(own);
+  try {
+    return decodePolicy(await policyOfRecord(context, signal));
+  } catch (error) {
+    if (error instanceof SwarmkeepError && error.code === "no-attestation-policy") return undefined;
+    throw error;
+  }
+}
+
 /** Measures the machine again, since a record has only the digest. The result is by ascending name. */
-async function measure(context: IssuanceContext, { source, signal }: DisclosureOptions): Promise<Measurement[]> {
-  const { kind, evidence } = await source(new Uint8Array(randomBytes(32)), signal);
+async function measure(
+  context: IssuanceContext,
+  record: Uint8Array,
+  { source, signal }: DisclosureOptions,
+): Promise<Measurement[]> {
+  const policy = await policyOf(context, record, signal);
+  const { kind, evidence } = await source(new Uint8Array(randomBytes(32)), signal, policy);
   const { measurements, endorsement } = evidenceKind(kind).verify(evidence, seconds(context.clock));
   const all = new Map(measurements);
   if (endorsement)
@@ -52,7 +79,11 @@ export async function discloseClaims(context: IssuanceContext, options: Disclosu
     });
   }
   await mesh.ensureCurrent([], signal);
-  const request = { record, seed: new Uint8Array(randomBytes(32)), measurements: await measure(context, options) };
+  const request = {
+    record,
+    seed: new Uint8Array(randomBytes(32)),
+    measurements: await measure(context, record, options),
+  };
   const openings = openingsOf(request);
   const known = openings.map(({ name }) => name);
   const unknown = names.length === 0 ? "" : names.find((name) => !known.includes(name));

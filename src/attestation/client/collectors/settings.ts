@@ -8,11 +8,11 @@ import type { DeviceIdentity } from "../../../ca/client/device/identity.js";
 import { commandSource } from "./command.js";
 import { softwareSource } from "./software.js";
 import { Tpm } from "./tpm.js";
-import { tpm2Source } from "./tpm2.js";
+import { type Activate, type Tpm2Options, tpm2Source } from "./tpm2.js";
 
 export interface EvidenceSettings {
   readonly kind: "tpm2" | "software" | "command";
-  /** Registers of the TPM; by default those of firmware, boot loader and Secure Boot. */
+  /** Registers of the TPM to quote besides those that the policy names; by default those of the boot. */
   readonly registers?: readonly number[];
   /** Address of the TPM as in `TPM2TOOLS_TCTI`; by default that of tpm2-tools. */
   readonly tcti?: string;
@@ -21,6 +21,10 @@ export interface EvidenceSettings {
    * in the TPM, and the policy need not list this machine.
    */
   readonly authorities?: readonly string[];
+  /** Certificate of the TPM's endorsement key, DER in Base64; by default one of those in the TPM. */
+  readonly certificate?: string;
+  /** File with the firmware's log; by default the kernel's, unless `tcti` is given. */
+  readonly eventLog?: string;
   /** Files that software evidence measures. */
   readonly files?: readonly string[];
   /** Where relative paths of `files` begin; by default the working directory. */
@@ -28,6 +32,9 @@ export interface EvidenceSettings {
   /** Shell command that writes evidence. */
   readonly command?: string;
 }
+
+/** Bytes; a collection of all manufacturers' authorities has 400,000. */
+const MAXIMUM_SETTINGS = 1 << 22;
 
 const isTexts = (value: unknown): boolean =>
   value === undefined || (Array.isArray(value) && value.every((one) => typeof one === "string"));
@@ -39,7 +46,7 @@ export function storeEvidenceSettings(path: string, settings: EvidenceSettings):
 
 /** Returns the stored settings; those of the machine's TPM if there are none. @throws SwarmkeepError `bad-evidence-settings` */
 async function readEvidenceSettings(path: string): Promise<EvidenceSettings> {
-  const content = await readIfPresent(path);
+  const content = await readIfPresent(path, MAXIMUM_SETTINGS);
   return content === undefined ? { kind: "tpm2" } : decodeEvidenceSettings(content, path);
 }
 
@@ -53,11 +60,11 @@ export function decodeEvidenceSettings(content: Uint8Array, path: string): Evide
       details: { path },
     });
   const { fields } = parseJsonObject(decodeText(content), refuse);
-  const { kind, registers = [], authorities, files, folder, tcti, command } = fields;
+  const { kind, registers = [], authorities, files, folder, tcti, command, certificate, eventLog } = fields;
   const isKnown = kind === "tpm2" || (kind === "software" && files !== undefined) || (kind === "command" && command);
   const areRegisters =
     Array.isArray(registers) && registers.every((one) => Number.isInteger(one) && one >= 0 && one < 24);
-  const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command].every(isText);
+  const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command, certificate, eventLog].every(isText);
   if (!isKnown || !areRegisters || !areTexts) throw refuse("does not describe how to collect evidence");
   return fields as unknown as EvidenceSettings;
 }
@@ -71,20 +78,17 @@ export interface MachineEvidence {
 
 /** Returns the source of evidence that no certificate of the hardware's manufacturer endorses. */
 export function sourceOf(settings: EvidenceSettings, signer: DeviceIdentity): EvidenceSource {
-  const { kind, registers, tcti, files = [], folder, command = "" } = settings;
+  const { kind, files = [], folder, command = "" } = settings;
   if (kind === "command") return commandSource(command);
-  return kind === "software"
-    ? softwareSource(files, signer, folder)
-    : tpm2Source({ ...tpmOptions(tcti), ...(registers && { registers }) });
+  return kind === "software" ? softwareSource(files, signer, folder) : tpm2Source(tpmOptions(settings));
 }
 
-function tpmOptions(tcti: string | undefined) {
+function tpmOptions({ tcti, registers, eventLog }: EvidenceSettings): Tpm2Options {
   // The log of this machine's firmware is not that of another TPM.
-  return { tpm: Tpm.at(tcti), hasEventLog: tcti === undefined };
+  return { tpm: Tpm.at(tcti), registers, hasEventLog: tcti === undefined, eventLog };
 }
 
-/** Obtains the swarm's statement about the attestation key of a TPM (`activation.ts`). */
-export type Activate = (tpm: Tpm, authorities: readonly Uint8Array[], signal?: AbortSignal) => Promise<Uint8Array>;
+export type { Activate };
 
 /** Returns the device's key in its TPM, if certificates are for that one. */
 export async function hardwareKey(path: string): Promise<DeviceIdentity | undefined> {
@@ -102,13 +106,14 @@ export async function machineEvidence(
   activate: Activate,
 ): Promise<MachineEvidence> {
   const settings = await readEvidenceSettings(path);
-  const { kind, registers, tcti, authorities } = settings;
+  const { kind, tcti, authorities, certificate } = settings;
   if (kind !== "tpm2" || authorities === undefined) return { source: sourceOf(settings, signer) };
-  const options = tpmOptions(tcti);
-  const certificates = authorities.map((one) => new Uint8Array(Buffer.from(one, "base64")));
-  const activation = (signal?: AbortSignal): Promise<Uint8Array> => activate(options.tpm, certificates, signal);
-  return {
-    source: tpm2Source({ ...options, ...(registers && { registers }), activation }),
-    identity: await options.tpm.identity(),
+  const endorsing = {
+    authorities: authorities.map(fromBase64),
+    certificate: certificate === undefined ? undefined : fromBase64(certificate),
+    activate,
   };
+  return { source: tpm2Source({ ...tpmOptions(settings), endorsing }), identity: await Tpm.at(tcti).identity() };
 }
+
+const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));

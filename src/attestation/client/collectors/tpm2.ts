@@ -1,50 +1,138 @@
 /** Quotes of this machine's TPM. */
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 
+import { readLimited } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError, systemCode } from "../../../base/runtime/errors.js";
+import { PCR } from "../../evidence/boot/events.js";
+import { type ImageSignature, imageSignatureFor } from "../../evidence/boot/image-signature.js";
+import { eventLogToSend } from "../../evidence/boot/later-events.js";
+import { quoteNeeds } from "../../evidence/boot/needs.js";
+import { registersRead } from "../../evidence/boot/rule-checks.js";
 import { MAXIMUM_EVENT_LOG } from "../../evidence/event-log.js";
+import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
 import { TPM2, encodeTpm2 } from "../../evidence/kinds/tpm2.js";
+import type { Bank } from "../../evidence/tpm/banks.js";
+import { unlessRefused } from "../../evidence/vendor-certificate.js";
 import type { EvidenceSource } from "../attestation.js";
-import { Tpm } from "./tpm.js";
+import { type AttestationKey, Tpm } from "./tpm.js";
 
 const EVENT_LOG = "/sys/kernel/security/tpm0/binary_bios_measurements";
-/** Firmware, boot loader and Secure Boot. */
-export const DEFAULT_REGISTERS: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7];
+/** Files of systemd, below /run. */
+const SYSTEMD = {
+  log: "log/systemd/tpm2-measure.log",
+  signatures: "systemd/tpm2-pcr-signature.json",
+  key: "systemd/tpm2-pcr-public-key.pem",
+} as const;
+
+/** Certificates that the device was given, DER. */
+export interface Endorsing {
+  /** Of the manufacturer, in any order. */
+  readonly authorities: readonly Uint8Array[];
+  /** Of the endorsement key, instead of those in the TPM. */
+  readonly certificate?: Uint8Array | undefined;
+}
+
+export interface WantedActivation extends Endorsing {
+  readonly tpm: Tpm;
+  readonly attestationKey: AttestationKey;
+  /** SHA-256 of the authorities that the policy names. */
+  readonly named: readonly Uint8Array[];
+}
+
+/** Obtains the swarm's statement about the attestation key of a TPM (`activation.ts`). */
+export type Activate = (wanted: WantedActivation, signal?: AbortSignal) => Promise<Uint8Array>;
 
 export interface Tpm2Options {
   readonly tpm?: Tpm;
-  readonly registers?: readonly number[];
-  /** Whether the log of this machine's firmware belongs to the TPM; true if not given. */
+  /** Registers to quote besides those that the policy needs; without a policy, instead of the usual ones. */
+  readonly registers?: readonly number[] | undefined;
+  /** Whether the logs of this machine belong to the TPM; true if not given. */
   readonly hasEventLog?: boolean;
-  /**
-   * Returns the swarm's statement about the attestation key. The evidence then shows that the device's key is in this TPM, and no
-   * policy has to list the machine.
-   */
-  readonly activation?: ((signal?: AbortSignal) => Promise<Uint8Array>) | undefined;
+  /** File with the firmware's log, instead of the kernel's. */
+  readonly eventLog?: string | undefined;
+  /** Folder with the files of systemd, instead of /run. */
+  readonly runFolder?: string;
+  /** The evidence then shows that the device's key is in this TPM, and no policy has to list the machine. */
+  readonly endorsing?: (Endorsing & { readonly activate: Activate }) | undefined;
 }
 
-/** Reads the values of registers, one after the other, in the format `-F values` of tpm2-tools. */
-function registersIn(values: Uint8Array, count: number): readonly Uint8Array[] {
-  const length = values.length / count;
-  return Array.from({ length: count }, (_, at) => values.slice(at * length, (at + 1) * length));
+/**
+ * Returns null if there is no log. The verdict then names what is missing, and may put the device on hold: a log that exists but
+ * cannot be sent is an error if the policy needs it.
+ */
+async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array | null> {
+  const unusable = (problem: string, cause?: unknown): null => {
+    if (!isNeeded) return null;
+    throw new SwarmkeepError(`the policy needs the firmware's log, but ${path} ${problem}`, {
+      kind: "environment",
+      code: "event-log-unusable",
+      advice: "Add this user to the file's group, usually tss, or give --event-log a copy that is made at each boot.",
+      details: { path },
+      cause,
+    });
+  };
+  let log: Uint8Array;
+  try {
+    // Not `readLimited`: files of securityfs report no size.
+    log = await readFile(path);
+  } catch (cause) {
+    const isAbsent = systemCode(cause) === "ENOENT" && path === EVENT_LOG;
+    return isAbsent ? null : unusable(`cannot be read (${systemCode(cause)})`, cause);
+  }
+  if (log.length > MAXIMUM_EVENT_LOG) return unusable(`has ${log.length} bytes, above ${MAXIMUM_EVENT_LOG}`);
+  return log.length === 0 ? null : log;
 }
 
-/** Returns null if there is no log that this user may read: only policies that name `secureBoot` require it. */
-async function readEventLog(): Promise<Uint8Array | null> {
-  const log = await readFile(EVENT_LOG).catch(() => undefined);
-  return log === undefined || log.length === 0 || log.length > MAXIMUM_EVENT_LOG ? null : log;
+/** Returns undefined for a file that is missing, or that only root may read. */
+async function readOfSystemd(folder: string | undefined, name: string): Promise<Uint8Array | undefined> {
+  return folder === undefined ? undefined : readLimited(join(folder, name)).catch(() => undefined);
 }
 
-/** @throws SwarmkeepError `tpm-tools-missing` or `tpm-failed`; errors of `activation` */
+/** Returns undefined without a signature of this value: the verdict then names the missing signer. */
+async function readImageSignature(
+  folder: string | undefined,
+  bank: Bank,
+  value: Uint8Array | undefined,
+): Promise<ImageSignature | undefined> {
+  const [signatures, key] = [await readOfSystemd(folder, SYSTEMD.signatures), await readOfSystemd(folder, SYSTEMD.key)];
+  return signatures && key && value && unlessRefused(() => imageSignatureFor(signatures, key, bank, value));
+}
+
+/** @throws SwarmkeepError `event-log-unusable`, those of `Tpm`, and those of the activation */
 export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
-  const { tpm = Tpm.at(), registers = DEFAULT_REGISTERS, hasEventLog = true, activation } = options;
-  return async (nonce, signal) => {
-    const key = await tpm.attestationKey(signal);
-    const endorsement = activation && { activation: await activation(signal), ...(await tpm.certify(signal)) };
-    const { quote, signature, registers: values } = await tpm.quote(registers, nonce, signal);
-    const parts = { quote, signature, key, registers: registersIn(values, registers.length) };
-    return {
-      kind: TPM2.number,
-      evidence: encodeTpm2({ ...parts, eventLog: hasEventLog ? await readEventLog() : null, endorsement }),
+  const { tpm = Tpm.at(), hasEventLog = true, endorsing } = options;
+  const { eventLog: path = hasEventLog ? EVENT_LOG : undefined, runFolder = hasEventLog ? "/run" : undefined } =
+    options;
+  return async (nonce, signal, policy) => {
+    const { measurements = [], rules = {} } = policy?.kinds.find(({ kind }) => kind === TPM2.number) ?? {};
+    const listed = (wanted: string): readonly Uint8Array[] =>
+      measurements.find(({ name }) => name === wanted)?.values ?? [];
+    const { banks, needsLog, needsImageSignature, registers: needed } = quoteNeeds(policy);
+    const wanted = policy === undefined ? (options.registers ?? needed) : [...(options.registers ?? []), ...needed];
+    const numbers = [...new Set(wanted)].toSorted((a, b) => a - b);
+
+    const attestationKey = await tpm.attestationKey(
+      policy === undefined || listed("attestationKey").length > 0,
+      signal,
+    );
+    const named = listed(ENDORSEMENT_AUTHORITY);
+    const endorsement = endorsing && {
+      activation: await endorsing.activate({ ...endorsing, tpm, attestationKey, named }, signal),
+      ...(await tpm.certify(attestationKey, signal)),
     };
+    const bank = await tpm.bankWith(numbers, banks, signal);
+    const quoted = await tpm.quote(attestationKey, { bank, registers: numbers }, nonce, signal);
+
+    // After the quote, so that the logs have all of its measurements.
+    const registers = new Map(numbers.map((number, at) => [number, quoted.registers[at] as Uint8Array]));
+    const isDecisive = listed("secureBoot").length > 0 || registersRead(rules).length > 0;
+    const log = path === undefined ? null : await readEventLog(path, isDecisive);
+    const systemdLog = await readOfSystemd(runFolder, SYSTEMD.log);
+    const eventLog = log && eventLogToSend({ log, bank, registers, systemdLog, needsLog });
+    const imageSignature = needsImageSignature
+      ? await readImageSignature(runFolder, bank, registers.get(PCR.image))
+      : undefined;
+    return { kind: TPM2.number, evidence: encodeTpm2({ ...quoted, eventLog, endorsement, imageSignature }) };
   };
 }

@@ -7,22 +7,18 @@ import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { DerReader } from "../../../base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encoding/reader.js";
+import { malformed } from "../../../base/encoding/refusal.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
 import { bootClaims } from "../boot/claims.js";
-import { IMAGE_SIGNER } from "../boot/image-signature.js";
+import { IMAGE_SIGNER, type ImageSignature, readImageSignature } from "../boot/image-signature.js";
 import { MAXIMUM_EVENT_LOG } from "../event-log.js";
+import { isSignedBy } from "../keys.js";
 import { MAXIMUM_ACTIVATION_LENGTH } from "../tpm/activation.js";
 import { BANKS, REGISTERS } from "../tpm/banks.js";
 import { type SignedQuote, verifyQuote } from "../tpm/quote.js";
-import {
-  type TpmKey,
-  isSignedByTpm,
-  parseCertifiedName,
-  parsePublicArea,
-  parseTpmSignature,
-} from "../tpm/structures.js";
+import { type TpmKey, parseCertifiedName, parsePublicArea, parseTpmSignature } from "../tpm/structures.js";
 
 const MAXIMUM_LENGTH = MAXIMUM_EVENT_LOG + 8_192;
 const REGISTER_NAMES = Array.from({ length: REGISTERS }, (_, number) => `pcr${number}`);
@@ -42,6 +38,7 @@ export interface Tpm2Evidence extends SignedQuote {
   /** The firmware's log of its measurements, as Linux has it in `binary_bios_measurements`. */
   readonly eventLog: Uint8Array | null;
   readonly endorsement?: Tpm2Endorsement | undefined;
+  readonly imageSignature?: ImageSignature | undefined;
 }
 
 const readEvidence = extendedTuple(
@@ -53,25 +50,32 @@ const readEvidence = extendedTuple(
     eventLog: nullable(bytes(1, MAXIMUM_EVENT_LOG)),
   },
   {
-    endorsement: tuple<Tpm2Endorsement>({
-      activation: bytes(1, MAXIMUM_ACTIVATION_LENGTH),
-      deviceKey: bytes(1, 1_024),
-      certification: bytes(1, 1_024),
-      signature: bytes(1, 1_024),
-    }),
+    endorsement: nullable(
+      tuple<Tpm2Endorsement>({
+        activation: bytes(1, MAXIMUM_ACTIVATION_LENGTH),
+        deviceKey: bytes(1, 1_024),
+        certification: bytes(1, 1_024),
+        signature: bytes(1, 1_024),
+      }),
+    ),
+    imageSignature: readImageSignature,
   },
 );
 
-export function encodeTpm2({ quote, signature, key, registers, eventLog, endorsement }: Tpm2Evidence): Uint8Array {
-  const parts = [quote, signature, key, registers, eventLog];
-  if (endorsement === undefined) return encodeCbor(parts);
-  const { activation, deviceKey, certification, signature: certified } = endorsement;
-  return encodeCbor([...parts, [activation, deviceKey, certification, certified]]);
+export function encodeTpm2(evidence: Tpm2Evidence): Uint8Array {
+  const { quote, signature, key, registers, eventLog, endorsement: own, imageSignature: image } = evidence;
+  const endorsement = own && [own.activation, own.deviceKey, own.certification, own.signature];
+  const optional = image ? [endorsement ?? null, [image.key, image.signature]] : endorsement ? [endorsement] : [];
+  return encodeCbor([quote, signature, key, registers, eventLog, ...optional]);
 }
 
 /** @throws Refusal `malformed` */
 export function decodeTpm2(evidence: Uint8Array): Tpm2Evidence {
-  return readEvidence(decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 }), "evidence");
+  const decoded = decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 });
+  const { endorsement, ...parts } = readEvidence(decoded, "evidence");
+  // Members of release 566d5392 refuse it, and evidence has one encoding.
+  if (endorsement === null && parts.imageSignature === undefined) throw malformed("evidence", "must not end with null");
+  return { ...parts, ...(endorsement && { endorsement }) };
 }
 
 /** Checks that the attestation key certifies the device's key, as one that cannot leave the TPM. */
@@ -83,7 +87,8 @@ function checkEndorsement(
   const own = parsePublicArea(deviceKey, "device key", `${field}.deviceKey`);
   const signature = parseTpmSignature(encoded, `${field}.signature`);
   const certified = parseCertifiedName(certification, `${field}.certification`);
-  const isSigned = signature.hash !== "sha1" && isSignedByTpm(attestationKey, certification, signature);
+  const isSigned =
+    signature.hash !== "sha1" && isSignedBy(attestationKey.key, signature, certification, signature.signature);
   if (!isSigned || !equalBytes(certified, own.name)) {
     throw new EvidenceError(
       "evidence-forged",
@@ -112,7 +117,8 @@ export const TPM2: EvidenceKind = {
     const parts = decodeTpm2(evidence);
     const quote = verifyQuote(parts);
     const { attestationKey } = quote;
-    const { measurements, boot, revision } = bootClaims({ ...quote, eventLog: parts.eventLog });
+    const { eventLog, imageSignature } = parts;
+    const { measurements, boot, revision } = bootClaims({ ...quote, eventLog, imageSignature });
     return {
       nonce: quote.nonce,
       measurements: new Map([

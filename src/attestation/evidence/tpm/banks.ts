@@ -4,7 +4,7 @@ import type { Hash } from "../keys.js";
 /** Number of registers in a bank of a TPM for personal computers. */
 export const REGISTERS = 24;
 
-export type Bank = Hash | "sha1";
+export type Bank = Hash;
 
 /** Hash algorithms by their number, TPM_ALG_ID. */
 export const BANKS: ReadonlyMap<number, Bank> = new Map([

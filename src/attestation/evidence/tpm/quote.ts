@@ -1,11 +1,11 @@
 /** The result of TPM2_Quote ("Trusted Platform Module Library", part 3, section 18.4), with the values of the registers in it. */
-import { createHash } from "node:crypto";
+import { constants, createHash, verify } from "node:crypto";
 
 import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { isSignedBy } from "../keys.js";
 import { BANKS, BANK_BYTES, type Bank, PREFERRED_BANKS, REGISTERS } from "./banks.js";
-import { type TpmKey, isSignedByTpm, known, parsePublicArea, parseTpmSignature, readAttest } from "./structures.js";
+import { type TpmKey, known, parsePublicArea, parseTpmSignature, readAttest } from "./structures.js";
 
 export interface SignedQuote {
   /** TPMS_ATTEST. */
@@ -69,7 +69,7 @@ export function verifyQuote({ quote, signature, key, registers }: SignedQuote): 
   const { nonce, selected, banks, digest } = parseQuote(quote);
   const attestationKey = parsePublicArea(key, "attestation key", "evidence.key");
   const signed = parseTpmSignature(signature, "evidence.signature");
-  if (!isSignedByTpm(attestationKey, quote, signed)) {
+  if (!isSignedBy(attestationKey.key, signed, quote, signed.signature)) {
     throw new EvidenceError("evidence-forged", "evidence.quote", "is not signed by the attestation key");
   }
   // Values of another length than their bank's could be cut elsewhere than the TPM did.
@@ -88,8 +88,9 @@ export function verifyQuote({ quote, signature, key, registers }: SignedQuote): 
     one.bank === bank ? [[one.number, registers[at] as Uint8Array] as const] : [],
   );
   const { hash, form } = signed;
-  const hasOtherSalt =
-    form === "pss" && hash !== "sha1" && !isSignedBy(attestationKey.key, { hash, form }, quote, signed.signature);
+  const usual = { key: attestationKey.key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: BANK_BYTES[hash] };
+  const hasOtherSalt = form === "pss" && !verify(hash, quote, usual, signed.signature);
+  const isOnP521 = attestationKey.key.asymmetricKeyDetails?.namedCurve === "secp521r1";
   const usesSha1 = bank === "sha1" || hash === "sha1";
   return {
     nonce,
@@ -97,6 +98,6 @@ export function verifyQuote({ quote, signature, key, registers }: SignedQuote): 
     bank,
     registers: new Map(values),
     usesSha1,
-    isNew: usesSha1 || banks > 1 || hasOtherSalt,
+    isNew: usesSha1 || banks > 1 || hasOtherSalt || isOnP521,
   };
 }

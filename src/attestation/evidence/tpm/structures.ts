@@ -1,11 +1,11 @@
 /** Structures of "Trusted Platform Module Library", part 2, that a TPM 2.0 signs or names. */
-import { type KeyObject, constants, createHash, verify } from "node:crypto";
+import { type KeyObject, createHash } from "node:crypto";
 
 import { concatBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { ByteReader } from "../byte-reader.js";
 import { EvidenceError } from "../errors.js";
 import { type Curve, type Hash, type SignatureForm, keyOfModulus, keyOfPoint } from "../keys.js";
-import { BANKS, type Bank } from "./banks.js";
+import { BANKS } from "./banks.js";
 
 const MAXIMUM_KEY_BYTES = 512;
 /** TPM_GENERATED_VALUE: the first bytes of everything that the TPM itself made. */
@@ -14,7 +14,7 @@ const NONE = 0x0010;
 const AES = 0x0006;
 const CFB = 0x0043;
 const KEY = { rsa: 0x0001, ecc: 0x0023 } as const;
-const FORMS: ReadonlyMap<number, TpmSignature["form"]> = new Map([
+const FORMS: ReadonlyMap<number, SignatureForm> = new Map([
   [0x0014, "pkcs1"],
   [0x0016, "pss"],
   [0x0018, "raw"],
@@ -22,10 +22,13 @@ const FORMS: ReadonlyMap<number, TpmSignature["form"]> = new Map([
 const CURVES: ReadonlyMap<number, { readonly name: Curve; readonly bytes: number }> = new Map([
   [0x0003, { name: "P-256", bytes: 32 }],
   [0x0004, { name: "P-384", bytes: 48 }],
+  [0x0005, { name: "P-521", bytes: 66 }],
 ]);
 const ATTRIBUTE = {
   fixedTpm: 1 << 1,
   sensitiveDataOrigin: 1 << 5,
+  userWithAuth: 1 << 6,
+  noDa: 1 << 10,
   restricted: 1 << 16,
   decrypt: 1 << 17,
   sign: 1 << 18,
@@ -61,6 +64,10 @@ export interface TpmKey {
   readonly key: KeyObject;
   /** Bits of the AES key that protects data for this key; 0 for signing keys. */
   readonly symmetricBits: number;
+  /** Whether its password authorises its use, besides its policy. */
+  readonly acceptsPassword: boolean;
+  /** Whether the TPM's protection against guessing of passwords applies to it. */
+  readonly isLockable: boolean;
 }
 
 /** Parses TPM2B_PUBLIC. @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
@@ -83,7 +90,14 @@ export function parsePublicArea(encoded: Uint8Array, use: TpmKeyUse, field: stri
   const hash = known(BANKS, nameHash, field, "hash");
   // Two keys with one name could stand for each other.
   if (hash === "sha1") throw new EvidenceError("evidence-unsupported", field, "has a name of SHA-1");
-  return { name: concatBytes(toBytes(nameHash, 2), createHash(hash).update(area).digest()), hash, key, symmetricBits };
+  return {
+    name: concatBytes(toBytes(nameHash, 2), createHash(hash).update(area).digest()),
+    hash,
+    key,
+    symmetricBits,
+    acceptsPassword: (attributes & ATTRIBUTE.userWithAuth) !== 0,
+    isLockable: (attributes & ATTRIBUTE.noDa) === 0,
+  };
 }
 
 function readSymmetric(reader: ByteReader, use: TpmKeyUse, field: string): number {
@@ -149,8 +163,8 @@ export function parseCertifiedName(encoded: Uint8Array, field: string): Uint8Arr
 }
 
 export interface TpmSignature {
-  readonly form: Exclude<SignatureForm, "der">;
-  readonly hash: Bank;
+  readonly form: SignatureForm;
+  readonly hash: Hash;
   readonly signature: Uint8Array;
 }
 
@@ -167,24 +181,7 @@ export function parseTpmSignature(encoded: Uint8Array, field: string): TpmSignat
   }
   const [r, s] = [number("r"), number("s")];
   reader.end();
-  const length = Math.max(r.length, s.length) > 32 ? 48 : 32;
-  if (Math.max(r.length, s.length) > length) throw reader.problem("has numbers above 48 bytes");
+  const length = [...CURVES.values()].find(({ bytes }) => bytes >= Math.max(r.length, s.length))?.bytes;
+  if (length === undefined) throw reader.problem("has numbers above 66 bytes");
   return { form, hash, signature: concatBytes(padded(r, length), padded(s, length)) };
-}
-
-const OPTIONS = {
-  raw: { dsaEncoding: "ieee-p1363" },
-  pkcs1: { padding: constants.RSA_PKCS1_PADDING },
-  // Depending on their revision, TPMs use a salt as long as the hash, or the longest one (part 1, annex B.7).
-  pss: { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_AUTO },
-} as const;
-
-/** Returns false, and never throws, for an invalid signature or a key of another type. */
-export function isSignedByTpm({ key }: TpmKey, message: Uint8Array, { form, hash, signature }: TpmSignature): boolean {
-  if (key.asymmetricKeyType !== (form === "raw" ? "ec" : "rsa")) return false;
-  try {
-    return verify(hash, message, { key, ...OPTIONS[form] }, signature);
-  } catch {
-    return false;
-  }
 }

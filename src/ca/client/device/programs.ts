@@ -9,24 +9,33 @@ export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Working folder. */
   readonly cwd?: string;
+  /** Its standard input, for secrets: other users can read arguments. */
+  readonly input?: Uint8Array | string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Runs a program without Swarmkeep's own settings, which include the passphrase. Rejects with the error of `execFile`. */
-export async function runProgram(file: string, args: readonly string[], options: ProgramOptions): Promise<void> {
-  const { timeout, env, cwd, signal } = options;
+/**
+ * Runs a program without Swarmkeep's own settings, which include the passphrase, and returns its output. Rejects with the error of
+ * `execFile`.
+ */
+export async function runProgram(file: string, args: readonly string[], options: ProgramOptions): Promise<Buffer> {
+  const { timeout, env, cwd, input, signal } = options;
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
-  await promisify(execFile)(file, args, {
+  const running = promisify(execFile)(file, args, {
+    encoding: "buffer",
     env: { ...Object.fromEntries(inherited), ...env },
     timeout,
     ...(cwd !== undefined && { cwd }),
     ...(signal && { signal }),
   });
+  // A program that ends without reading it reports the reason itself.
+  if (input !== undefined) running.child.stdin?.on("error", () => undefined).end(input);
+  return (await running).stdout;
 }
 
 /** Runs a command of the shell like `runProgram`. */
-export function runShell(command: string, options: ProgramOptions): Promise<void> {
-  return runProgram("/bin/sh", ["-c", command], options);
+export async function runShell(command: string, options: ProgramOptions): Promise<void> {
+  await runProgram("/bin/sh", ["-c", command], options);
 }
 
 export interface ProgramFailure {
@@ -39,6 +48,6 @@ export interface ProgramFailure {
 /** Describes the error of `runProgram`. */
 export function failureOf(error: unknown): ProgramFailure {
   const { code, signal, stderr = "" } = error as ExecFileException;
-  const said = stderr.trim();
+  const said = stderr.toString().trim();
   return { exit: `${code ?? signal}${said === "" ? "" : `: ${said.split("\n").at(-1)}`}`, said };
 }
