@@ -33,8 +33,7 @@ export async function grantRegistrar(
   scopes: readonly string[],
   progress: Progress,
 ): Promise<RegistrarFolder> {
-  const { workspace, operator, ledger, mesh, running } = local;
-  const { addresses, endpoint } = ledger;
+  const { workspace, ledger, mesh, running } = local;
   return progress.step("grant", async () => {
     const path = workspace.folder.file("registrar");
     const exists = await hasDataFolder(path);
@@ -48,31 +47,40 @@ export async function grantRegistrar(
     );
     if (given.length > 0) return { detail: "as before", value: registrar };
 
-    await fundFromNode(endpoint, [registrar.address], ETHER);
-    const grant: GrantProposal = {
-      meshId: toHex0x(mesh.meshId),
-      chainId: mesh.chainId,
-      fleets: getAddress(addresses.fleets),
-      registrar: registrar.address,
-      scopes,
-      indexes: 1_000_000n,
-      candidates: 2n,
-      expiry: BigInt(Math.floor(Date.now() / 1000) + YEAR),
-      salt: toHex0x(randomBytes(32)),
-    };
-    for (const [i] of running.validators.entries()) {
-      const approvals = join(validatorFolder(workspace, i + 1), "approvals");
-      await makeFolder(approvals);
-      await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);
-    }
-    // The committee may change during the request.
-    await patiently(async () => {
-      const validators = await local.validators();
-      return withSender(endpoint, operator.privateKey, (sender) => GRANT.submit(ledger, validators, sender, grant));
-    });
+    await fundFromNode(ledger.endpoint, [registrar.address], ETHER);
+    await giveLocalGrant(local, { registrar: registrar.address, scopes, indexes: 1_000_000n, candidates: 2n }, YEAR);
     return {
       detail: `the swarm permits a tenant to register a million devices within ${scopes.join(", ")}`,
       value: registrar,
     };
+  });
+}
+
+/** Approves a grant for each validator, and submits it. @param lifetime in seconds */
+export async function giveLocalGrant(
+  local: LocalMesh,
+  fields: Pick<GrantProposal, "registrar" | "scopes" | "indexes" | "candidates">,
+  lifetime: number,
+): Promise<void> {
+  const { workspace, operator, ledger, mesh, running } = local;
+  const grant: GrantProposal = {
+    meshId: toHex0x(mesh.meshId),
+    chainId: mesh.chainId,
+    fleets: getAddress(ledger.addresses.fleets),
+    ...fields,
+    expiry: BigInt(Math.floor(Date.now() / 1000) + lifetime),
+    salt: toHex0x(randomBytes(32)),
+  };
+  for (const [i] of running.validators.entries()) {
+    const approvals = join(validatorFolder(workspace, i + 1), "approvals");
+    await makeFolder(approvals);
+    await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);
+  }
+  // The committee may change during the request.
+  await patiently(async () => {
+    const validators = await local.validators();
+    return withSender(ledger.endpoint, operator.privateKey, (sender) =>
+      GRANT.submit(ledger, validators, sender, grant),
+    );
   });
 }

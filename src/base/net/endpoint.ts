@@ -1,6 +1,7 @@
 /** Endpoints in the registry's form: `host:port`, `192.0.2.1:port` or `[2001:db8::1]:port`. */
 import { isIP, isIPv6 } from "node:net";
 
+import { addressBytes } from "../encoding/ip-address.js";
 import { isDnsName } from "../encoding/x509/x509-names.js";
 import type { MemberHosts } from "../encoding/x509/x509-root-use.js";
 import { SwarmkeepError } from "../statements/errors.js";
@@ -44,7 +45,7 @@ export function endpointHosts(endpoints: readonly string[]): MemberHosts {
   const hosts = [...new Set(endpoints.flatMap(hostOf))].sort();
   return {
     dns: hosts.filter((host) => isIP(host) === 0 && isDnsName(host)),
-    ip: hosts.filter((host) => isIP(host) !== 0).map(addressBytes),
+    ip: hosts.flatMap((host) => addressBytes(host) ?? []),
   };
 }
 
@@ -54,16 +55,4 @@ function hostOf(endpoint: string): string[] {
   } catch {
     return [];
   }
-}
-
-/** The 4 or 16 bytes of an IP address. */
-function addressBytes(address: string): Uint8Array {
-  if (!address.includes(":")) return Uint8Array.from(address.split(".").map(Number));
-  // The URL parser returns the canonical form of an address, without dots.
-  const [head = "", tail] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
-  const groups = (part: string): number[] =>
-    part === "" ? [] : part.split(":").map((group) => Number.parseInt(group, 16));
-  const [first, last] = [groups(head), groups(tail ?? "")];
-  const zeros = Array.from({ length: 8 - first.length - last.length }, () => 0);
-  return Uint8Array.from([...first, ...zeros, ...last].flatMap((group) => [group >> 8, group & 0xff]));
 }

@@ -13,6 +13,8 @@ export interface BoundedRequest extends Omit<RequestOptions, "signal" | "timeout
   readonly body?: Uint8Array | string | undefined;
   /** Of the answer's body. */
   readonly maximumBytes: number;
+  /** Whether the body of an answer with this status is needed; otherwise the connection is closed. By default always. */
+  readonly readsBody?: (status: number) => boolean;
   /** Until the last byte of the answer. */
   readonly milliseconds: number;
   readonly signal?: AbortSignal | undefined;
@@ -32,7 +34,7 @@ export class AnswerTooLarge extends Error {}
  * @throws RequestTimeout, AnswerTooLarge, the signal's reason, and errors of connections
  */
 export async function httpRequest(url: URL | string, request: BoundedRequest): Promise<HttpAnswer> {
-  const { body, maximumBytes, milliseconds, signal, ...options } = request;
+  const { body, maximumBytes, readsBody, milliseconds, signal, ...options } = request;
   signal?.throwIfAborted();
   const target = urlToHttpOptions(new URL(url));
   const outgoing = (target.protocol === "https:" ? requestHttps : requestHttp)({ ...target, ...options });
@@ -43,6 +45,10 @@ export async function httpRequest(url: URL | string, request: BoundedRequest): P
     outgoing.on("error", reject);
     outgoing.once("response", (incoming) => {
       const { statusCode: status = 0, headers } = incoming;
+      if (readsBody?.(status) === false) {
+        resolve({ status, headers, body: Buffer.alloc(0) });
+        return void outgoing.destroy();
+      }
       const tooLarge = (): Error => new AnswerTooLarge(`more than ${maximumBytes} bytes`);
       readStream(incoming, maximumBytes, tooLarge).then((body) => resolve({ status, headers, body }), reject);
     });

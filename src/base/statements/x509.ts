@@ -8,6 +8,8 @@
 export const X509_OID = {
   /** In the cross-certificate and the mesh's own certificate: the BLS group key and the location of the mesh. */
   groupKeys: "1.2.840.113556.1.8000.2554.64817.37933.4410.58733.834.3333292.542243",
+  /** In the cross-certificate: the domains and ranges that the root permits for registrars. */
+  ownNames: "1.2.840.113556.1.8000.2554.56923.24719.45817.18901.33122.7918058.14368022",
   /** In a device's certificate: generation, index, class and scope. */
   device: "1.2.840.113556.1.8000.2554.50735.38475.40223.17717.46433.13378754.12565955",
   /** In a validator's certificate: generation, account and scope. */
@@ -30,6 +32,9 @@ export const NAME_SUFFIX = "swarm.internal";
 
 /** Maximum number of additional names in a certificate. */
 export const MAXIMUM_REQUESTED_NAMES = 8;
+
+/** Maximum length in bytes of a server's certificate, which has up to 100 names, and of the request for it. */
+export const MAXIMUM_SERVER_LENGTH = 10_240;
 
 /**
  * Maximum number of serials that a revocation list may need for one revoked device. Fleets whose lifetime, quota and

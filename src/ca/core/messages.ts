@@ -3,8 +3,9 @@ import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../b
 import { type Reader, bytes, expectAscending, list, map, optional, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type CommitmentAnswer, type PartialAnswer, readCommitment, readPartial } from "../../committee/core/api.js";
+import { MAXIMUM_ACME_REQUEST } from "./acme/acme.js";
 
-const SMALL: CborLimits = { maximumLength: 16_384, maximumDepth: 4 };
+const SMALL: CborLimits = { maximumLength: 24_576, maximumDepth: 4 };
 const LARGE: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
 const U32 = 0xffff_ffff;
 
@@ -63,7 +64,7 @@ const readRevoke = map({
     }),
   ),
   device: optional(2, bytes(1, 8_192)),
-  server: optional(3, tuple({ request: bytes(1, 10_000), expiry: uint() })),
+  server: optional(3, tuple({ request: bytes(1, MAXIMUM_ACME_REQUEST), expiry: uint() })),
 });
 
 export function encodeRevokeRequest(request: RevokeRequest): Uint8Array {

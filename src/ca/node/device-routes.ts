@@ -19,6 +19,8 @@ import { x509Routes } from "./revocation/x509-routes.js";
 import { HealthStatements, signedDigests } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
 import { abilitiesRoute } from "./issuing/abilities.js";
+import { MAXIMUM_ACME_REQUEST } from "../core/acme/acme.js";
+import { knownAuthority } from "./issuing/authority.js";
 import { currentBundle } from "./issuing/bundle.js";
 import { type IssuingHost, issue } from "./issuing/issuing.js";
 import { coSignCandidacy } from "./candidacy.js";
@@ -108,6 +110,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
     {
       method: "POST",
       path: CA_PATH.revoke,
+      bodyBytes: MAXIMUM_ACME_REQUEST + 32,
       handle: (exchange) => {
         limited(exchange);
         return { body: encodePartialAnswer(coSignRevocation(revoking, exchange.body, exchange.peer.channelBinding)) };
@@ -138,6 +141,15 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
       handle: async (exchange) => {
         limited(exchange);
         return { body: encodeCbor(await est.codes.take(exchange.body, signingStatus, nowSeconds())) };
+      },
+    },
+    {
+      method: "GET",
+      path: CA_PATH.names,
+      handle: () => {
+        const { projection } = signingStatus;
+        const authority = knownAuthority(projection, Number(projection.office?.generation ?? 0));
+        return { body: encodeCbor(authority?.names ?? []), maximumAge: 1 };
       },
     },
     ...hostNameRoutes({

@@ -8,7 +8,9 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import type { PartialAnswer } from "./api.js";
 
-const LIMITS: CborLimits = { maximumLength: 16_384, maximumDepth: 4 };
+/** Bytes of a message. The longest has an ACME order with 100 names. */
+export const MAXIMUM_MEMBER_MESSAGE = 28_736;
+const LIMITS: CborLimits = { maximumLength: MAXIMUM_MEMBER_MESSAGE, maximumDepth: 4 };
 const seat = uint(MAXIMUM_COMMITTEE);
 
 /** Ordered statements that members vote on, each a function of the finalised chain. */
@@ -110,7 +112,7 @@ const readFrostCommit = tuple({
   kind: oneOf(...Object.values(FROST_KIND)),
   number: uint(),
   seat,
-  request: nullable(bytes(1, 12_288)),
+  request: nullable(bytes(1, 28_672)),
 });
 
 export function encodeFrostCommitRequest(commit: FrostCommitRequest): Uint8Array {

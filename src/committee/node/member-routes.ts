@@ -6,7 +6,7 @@ import {
   encodePartialAnswer,
   encodeShareAnswer,
 } from "../core/api.js";
-import { decodeFrostCommitRequest } from "../core/member-messages.js";
+import { MAXIMUM_MEMBER_MESSAGE, decodeFrostCommitRequest } from "../core/member-messages.js";
 import { MAXIMUM_REPAIR_BYTES } from "../core/repair.js";
 import type { MemberHost } from "./module.js";
 import { type CalledRoute, expectMember } from "./network/caller.js";
@@ -47,6 +47,7 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
     {
       method: "POST",
       path: PATH.frostCommit,
+      bodyBytes: MAXIMUM_MEMBER_MESSAGE,
       handle: async ({ body }, caller) => {
         const { signer } = signingStatus.inOffice();
         const request = decodeFrostCommitRequest(body);

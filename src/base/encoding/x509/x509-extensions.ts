@@ -2,9 +2,10 @@
  * The standard extensions of Swarmkeep's certificates and revocation lists (RFC 5280, sections 4.2 and 5.2): encoding,
  * and decoding of names.
  */
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { DER, DerReader, der, derBitString, derInteger, derOid, derSequence, readSequence } from "../der.js";
+import { type AddressRange, baseAndMask, rangeOf } from "./name-spaces.js";
 import { extension } from "./x509.js";
 
 const OID = {
@@ -162,25 +163,29 @@ export function readNumber(reader: DerReader): number {
 
 /**
  * The names that an authority may certify: DNS names within `domains`, e-mail addresses and URIs at the first of them,
- * and single addresses. All other addresses are excluded, so that the mesh's authority is limited to the mesh.
+ * single addresses, and own names. All other addresses are excluded, so that the mesh's authority is limited to the mesh.
  * @param ip 4 or 16 bytes each
+ * @param spaces own names: further domains, and ranges
  * @param profile `portable` is not critical and has no URI part, which mbed TLS and wolfSSL would refuse
  */
 export function nameConstraints(
   domains: readonly [string, ...string[]],
   ip: readonly Uint8Array[],
   profile: "strict" | "portable" = "strict",
+  spaces: readonly string[] = [],
 ): Uint8Array {
   const isStrict = profile === "strict";
   const subtree = (name: Uint8Array): Uint8Array => derSequence(name);
-  const single = (address: Uint8Array): Uint8Array => concatBytes(address, new Uint8Array(address.length).fill(0xff));
+  const singles = ip.map((base): AddressRange => ({ base, bits: 8 * base.length }));
+  const ranges = [...singles, ...spaces.flatMap((space) => rangeOf(space) ?? [])];
+  const dns = [...domains, ...spaces.filter((space) => rangeOf(space) === undefined)];
   const permitted = [
-    ...domains.map((domain) => subtree(text(GENERAL_NAME.dns, domain))),
+    ...dns.map((domain) => subtree(text(GENERAL_NAME.dns, domain))),
     subtree(text(GENERAL_NAME.email, domains[0])),
     ...(isStrict ? [subtree(text(GENERAL_NAME.uri, domains[0]))] : []),
-    ...ip.map((address) => subtree(der(GENERAL_NAME.ip, single(address)))),
+    ...ranges.map((range) => subtree(der(GENERAL_NAME.ip, baseAndMask(range)))),
   ];
-  const families = [4, 16].filter((length) => !ip.some((address) => address.length === length));
+  const families = [4, 16].filter((length) => !ranges.some(({ base }) => base.length === length));
   // Base and mask of zeros exclude the whole address family.
   const excluded = families.map((length) => subtree(der(GENERAL_NAME.ip, new Uint8Array(2 * length))));
   const lists = [
@@ -190,7 +195,7 @@ export function nameConstraints(
   return extension(OID.nameConstraints, isStrict, derSequence(...lists));
 }
 
-/** DNS names and single addresses that a NameConstraints value permits. @throws Refusal `malformed` */
+/** DNS names and single addresses that a NameConstraints value permits, without its ranges. @throws Refusal `malformed` */
 export function readNameConstraints(
   value: Uint8Array,
   field: string,
@@ -202,7 +207,7 @@ export function readNameConstraints(
     while (!permitted.done) {
       const subtree = permitted.enter(DER.sequence, "subtree");
       if (subtree.has(GENERAL_NAME.dns)) found.domains.push(ascii(subtree, GENERAL_NAME.dns));
-      else if (subtree.has(GENERAL_NAME.ip)) found.ip.push(singleAddress(subtree));
+      else if (subtree.has(GENERAL_NAME.ip)) found.ip.push(...singleAddress(subtree));
       else subtree.any();
       subtree.end();
     }
@@ -212,10 +217,9 @@ export function readNameConstraints(
   return found;
 }
 
-function singleAddress(subtree: DerReader): Uint8Array {
+function singleAddress(subtree: DerReader): Uint8Array[] {
   const range = subtree.content(GENERAL_NAME.ip);
   const length = range.length / 2;
-  const isSingle = (length === 4 || length === 16) && range.subarray(length).every((byte) => byte === 0xff);
-  if (!isSingle) throw subtree.problem("permits more than single addresses");
-  return range.slice(0, length);
+  if (length !== 4 && length !== 16) throw subtree.problem("has an IP range of invalid length");
+  return range.subarray(length).every((byte) => byte === 0xff) ? [range.slice(0, length)] : [];
 }

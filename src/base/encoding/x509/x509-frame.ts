@@ -7,7 +7,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { DER, DerReader, der, derInteger, derOid, dottedOid, readSequence } from "../der.js";
 import { Refusal, malformed } from "../refusal.js";
 
-/** Maximum length of a certificate in bytes. */
+/** Maximum length of a certificate in bytes, except for that of a server. */
 export const MAXIMUM_X509_LENGTH = 4_096;
 /** The version field of every certificate. */
 export const VERSION_3 = der(DER.context(0), derInteger(Uint8Array.of(2)));
@@ -26,6 +26,8 @@ const CRL_SIGN = 0b0000_0010;
 export interface X509Profile<Algorithm, Key> {
   /** Reads the AlgorithmIdentifier of the signature. */
   readonly readAlgorithm: (reader: DerReader) => Algorithm;
+  /** In bytes; `MAXIMUM_X509_LENGTH` by default. */
+  readonly maximumLength?: number;
   /** Reads the SubjectPublicKeyInfo. */
   readonly readKey: (reader: DerReader) => Key;
   /** Reads the BIT STRING of the signature. */
@@ -110,8 +112,9 @@ export function readX509<Algorithm, Key>(
   field: string,
   profile: X509Profile<Algorithm, Key>,
 ): X509Frame<Algorithm, Key> {
-  if (encoded.length > MAXIMUM_X509_LENGTH) {
-    throw malformed(field, `has ${encoded.length} bytes, above the limit of ${MAXIMUM_X509_LENGTH}`);
+  const { maximumLength = MAXIMUM_X509_LENGTH } = profile;
+  if (encoded.length > maximumLength) {
+    throw malformed(field, `has ${encoded.length} bytes, above the limit of ${maximumLength}`);
   }
   const certificate = readSequence(encoded, field, "certificate");
   const tbs = certificate.whole(DER.sequence);

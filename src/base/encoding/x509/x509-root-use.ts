@@ -10,6 +10,7 @@ import { when } from "../../statements/time.js";
 import { NAME_SUFFIX } from "../../statements/x509.js";
 import { DER, DerReader, readSequence } from "../der.js";
 import { Refusal } from "../refusal.js";
+import { baseAndMask, rangeOf } from "./name-spaces.js";
 import type { X509Certificate } from "./x509.js";
 import { CLIENT_AUTH, EXTENDED_KEY_USAGE, SERVER_AUTH } from "./x509-extensions.js";
 import { isWithin } from "./x509-names.js";
@@ -97,6 +98,27 @@ export function hostsPermittedBy({ nameConstraints }: X509Certificate, hosts: Me
     dns: hosts.dns.filter((name) => allows(KIND.dns, (base) => isWithinBase(name, base))),
     ip: hosts.ip.filter((address) => allows(KIND.ip, (range) => isInRange(address, range))),
   };
+}
+
+/** Whether an authority's name constraints permit all of a name space, or of a name and those below it. */
+export function isPermittedBy({ nameConstraints }: X509Certificate, space: string): boolean {
+  const { permitted, excluded } = readConstraints(nameConstraints);
+  const range = rangeOf(space);
+  const tag = range === undefined ? KIND.dns : KIND.ip;
+  const bases = (list: readonly Subtree[]): Uint8Array[] => list.flatMap((one) => (one.tag === tag ? [one.base] : []));
+  const own = range && baseAndMask(range);
+  const hasAll = (base: Uint8Array): boolean => (own ? containsRange(base, own) : isWithinBase(space, base));
+  const isPart = (base: Uint8Array): boolean =>
+    own ? containsRange(own, base) : isWithin(textOf(base).replace(/^\./, ""), space);
+  const isPermitted = bases(permitted).length === 0 || bases(permitted).some(hasAll);
+  return isPermitted && !bases(excluded).some((base) => hasAll(base) || isPart(base));
+}
+
+/** Whether a range has all addresses of another; each is a base and a mask. */
+function containsRange(outer: Uint8Array, inner: Uint8Array): boolean {
+  const length = inner.length / 2;
+  const isWider = outer.subarray(length).every((byte, i) => (byte & ~(inner[length + i] ?? 0)) === 0);
+  return isWider && isInRange(inner.subarray(0, length), outer);
 }
 
 /** The mesh's own domain is not known before the deployment, so all of `swarm.internal` has to be permitted. */

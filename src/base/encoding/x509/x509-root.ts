@@ -16,6 +16,7 @@ import { bytes, entry, map, optional, text, uint, uint64 } from "../reader.js";
 import { Refusal, malformed } from "../refusal.js";
 import type { DeviceSignatures, GroupKeys } from "../signatures.js";
 import {
+  MAXIMUM_X509_LENGTH,
   type X509Certificate,
   caExtensions,
   decodeX509Certificate,
@@ -28,6 +29,7 @@ import {
 } from "./x509.js";
 import { nameConstraints } from "./x509-extensions.js";
 import { meshDomain, meshLabel, meshName } from "./x509-names.js";
+import { ownNamesExtension } from "./x509-own-names.js";
 import { type MemberHosts, hostsPermittedBy } from "./x509-root-use.js";
 
 /** The facts that the root certifies: the keys of one generation, and the location of the mesh. */
@@ -53,6 +55,8 @@ export interface Validity {
 
 /** The extension with the facts, DER. */
 export const GROUP_KEYS = derOid(X509_OID.groupKeys);
+/** Bytes that the frame, the algorithm and an ECDSA signature add to a TBSCertificate at most. */
+const SIGNATURE_BYTES = 91;
 const LIMITS: CborLimits = { maximumLength: 1_024, maximumDepth: 1 };
 const KEY = {
   bls: 1,
@@ -152,6 +156,8 @@ export interface CrossCertificateRequest extends Validity {
   readonly facts: MeshFacts;
   /** Hosts of members, which their certificates may contain besides names in the mesh's own domain. */
   readonly hosts?: MemberHosts;
+  /** Domains and ranges for registrars, such as `example.com` and `10.20.0.0/16`, in their canonical form. */
+  readonly names?: readonly string[];
   /** 16 random bytes. */
   readonly serial: Uint8Array;
   /** Signs with the root's key: ECDSA with SHA-256, r | s. */
@@ -169,7 +175,7 @@ export interface CrossCertificateRequest extends Validity {
  * ```
  */
 export async function createCrossCertificate(request: CrossCertificateRequest): Promise<Uint8Array> {
-  const { facts, serial, notBefore, notAfter, sign } = request;
+  const { facts, names = [], serial, notBefore, notAfter, sign } = request;
   const label = meshLabel(facts.meshId);
   const root = decodeX509Certificate(request.root, "root");
   // Certificates of members with other names would not be accepted by TLS software.
@@ -185,10 +191,18 @@ export async function createCrossCertificate(request: CrossCertificateRequest): 
     issuerKeyType: KEY_TYPE.p256,
     extensions: [
       ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
-      nameConstraints([meshDomain(label), ...hosts.dns], hosts.ip),
+      nameConstraints([meshDomain(label), ...hosts.dns], hosts.ip, "strict", names),
       extension(GROUP_KEYS, false, der(DER.octetString, encodeFacts(facts))),
+      ...ownNamesExtension(names),
     ],
   });
+  // No member or device could read it, and the ledger would accept it.
+  if (tbs.length > MAXIMUM_X509_LENGTH - SIGNATURE_BYTES) {
+    throw new Refusal("malformed", `the cross-certificate would exceed ${MAXIMUM_X509_LENGTH} bytes`, {
+      field: "crossCertificate",
+      advice: "Permit fewer or shorter names, or give validators shorter host names.",
+    });
+  }
   return encodeX509Certificate(tbs, KEY_TYPE.p256, await sign(tbs));
 }
 

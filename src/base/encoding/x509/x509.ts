@@ -3,6 +3,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { KEY_TYPE } from "../../statements/cose.js";
+import { MAXIMUM_SERVER_LENGTH } from "../../statements/x509.js";
 import { equalBytes } from "../../crypto/bytes.js";
 import { type CertifiedKey, expectDeviceKey } from "../certified-key.js";
 import { type DeviceKey, verifyByDevice } from "../cose-key.js";
@@ -14,9 +15,9 @@ import {
   signatureBits,
   subjectPublicKeyInfo,
 } from "../public-key-info.js";
-import { Refusal } from "../refusal.js";
+import { Refusal, malformed } from "../refusal.js";
 import type { DeviceSignatures } from "../signatures.js";
-import { EXTENSION, VERSION_3, type X509Frame, type X509Profile, readX509 } from "./x509-frame.js";
+import { EXTENSION, MAXIMUM_X509_LENGTH, VERSION_3, type X509Frame, type X509Profile, readX509 } from "./x509-frame.js";
 
 export { MAXIMUM_X509_LENGTH } from "./x509-frame.js";
 
@@ -178,10 +179,14 @@ export function decodeX509Certificate(encoded: Uint8Array, field: string): X509C
   const { algorithm: issuerKeyType, ...certificate } = readX509(encoded, field, OWN_PROFILE);
   // Only leaves have other keys than those of devices.
   if (certificate.isAuthority || equalBytes(certificate.issuer, certificate.subject)) expectDeviceKey(certificate.key);
+  if (certificate.isAuthority && encoded.length > MAXIMUM_X509_LENGTH) {
+    throw malformed(field, `has ${encoded.length} bytes, above the limit of ${MAXIMUM_X509_LENGTH}`);
+  }
   return { ...certificate, issuerKeyType };
 }
 
 const OWN_PROFILE: X509Profile<DeviceKey["type"], CertifiedKey> = {
+  maximumLength: MAXIMUM_SERVER_LENGTH,
   readAlgorithm,
   readKey: readCertifiedKey,
   readSignature: readSignatureBits,

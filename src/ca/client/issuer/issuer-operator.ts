@@ -19,7 +19,13 @@ import {
   usableIssuers,
 } from "../../core/issuer/chain.js";
 import { chainKind } from "../../core/issuer/document-kinds.js";
-import { ISSUER_LIFETIME, createIssuerCertificate } from "../../core/issuer/issuer-certificate.js";
+import {
+  ISSUER_LIFETIME,
+  MAXIMUM_REVISIONS,
+  createIssuerCertificate,
+  hasConstraints,
+  serialsOf,
+} from "../../core/issuer/issuer-certificate.js";
 import type { IssuerRevocationReason, RevokedIssuer } from "../../core/issuer/root-crl.js";
 import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../core/issuer/root-deadlines.js";
 import { DRAFT_SECONDS, DocumentDesk } from "./document-desk.js";
@@ -132,7 +138,7 @@ export class IssuerOperator {
     }
     const second = await this.#secondRoot(chain);
     const next = await this.#sign(chain, async (sequence, time) => {
-      const entries = [...stillListed(chain), { serial: issuer.certificate.serial, revoked: time, reason }];
+      const entries = [...stillListed(chain), ...listedAt(chain, issuer, time, reason)];
       const rootCrl = await rootList(second, chain.root, {
         number: sequence,
         time,
@@ -140,6 +146,48 @@ export class IssuerOperator {
         lifetime: lifetimeOf(chain.rootCrl),
       });
       return { ...chain, rootCrl, issuers: chain.issuers.filter((each) => each !== issuer) };
+    });
+    return this.#published(next, true);
+  }
+
+  /** Returns the P-256 root; undefined for a mesh without the issuer. */
+  async root(): Promise<X509Certificate | undefined> {
+    return (await this.#desk.newest())?.root;
+  }
+
+  /**
+   * Certifies the keys in service again if the first root permits other names than their certificates. Each keeps its
+   * number and its end, so the change takes effect at once. @throws SwarmkeepError `too-many-revisions`, and as `renew`
+   */
+  async constrain(): Promise<ChainChange> {
+    const { mesh, now } = this.#options;
+    const [chain, { hosts, names, crlUrl }] = [await this.#chain(), await mesh.keys()];
+    const { root, meshId } = chain;
+    const wanted = { root, meshId, hosts, names };
+    const outdated = usableIssuers(chain, mesh.generation, now()).filter(
+      ({ certificate }) => !hasConstraints(certificate, wanted),
+    );
+    if (outdated.length === 0) return this.#published(chain, false);
+    const second = await this.#secondRoot(chain);
+    const revised = async (issuer: CertifiedIssuer): Promise<CertifiedIssuer> => {
+      const { number, certificate } = issuer;
+      const revision = serialsOf(meshId, certificate).length;
+      if (revision >= MAXIMUM_REVISIONS) {
+        throw new SwarmkeepError(`the names of P-256 issuer ${number} were changed ${revision - 1} times`, {
+          kind: "refused",
+          code: "too-many-revisions",
+          advice: "Replace it: `swarmkeep mesh issuer renew --force`, and later `swarmkeep mesh issuer revoke`.",
+        });
+      }
+      const { notBefore, notAfter, key } = certificate;
+      const fields = { ...wanted, number, publicKey: key.bytes, crlUrl, notBefore, notAfter, revision };
+      const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign(`issuer-${number}-${revision}`, tbs);
+      return { ...issuer, certificate: await createIssuerCertificate({ ...fields, sign }) };
+    };
+    const next = await this.#sign(chain, async () => {
+      const issuers: CertifiedIssuer[] = [];
+      for (const issuer of chain.issuers) issuers.push(outdated.includes(issuer) ? await revised(issuer) : issuer);
+      return { ...chain, issuers };
     });
     return this.#published(next, true);
   }
@@ -215,19 +263,19 @@ export class IssuerOperator {
   ): Promise<IssuerChain> {
     const { keeper, mesh, now } = this.#options;
     const { root, lastNumber: number } = chain;
-    const { generation, hosts, crlUrl } = keys;
+    const { generation, hosts, names, crlUrl } = keys;
     return this.#sign(chain, async (sequence, time) => {
       const notBefore = time - CLOCK_SKEW_SECONDS;
       // RFC 5280, section 4.1.2.5: both ends are inclusive.
       const notAfter = Math.min(notBefore + ISSUER_LIFETIME - 1, root.notAfter);
-      const fields = { root, meshId: mesh.meshId, number, publicKey, hosts, crlUrl, notBefore, notAfter };
+      const fields = { root, meshId: mesh.meshId, number, publicKey, hosts, names, crlUrl, notBefore, notAfter };
       const sign = (tbs: Uint8Array): Promise<Uint8Array> => second.sign(`issuer-${number}`, tbs);
       const certificate = await createIssuerCertificate({ ...fields, sign });
 
       const kept = usableIssuers(chain, generation, time);
       // The keys of replaced generations sign no CRLs any more, and their holders may be the reason of a recovery.
       const replaced = chain.issuers.filter((each) => !kept.includes(each) && time <= each.certificate.notAfter);
-      const entries = [...stillListed(chain), ...replaced.map((each) => replacedAt(each, time))];
+      const entries = [...stillListed(chain), ...replaced.flatMap((each) => listedAt(chain, each, time))];
       const lifetime = lifetimeOf(chain.rootCrl);
       const isListKept = replaced.length === 0 && time < replacedFrom(chain.rootCrl, RENEWAL_SECONDS);
       const rootCrl = isListKept
@@ -306,9 +354,15 @@ function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
  */
 function inherited(chain: IssuerChain, root: X509Certificate, time: number): RevokedIssuer[] {
   if (!equalBytes(root.key.bytes, chain.root.key.bytes)) return [];
-  return [...stillListed(chain), ...chain.issuers.map((each) => replacedAt(each, time))];
+  return [...stillListed(chain), ...chain.issuers.flatMap((each) => listedAt(chain, each, time))];
 }
 
-function replacedAt({ certificate }: CertifiedIssuer, time: number): RevokedIssuer {
-  return { serial: certificate.serial, revoked: time, reason: "replaced" };
+/** Returns an entry for each certificate of an issuer. */
+function listedAt(
+  { meshId }: IssuerChain,
+  { certificate }: CertifiedIssuer,
+  revoked: number,
+  reason: IssuerRevocationReason = "replaced",
+): RevokedIssuer[] {
+  return serialsOf(meshId, certificate).map((serial) => ({ serial, revoked, reason }));
 }

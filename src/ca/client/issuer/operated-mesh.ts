@@ -1,6 +1,7 @@
 /** The facts about a mesh that its operator needs to sign for the issuer, from the ledger and under its own root. */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
 import { verifyCrossCertificate } from "../../../base/encoding/x509/x509-root.js";
 import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
@@ -16,6 +17,8 @@ import { type DocumentHolder, documentHolders } from "./document-holders.js";
 /** A generation of group keys, as the root has certified it. */
 export interface CertifiedKeys extends RecordTrust {
   readonly hosts: MemberHosts;
+  /** Name spaces for registrars; none by default. */
+  readonly names?: readonly string[];
   readonly crlUrl: string | undefined;
 }
 
@@ -58,10 +61,11 @@ export async function operatedMesh(ledger: MeshLedger): Promise<OperatedMesh> {
     holders,
     crossCertificates,
     async keys() {
-      const { encoded } = (await crossCertificates(generation)).at(-1) ?? uncertified(generation);
+      const cross = (await crossCertificates(generation)).at(-1) ?? uncertified(generation);
+      const { encoded } = cross;
       // The keys come from the root's own certificate, so that a ledger endpoint cannot substitute others.
       const facts = verifyCrossCertificate(encoded, decodeX509Certificate(rootCertificate, "root"), nativeSignatures);
-      return { ...trustFrom(facts), crlUrl: facts.crlUrl, hosts: permittedHosts(encoded) };
+      return { ...trustFrom(facts), crlUrl: facts.crlUrl, hosts: permittedHosts(encoded), names: readOwnNames(cross) };
     },
   };
 }

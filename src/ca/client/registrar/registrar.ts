@@ -7,6 +7,7 @@ import type { BaseWallet } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { CommitteeMember } from "../../core/committee-list.js";
+import { nameSpaceOfScope } from "../../core/names/name-grants.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
 import { CA_PATH } from "../../core/paths.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
@@ -166,15 +167,16 @@ export async function grantedScopes(ledger: MeshLedger, registrar: string): Prom
   return given.flatMap(({ args }) => [...args.scopes]);
 }
 
-/** Returns the given grant of the registrar, or its only one. @throws SwarmkeepError `no-grant` */
+/** Returns the given grant of the registrar, or its only one for devices. @throws SwarmkeepError `no-grant` */
 export async function grantOf(
   ledger: MeshLedger,
   registrar: string,
   grantId: bigint | undefined,
 ): Promise<{ readonly grantId: bigint; readonly scopes: readonly string[] }> {
-  const given = await overPlaces(ledger, ({ fleets }) =>
+  const all = await overPlaces(ledger, ({ fleets }) =>
     fleets.queryFilter(fleets.filters.GrantGiven(grantId, registrar), ledger.mesh.deployedBlock),
   );
+  const given = all.filter(({ args }) => grantId !== undefined || !args.scopes.every(nameSpaceOfScope));
   const [first, second] = given;
   if (first !== undefined && second === undefined)
     return { grantId: first.args.grantId, scopes: [...first.args.scopes] };

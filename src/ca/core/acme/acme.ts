@@ -5,7 +5,9 @@
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, entry, extendedTuple, map, oneOf, text, tuple, uint } from "../../../base/encoding/reader.js";
 
-const LIMITS: CborLimits = { maximumLength: 12_288, maximumDepth: 3 };
+/** Bytes of a client's signed request, which has a certificate or its request in base64url twice. */
+export const MAXIMUM_ACME_REQUEST = 24_000;
+const LIMITS: CborLimits = { maximumLength: 28_672, maximumDepth: 3 };
 const U32 = 0xffff_ffff;
 const length = (what: string, maximum: number) => text(what, (value) => value.length >= 1 && value.length <= maximum);
 
@@ -79,7 +81,7 @@ const readOrder = map({
   k: entry(2, uint(U32)),
   notBefore: entry(3, uint()),
   account: entry(4, bytes(1, 2_048)),
-  request: entry(5, bytes(1, 10_000)),
+  request: entry(5, bytes(1, MAXIMUM_ACME_REQUEST)),
 });
 
 export function encodeAcmeOrder({ period, k, notBefore, account, request }: AcmeOrder): Uint8Array {

@@ -4,7 +4,7 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { MAXIMUM_REQUESTED_NAMES, X509_OID } from "../../../base/statements/x509.js";
+import { X509_OID } from "../../../base/statements/x509.js";
 import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
@@ -16,42 +16,11 @@ import {
 import type { MeshAuthority } from "../x509/x509-authority.js";
 import { derNumber, readNumber } from "../../../base/encoding/x509/x509-extensions.js";
 import { leafToSign } from "../x509/x509-leaf-frame.js";
-import { isDnsName, meshName, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
+import { meshName } from "../../../base/encoding/x509/x509-names.js";
+import { alternativeNamesOf } from "../names/server-names.js";
 import type { LeafFields } from "../x509/x509-leaf.js";
 
 const SERVER = derOid(X509_OID.server);
-const DIGITS = /^[0-9]+$/;
-
-/**
- * Whether a server may have a name: below the domain of its scope, and not one of a device, which have a label of digits.
- * @example
- * ```ts
- * isServerName("m1", "grp:shop", "tills.shop.grp.m1.swarm.internal"); // => true
- * ```
- */
-export function isServerName(label: string, scope: string, name: string): boolean {
-  const domain = `.${scopeDomain(label, scope)}`;
-  if (!isDnsName(name) || !name.endsWith(domain)) return false;
-  return !name
-    .slice(0, -domain.length)
-    .split(".")
-    .some((part) => DIGITS.test(part));
-}
-
-/** @throws Refusal `name-not-allowed` */
-export function expectServerNames(label: string, scope: string, names: readonly string[]): void {
-  const wrong = names.find((name) => !isServerName(label, scope, name));
-  if (wrong !== undefined) {
-    const domain = scopeDomain(label, scope);
-    throw notAllowed(`${JSON.stringify(wrong.slice(0, 80))} is not a name of a server below ${domain}`);
-  }
-  if (names.length >= 1 && names.length <= MAXIMUM_REQUESTED_NAMES && new Set(names).size === names.length) return;
-  throw notAllowed(`a server has 1 to ${MAXIMUM_REQUESTED_NAMES} different names`);
-}
-
-function notAllowed(message: string): Refusal {
-  return new Refusal("name-not-allowed", message, { field: "names" });
-}
 
 export interface ServerFields extends Pick<
   LeafFields,
@@ -66,17 +35,16 @@ export function serverSubject(label: string, commonName: string | undefined): Ui
   return distinguishedName(commonName, { organization: meshName(label), unit: "server" });
 }
 
-/** The TBSCertificate of a server. @param names ascending @throws Refusal `name-not-allowed` */
+/** The TBSCertificate of a server. @param names ascending, and checked by `expectServerNames` */
 export function serverCertificateToSign(
-  { scope, generation, index, account, ...fields }: ServerFields,
+  { generation, index, account, ...fields }: ServerFields,
   names: readonly string[],
   authority: MeshAuthority,
 ): Uint8Array {
-  expectServerNames(authority.label, scope, names);
   // Clients would read a common name as one more domain.
   const subject = serverSubject(authority.label, undefined);
   const own = derSequence(derNumber(generation), derNumber(index), der(DER.octetString, account));
-  const leaf = { ...fields, subject, names: { dns: names, ip: [], uri: [] } };
+  const leaf = { ...fields, subject, names: alternativeNamesOf(names) };
   return leafToSign({ ...leaf, own: extension(SERVER, false, own), isClient: false }, authority);
 }
 

@@ -2,6 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes } from "@noble/hashes/utils.js";
 
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Signer } from "../../../base/encoding/cose.js";
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import {
@@ -10,9 +11,14 @@ import {
   decodeX509Certificate,
   encodeTbsCertificate,
   encodeX509Certificate,
+  extension,
   keyIdentifier,
 } from "../../../base/encoding/x509/x509.js";
-import { crlDistributionPoints, nameConstraints } from "../../../base/encoding/x509/x509-extensions.js";
+import {
+  NAME_CONSTRAINTS,
+  crlDistributionPoints,
+  nameConstraints,
+} from "../../../base/encoding/x509/x509-extensions.js";
 import { meshDomain, meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import type { Validity } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts, hostsPermittedBy } from "../../../base/encoding/x509/x509-root-use.js";
@@ -21,6 +27,9 @@ import { issuerName } from "./chain.js";
 
 /** Lifetime of an issuer's certificate in seconds. It limits the use of a key that f + 1 members have computed. */
 export const ISSUER_LIFETIME = 90 * 86_400;
+
+/** Maximum number of certificates for one key. Its revocation lists them all, in a CRL of at most 256 entries. */
+export const MAXIMUM_REVISIONS = 32;
 
 export interface IssuerCertificateRequest extends Validity {
   /** The P-256 root. */
@@ -31,6 +40,10 @@ export interface IssuerCertificateRequest extends Validity {
   readonly publicKey: Uint8Array;
   /** Hosts of members, which their certificates may contain besides names in the mesh's own domain. */
   readonly hosts: MemberHosts;
+  /** Name spaces for registrars; none by default. */
+  readonly names?: readonly string[] | undefined;
+  /** Number of earlier certificates for this key, below `MAXIMUM_REVISIONS`; 0 by default. */
+  readonly revision?: number;
   /** Address of the mesh's Ed25519 CRL, from which that of the root's is derived; undefined for none. */
   readonly crlUrl: string | undefined;
   /** Signs with the key of the P-256 root. */
@@ -42,17 +55,39 @@ export function rootCrlUrl(url: string): string {
   return url.replace(/(\.crl)?$/, "-p256-root$1");
 }
 
-/** Creates the certificate. The same request gives the same signed bytes, so that an external root signs once. */
-export async function createIssuerCertificate(request: IssuerCertificateRequest): Promise<X509Certificate> {
-  const { root, meshId, number, notBefore, notAfter, crlUrl, sign } = request;
-  const key: DeviceKey = { type: KEY_TYPE.p256, bytes: request.publicKey };
-  const subject = issuerName(meshId, number);
-  const hosts = hostsPermittedBy(root, request.hosts);
-  // One key of one number has one serial, so that a revocation covers each certificate that was signed for it.
+/** The serials of one key follow from it, so that a revocation can list each certificate that was signed for it. */
+function serialOf(meshId: Uint8Array, subject: Uint8Array, key: X509Certificate["key"], revision: number): Uint8Array {
   const serial = sha256(concatBytes(meshId, subject, key.bytes)).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
+  serial[15] = (serial[15] as number) ^ revision;
+  return serial;
+}
+
+/** Returns the serials of an issuer's certificates, from the first to the given one. */
+export function serialsOf(meshId: Uint8Array, { subject, key, serial }: X509Certificate): Uint8Array[] {
+  const revision = (serialOf(meshId, subject, key, 0)[15] as number) ^ (serial.at(-1) as number);
+  return [...Array.from({ length: revision }, (_, earlier) => serialOf(meshId, subject, key, earlier)), serial];
+}
+
+type Constrained = Pick<IssuerCertificateRequest, "root" | "meshId" | "hosts" | "names">;
+
+function constraintsOf({ root, meshId, hosts: all, names }: Constrained): Uint8Array {
+  const hosts = hostsPermittedBy(root, all);
+  return nameConstraints([meshDomain(meshLabel(meshId)), ...hosts.dns], hosts.ip, "portable", names);
+}
+
+/** Whether an issuer's certificate permits exactly these hosts and names. */
+export function hasConstraints({ nameConstraints: value }: X509Certificate, wanted: Constrained): boolean {
+  return value !== undefined && equalBytes(extension(NAME_CONSTRAINTS, false, value), constraintsOf(wanted));
+}
+
+/** Creates the certificate. The same request gives the same signed bytes, so that an external root signs once. */
+export async function createIssuerCertificate(request: IssuerCertificateRequest): Promise<X509Certificate> {
+  const { root, meshId, number, notBefore, notAfter, crlUrl, revision = 0, sign } = request;
+  const key: DeviceKey = { type: KEY_TYPE.p256, bytes: request.publicKey };
+  const subject = issuerName(meshId, number);
   const tbs = encodeTbsCertificate({
-    serial,
+    serial: serialOf(meshId, subject, key, revision),
     issuer: root.subject,
     subject,
     notBefore,
@@ -61,7 +96,7 @@ export async function createIssuerCertificate(request: IssuerCertificateRequest)
     issuerKeyType: KEY_TYPE.p256,
     extensions: [
       ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
-      nameConstraints([meshDomain(meshLabel(meshId)), ...hosts.dns], hosts.ip, "portable"),
+      constraintsOf(request),
       ...(crlUrl === undefined ? [] : [crlDistributionPoints(rootCrlUrl(crlUrl))]),
     ],
   });

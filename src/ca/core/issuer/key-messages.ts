@@ -14,7 +14,7 @@ export const ISSUER_KEY_PATH = {
 } as const;
 
 /** Limit of a request to a topic. A topic for larger messages names them, and each signer reads its own copy. */
-export const MAXIMUM_ISSUER_REQUEST = 8_192;
+export const MAXIMUM_ISSUER_REQUEST = 10_272;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_ISSUER_REQUEST + MAXIMUM_RECORD_LENGTH + 32, maximumDepth: 2 };
 
 /** The purpose of a key generation or a handover. */

@@ -1,7 +1,7 @@
 /** Paths and messages for twins (docs/protocol.md, section 27.5). */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, tuple, uint } from "../../../base/encoding/reader.js";
-import { MAXIMUM_X509_LENGTH } from "../../../base/encoding/x509/x509-frame.js";
+import { MAXIMUM_SERVER_LENGTH } from "../../../base/statements/x509.js";
 import type { TwinOptions } from "./twin.js";
 
 export const TWIN_PATH = {
@@ -25,9 +25,9 @@ export function crlTwinPath(issuerNumber: number, isDelta = false): string {
 }
 
 /** Maximum length of each message in bytes. */
-export const MAXIMUM_TWIN_MESSAGE_LENGTH = MAXIMUM_X509_LENGTH + 32;
+export const MAXIMUM_TWIN_MESSAGE_LENGTH = MAXIMUM_SERVER_LENGTH + 32;
 
-const certificate = bytes(1, MAXIMUM_X509_LENGTH);
+const certificate = bytes(1, MAXIMUM_SERVER_LENGTH);
 
 function decoded<T>(read: Reader<T>, encoded: Uint8Array, field: string): T {
   const value: CborValue = decodeCbor(encoded, field, { maximumLength: MAXIMUM_TWIN_MESSAGE_LENGTH, maximumDepth: 1 });

@@ -109,7 +109,7 @@ export function decodeOriginal(encoded: Uint8Array): MeshLeaf {
 /** Names that a twin keeps only on request: wolfSSL 5.5 refuses a chain with any other name than a DNS name. */
 export interface TwinOptions {
   readonly uriName: boolean;
-  /** IP addresses, which only members have. */
+  /** IP addresses of a member. A server keeps its own, since they are what it ordered. */
   readonly addresses: boolean;
 }
 
@@ -119,11 +119,12 @@ export function twinToSign(original: MeshLeaf, issuer: TwinIssuer, options: Twin
   const { dns, ip, uri } = leaf.names;
   // OpenVPN refuses a certificate without a common name.
   const commonName = dns.find((name) => name.length <= MAXIMUM_COMMON_NAME);
-  const parts = { signature: x509.signature, keyId: authority.keyId, addresses: options.addresses ? [] : ip };
+  const keepsAddresses = options.addresses || holder.kind === "server";
+  const parts = { signature: x509.signature, keyId: authority.keyId, addresses: keepsAddresses ? [] : ip };
   const twin = {
     ...leaf,
     subject: holder.kind === "server" ? serverSubject(authority.label, commonName) : leaf.subject,
-    names: { dns, ip: options.addresses ? ip : [], uri: options.uriName ? uri : [] },
+    names: { dns, ip: keepsAddresses ? ip : [], uri: options.uriName ? uri : [] },
     own: concatBytes(leaf.own, twinExtension(parts)),
   };
   return leafUnder(twin, asX509Issuer(issuer, authority.crlUrl));

@@ -37,9 +37,9 @@ export const EXTENSION_REQUEST: Uint8Array = derOid("1.2.840.113549.1.9.14");
  * decodeCertificateRequest(csr).key; // => device.key
  * ```
  */
-export function decodeCertificateRequest(encoded: Uint8Array): CertificateRequest {
-  if (encoded.length > MAXIMUM_CSR_LENGTH) {
-    throw malformed("csr", `has ${encoded.length} bytes, above the limit of ${MAXIMUM_CSR_LENGTH}`);
+export function decodeCertificateRequest(encoded: Uint8Array, maximumLength = MAXIMUM_CSR_LENGTH): CertificateRequest {
+  if (encoded.length > maximumLength) {
+    throw malformed("csr", `has ${encoded.length} bytes, above the limit of ${maximumLength}`);
   }
   const request = readSequence(encoded, "csr", "request");
   const signed = request.whole(DER.sequence);
@@ -76,8 +76,12 @@ function readAttributes(list: DerReader): Map<string, Uint8Array> {
  * verifyCertificateRequest(csr, checks.device).key; // => device.key
  * ```
  */
-export function verifyCertificateRequest(encoded: Uint8Array, signatures: DeviceSignatures): CertificateRequest {
-  const request = decodeCertificateRequest(encoded);
+export function verifyCertificateRequest(
+  encoded: Uint8Array,
+  signatures: DeviceSignatures,
+  maximumLength = MAXIMUM_CSR_LENGTH,
+): CertificateRequest {
+  const request = decodeCertificateRequest(encoded, maximumLength);
   if (!isRequestSigned(request.key, request.signed, request, signatures)) {
     throw new Refusal("bad-signature", "the certificate request is not signed by its own key", {
       advice: "Sign the request with the private key of its public key.",

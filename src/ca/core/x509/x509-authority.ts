@@ -26,7 +26,9 @@ import {
   keyIdentifier,
 } from "../../../base/encoding/x509/x509.js";
 import { NAME_CONSTRAINTS, readNameConstraints } from "../../../base/encoding/x509/x509-extensions.js";
+import { rangeOf } from "../../../base/encoding/x509/name-spaces.js";
 import { meshLabel, meshName } from "../../../base/encoding/x509/x509-names.js";
+import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
 import { GROUP_KEYS, type MeshFacts, readMeshFacts } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 
@@ -170,8 +172,12 @@ export function checkSignedBySwarm(
  * ```
  */
 export function permittedHosts(crossCertificate: Uint8Array): MemberHosts {
-  const { nameConstraints } = decodeX509Certificate(crossCertificate, "crossCertificate");
-  if (nameConstraints === undefined) return { dns: [], ip: [] };
-  const { domains, ip } = readNameConstraints(nameConstraints, "crossCertificate.nameConstraints");
-  return { dns: domains, ip };
+  const cross = decodeX509Certificate(crossCertificate, "crossCertificate");
+  if (cross.nameConstraints === undefined) return { dns: [], ip: [] };
+  const { domains, ip } = readNameConstraints(cross.nameConstraints, "crossCertificate.nameConstraints");
+  // The constraints list own names last, also those that are a member's host too.
+  const ranges = readOwnNames(cross).map(rangeOf);
+  const ownDomains = ranges.filter((range) => range === undefined).length;
+  const ownAddresses = ranges.filter((range) => range !== undefined && range.bits === 8 * range.base.length).length;
+  return { dns: domains.slice(0, domains.length - ownDomains), ip: ip.slice(0, ip.length - ownAddresses) };
 }

@@ -311,9 +311,9 @@ export function surroundings(
 ): { readonly authority: MeshAuthority; readonly names: AlternativeNames } {
   const value = (oid: Uint8Array): Uint8Array | undefined => x509.extensions.get(bytesToHex(oid));
   const names = readAlternativeNames(value(SUBJECT_ALT_NAME) ?? new Uint8Array(), `${field}.names`);
-  const [own = ""] = names.dns;
-  const label = /([0-9a-f]{8})\.swarm\.internal$/.exec(own)?.[1];
-  if (label === undefined) throw malformed(`${field}.names`, "does not start with the name of a mesh");
+  // A server may have no name in the mesh's domain, but the name of either issuer has the label.
+  const label = /Swarmkeep mesh ([0-9a-f]{8})/.exec(String.fromCharCode(...x509.issuer))?.[1];
+  if (label === undefined) throw malformed(`${field}.issuer`, "is not the name of a mesh");
   const identifier = new DerReader(value(AUTHORITY_KEY_IDENTIFIER) ?? new Uint8Array(), `${field}.authority`);
   const keyId = identifier.enter(DER.sequence, "keyIdentifier").content(0x80);
   const point = value(CRL_DISTRIBUTION_POINTS);

@@ -1,5 +1,5 @@
 /**
- * Verifies that an account controls a name, by the challenges of RFC 8555 (section 8) and RFC 8737. Each member does so
+ * Verifies that an account controls a name, by the challenges of RFC 8555 (section 8), RFC 8737 and RFC 8738. Each member does so
  * from its own place in the network. Addresses, time, redirects and the size of answers are limited.
  */
 import { createHash } from "node:crypto";
@@ -8,11 +8,15 @@ import { isIP } from "node:net";
 import { connect } from "node:tls";
 
 import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
+import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
+import { withoutWildcard } from "../../../base/encoding/x509/name-spaces.js";
+import { SUBJECT_ALT_NAME, readAlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { AnswerTooLarge, type HttpAnswer, httpRequest } from "../../../base/net/http-request.js";
 import type { AcmeChallengeType } from "../../core/acme/acme.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { ChallengeAddresses } from "./addresses.js";
+import { challengeTypesOf } from "./identifiers.js";
 
 /** For everything that one challenge needs; less than members wait for one another. */
 export const CHALLENGE_MILLISECONDS = 4_000;
@@ -63,9 +67,11 @@ export class ChallengeVerifier {
     const signal = AbortSignal.timeout(CHALLENGE_MILLISECONDS);
     const authorization = `${token}.${thumbprint}`;
     const digest = createHash("sha256").update(authorization).digest();
-    if (type === "dns-01") return this.#dns(name, digest.toString("base64url"), signal);
+    // A member must not rely on the validator that offered the challenge.
+    if (!challengeTypesOf(name).includes(type)) throw wrong(`${type} does not prove ${name}`);
+    if (type === "dns-01") return this.#dns(withoutWildcard(name), digest.toString("base64url"), signal);
     if (type === "tls-alpn-01") return this.#each(name, signal, (address) => checkAlpn(address, name, digest, signal));
-    const url = new URL(`http://${name}/.well-known/acme-challenge/${token}`);
+    const url = new URL(`http://${isIP(name) === 6 ? `[${name}]` : name}/.well-known/acme-challenge/${token}`);
     const answer = await this.#fetch(url, signal, REDIRECTS);
     if (answer.trimEnd() !== authorization)
       throw wrong(`the server of ${name} did not answer with the key authorization`);
@@ -92,7 +98,7 @@ export class ChallengeVerifier {
 
   /** Returns permitted addresses of a host. Connections are made to these, so that a second look-up changes nothing. */
   async #addressesOf(host: string, signal: AbortSignal): Promise<string[]> {
-    const literal = host.replace(/^\[|\]$/g, "");
+    const literal = withoutBrackets(host);
     const found = isIP(literal) === 0 ? await this.#lookUp(host, signal) : [literal];
     const permitted = found.filter((address) => this.#network.addresses.permits(address));
     if (permitted.length > 0) return permitted.slice(0, ADDRESSES);
@@ -141,6 +147,8 @@ export class ChallengeVerifier {
   }
 }
 
+const withoutBrackets = (host: string): string => host.replace(/^\[|\]$/g, "");
+
 function unresolved(name: string, cause: unknown): SwarmkeepError {
   const { code = "no answer" } = (cause ?? {}) as { code?: string };
   const reason = code === "ECANCELLED" ? "no answer in time" : code;
@@ -155,10 +163,12 @@ async function get(url: URL, address: string, signal: AbortSignal): Promise<Http
       headers: { host: url.host, "user-agent": "swarmkeep-acme" },
       maxHeaderSize: 8_192,
       agent: false,
-      ...(isIP(url.hostname) === 0 && { servername: url.hostname }),
+      ...(isIP(withoutBrackets(url.hostname)) === 0 && { servername: url.hostname }),
       // RFC 8555, section 8.3: the certificate behind a redirect need not be valid, since it may be the one to renew.
       rejectUnauthorized: false,
       maximumBytes: ANSWER_BYTES,
+      // Pages of redirects and errors are often long.
+      readsBody: (status) => status === 200,
       milliseconds: CHALLENGE_MILLISECONDS,
       signal,
     });
@@ -173,7 +183,7 @@ function checkAlpn(address: string, name: string, digest: Uint8Array, signal: Ab
     const socket = connect({
       host: address,
       port: 443,
-      servername: name,
+      servername: serverNameOf(name),
       ALPNProtocols: [ACME_PROTOCOL],
       // The certificate is self-signed; its content is the answer.
       rejectUnauthorized: false,
@@ -188,7 +198,8 @@ function checkAlpn(address: string, name: string, digest: Uint8Array, signal: Ab
       const certificate = socket.getPeerX509Certificate();
       const isAnswer =
         socket.alpnProtocol === ACME_PROTOCOL &&
-        certificate?.subjectAltName === `DNS:${name}` &&
+        certificate !== undefined &&
+        hasOnlyName(new Uint8Array(certificate.raw), name) &&
         equalBytes(acmeIdentifier(new Uint8Array(certificate.raw)) ?? new Uint8Array(), digest);
       socket.destroy();
       if (isAnswer) resolve();
@@ -198,8 +209,34 @@ function checkAlpn(address: string, name: string, digest: Uint8Array, signal: Ab
   });
 }
 
+/** Returns the name for the handshake: that of an address is its name in the reverse mapping (RFC 8738, section 6). */
+function serverNameOf(name: string): string {
+  const address = addressBytes(name);
+  if (address === undefined) return name;
+  if (address.length === 4) return `${address.toReversed().join(".")}.in-addr.arpa`;
+  return `${[...Buffer.from(address).toString("hex")].reverse().join(".")}.ip6.arpa`;
+}
+
+/** Whether a certificate has one name and no other; DNS names are compared without case (RFC 8737, section 3). */
+function hasOnlyName(encoded: Uint8Array, name: string): boolean {
+  const names = readExtension(encoded, SUBJECT_ALT_NAME, (value) => readAlternativeNames(value, "names"));
+  if (names === undefined || names.dns.length + names.ip.length + names.uri.length + names.others !== 1) return false;
+  return (isIP(name) === 0 ? names.dns[0]?.toLowerCase() : names.ip.map(addressText)[0]) === name;
+}
+
 /** Returns the value of a certificate's critical extension acmeIdentifier; undefined without one. */
 export function acmeIdentifier(encoded: Uint8Array): Uint8Array | undefined {
+  return readExtension(encoded, ACME_IDENTIFIER, (value, isCritical) =>
+    isCritical ? new DerReader(value, "value").content(DER.octetString) : undefined,
+  );
+}
+
+/** Reads an extension of a certificate with any key; undefined if it is absent or not encoded as required. */
+function readExtension<T>(
+  encoded: Uint8Array,
+  wanted: Uint8Array,
+  read: (value: Uint8Array, isCritical: boolean) => T,
+): T | undefined {
   try {
     const tbs = new DerReader(encoded, "certificate").enter(DER.sequence, "content").enter(DER.sequence, "tbs");
     while (!tbs.done && !tbs.has(DER.context(3))) tbs.any();
@@ -209,10 +246,10 @@ export function acmeIdentifier(encoded: Uint8Array): Uint8Array | undefined {
       const oid = item.whole(DER.oid);
       const isCritical = item.isTrue();
       const value = item.content(DER.octetString);
-      if (isCritical && equalBytes(oid, ACME_IDENTIFIER)) return new DerReader(value, "value").content(DER.octetString);
+      if (equalBytes(oid, wanted)) return read(value, isCritical);
     }
   } catch {
-    // The server's certificate is not encoded as required.
+    // The server chose these bytes.
   }
   return undefined;
 }

@@ -1,5 +1,4 @@
 /** Has names verified and certificates signed by the committee, for ACME clients of this validator. */
-import { requestedNames } from "../../core/x509/csr-names.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { overloaded, typed } from "../../../base/net/server-errors.js";
 import { encodeAcmeChallenge, encodeAcmeOrder } from "../../core/acme/acme.js";
@@ -10,9 +9,10 @@ import type { Clock } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { InOfficeParts } from "../../../committee/node/published.js";
-import { type Ability, abilitiesFor } from "../issuing/abilities.js";
-import { collectCertificate, withQuotaRetry } from "../issuing/collecting.js";
+import { type Ability, abilitiesFor, abilitiesForNames, expectAble } from "../issuing/abilities.js";
+import { collectCertificate, isRefusal, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
+import { namesInRequest } from "./identifiers.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";
 import { tooFew } from "./problems.js";
 import type { Proofs } from "./proofs.js";
@@ -76,6 +76,11 @@ export class Ordering {
     }
   }
 
+  /** Checks the names of an order, before its client answers challenges. @throws Refusal `name-not-allowed` */
+  expectNames(subscriber: Subscriber, names: readonly string[]): void {
+    this.#options.proofs.namesEnd(subscriber, names);
+  }
+
   /** Returns the next serial of a device and the current time. */
   #nextTerms(index: number): Terms {
     const { signingStatus, issued, nowSeconds } = this.#options;
@@ -104,6 +109,10 @@ export class Ordering {
           return;
         }
         missing = round.missing;
+        // Members of a released version refuse own names, with advice that would mislead.
+        if (isRefusal(missing, "name-not-allowed")) {
+          await expectAble(this.#options.office().signing, abilitiesForNames([name]), signal);
+        }
         if (round.isBusy && busy < BUSY_ATTEMPTS) busy++;
         else if (++failed === ATTEMPTS.number) break;
       }
@@ -164,13 +173,14 @@ export class Ordering {
   ): Promise<void> {
     expectReady(order);
     const csr = this.#options.proofs.requestOf(request, subscriber);
-    const names = requestedNames(csr);
+    const names = namesInRequest(csr);
     if (names.join() !== order.names.join()) throw otherNames(order.names);
+    const needs = [...abilitiesFor(csr), ...abilitiesForNames(names)];
     let isAwaited = !this.#signatures.isBusy;
     order.isWorking = true;
     const work = this.#signatures
       .run(async () => {
-        order.certificate = await this.#sign(order, subscriber, request, abilitiesFor(csr), signal);
+        order.certificate = await this.#sign(order, subscriber, request, needs, signal);
         onIssued(order.certificate);
       })
       .catch((error: unknown) => {
@@ -218,10 +228,13 @@ function isPassing(error: unknown): boolean {
 }
 
 function otherNames(names: readonly string[]): HttpError {
-  return new HttpError(`the certificate request does not have exactly the names of the order: ${names.join(", ")}`, {
-    status: 400,
-    kind: "usage",
-    code: "bad-csr",
-    advice: "Request the names of the order, all as DNS names.",
-  });
+  return new HttpError(
+    `the certificate request does not have exactly the names of the order: ${names.join(", ").slice(0, 500)}`,
+    {
+      status: 400,
+      kind: "usage",
+      code: "bad-csr",
+      advice: "Request the names of the order, in subjectAltName or as the common name, and no others.",
+    },
+  );
 }

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
-import { ACME_CHALLENGE, type AcmeChallengeType } from "../../core/acme/acme.js";
+import type { AcmeChallengeType } from "../../core/acme/acme.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { Subscriber } from "./subscriber.js";
 
@@ -56,8 +56,6 @@ export function statusOfOrder({ certificate, isWorking, error, authorizations }:
 
 /** 128 random bits, the minimum for a token (RFC 8555, section 8). */
 const makeId = (): string => randomBytes(16).toString("base64url");
-
-export const CHALLENGE_TYPES = Object.keys(ACME_CHALLENGE) as AcmeChallengeType[];
 
 export class Orders {
   /** By id, the oldest first. */

@@ -14,6 +14,8 @@ const TYPES: Readonly<Record<string, string>> = {
   "no-credential": "unauthorized",
   "credential-outdated": "unauthorized",
   "name-not-allowed": "rejectedIdentifier",
+  "unsupported-identifier": "unsupportedIdentifier",
+  "caa-forbids": "caa",
   "order-not-ready": "orderNotReady",
   "bad-csr": "badCSR",
   "bad-reason": "badRevocationReason",

@@ -3,9 +3,9 @@
  * (docs/protocol.md, sections 23.2 and 23.3). State is lost on exit: the client then has to order again.
  */
 import { verifyCertificateRequest, type CertificateRequest } from "../../core/x509/pkcs10.js";
-import { requestedNames } from "../../core/x509/csr-names.js";
 import { certificateSerial } from "../../core/certificate.js";
-import { expectServerNames, serverCertificateToSign } from "../../core/acme/server-certificate.js";
+import { serverCertificateToSign } from "../../core/acme/server-certificate.js";
+import { expectServerNames } from "../../core/names/server-names.js";
 import { meshAuthority } from "../../core/x509/x509-authority.js";
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -16,11 +16,13 @@ import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder, encodeAcmeAccount } from "../../core/acme/acme.js";
 import { checkPolicy, expectDevice, issuanceContext } from "../../core/issuance-rules.js";
 import { refused } from "../../../base/statements/errors.js";
-import { neededAuthority } from "../issuing/authority.js";
+import { MAXIMUM_SERVER_LENGTH } from "../../../base/statements/x509.js";
+import { nameRightsOf, neededAuthority } from "../issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
 import { claimCertificate } from "../issuing/issued-book.js";
 import type { ChallengeVerifier } from "./challenges.js";
+import { namesInRequest } from "./identifiers.js";
 import { accountIn, badRequest, isSignedBy, parseJson, parseJws } from "./jws.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
 
@@ -29,8 +31,8 @@ export const PROOF_SECONDS = 3_600;
 /** Seconds for which it still counts after a signature, for attempts with the next serial. */
 const USED_SECONDS = 30;
 const MAXIMUM_PROOFS = 16_384;
-/** Challenges of one device. */
-const VERIFYING = { perSecond: 0.2, burst: 40 } as const;
+/** Challenges of one device: two attempts for each name of the largest order. */
+const VERIFYING = { perSecond: 1, burst: 200 } as const;
 
 export interface ProofOptions extends IssuingOptions {
   readonly verifier: ChallengeVerifier;
@@ -56,15 +58,23 @@ export class Proofs {
    * @throws Refusal; SwarmkeepError of `expectSubscriber` and `ChallengeVerifier.verify`; HttpError 429
    */
   async prove(encoded: Uint8Array): Promise<void> {
-    const { signingStatus, verifier, context } = this.#options;
+    const { signingStatus, verifier } = this.#options;
     const { account, name, type, token } = decodeAcmeChallenge(encoded);
     const subscriber = expectSubscriber(account, this.checks);
     const { projection, finalised } = signingStatus.inOffice();
     expectDevice(issuanceLedger(projection, finalised), subscriber.index);
-    expectServerNames(meshLabel(context.meshId), subscriber.scope, [name]);
+    this.namesEnd(subscriber, [name]);
     expectToken(this.#verifying.take(String(subscriber.index)), `for device ${subscriber.index}`);
     await verifier.verify({ name, type, token, thumbprint: subscriber.thumbprint });
     this.#remember(keyOf(subscriber, name), this.checks.now + PROOF_SECONDS);
+  }
+
+  /** Returns the time by which an account's certificate for these names has to end. @throws Refusal `name-not-allowed` */
+  namesEnd({ index, scope }: Subscriber, names: readonly string[]): number {
+    const { context, signingStatus, nowSeconds } = this.#options;
+    const { committee, projection } = signingStatus.inOffice();
+    const rights = () => nameRightsOf(projection, committee.generation, index, nowSeconds());
+    return expectServerNames(names, { label: meshLabel(context.meshId), scope, rights });
   }
 
   #remember(key: string, until: number): void {
@@ -109,7 +119,7 @@ export class Proofs {
     const { context, signingStatus, nowSeconds } = this.#options;
     const subscriber = expectSubscriber(order.account, this.checks);
     const csr = this.requestOf(order.request, subscriber);
-    const names = requestedNames(csr);
+    const names = namesInRequest(csr);
     for (const name of names) {
       if ((this.#proven.get(keyOf(subscriber, name)) ?? 0) > nowSeconds()) continue;
       throw refused(
@@ -130,7 +140,12 @@ export class Proofs {
     const authority = meshAuthority({ meshId, keys: committee.keys, crlUrl });
     const { generation } = committee;
     const account = new Uint8Array(Buffer.from(subscriber.thumbprint, "base64url"));
-    const message = serverCertificateToSign({ ...issuance.request, serial, generation, account }, names, authority);
+    const expires = Math.min(issuance.request.expires, this.namesEnd(subscriber, names));
+    const message = serverCertificateToSign(
+      { ...issuance.request, expires, serial, generation, account },
+      names,
+      authority,
+    );
     return { subscriber, names, message };
   }
 
@@ -144,7 +159,11 @@ export class Proofs {
     const { csr } = parseJson(jws.payload.toString("utf8"), "payload");
     if (typeof csr !== "string") throw badRequest("the payload has no certificate request");
     try {
-      return verifyCertificateRequest(new Uint8Array(Buffer.from(csr, "base64url")), this.#options.checks.device);
+      return verifyCertificateRequest(
+        new Uint8Array(Buffer.from(csr, "base64url")),
+        this.#options.checks.device,
+        MAXIMUM_SERVER_LENGTH,
+      );
     } catch (cause) {
       if (!(cause instanceof Refusal)) throw cause;
       throw new HttpError(cause.message, { status: 400, kind: "usage", code: "bad-csr", advice: cause.advice, cause });

@@ -1,6 +1,5 @@
 /** ACME directory of a validator (RFC 8555; docs/protocol.md, section 23), on the port of EST. */
-import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
-import { expectServerNames } from "../../core/acme/server-certificate.js";
+import { type AcmeChallengeType, MAXIMUM_ACME_REQUEST } from "../../core/acme/acme.js";
 import { pem } from "../../../base/encoding/pem.js";
 import { addressKey } from "../../../base/net/addresses.js";
 import { expectToken } from "../../../base/net/server-errors.js";
@@ -19,16 +18,16 @@ import {
   parseJws,
   unknownAccount,
 } from "./jws.js";
+import { authorizedIdentifier, challengeTypesOf, identifierOf, namesOf } from "./identifiers.js";
 import { Nonces } from "./nonces.js";
 import type { Ordering } from "./ordering.js";
-import { type Authorization, CHALLENGE_TYPES, type Order, Orders, statusOfOrder } from "./orders.js";
+import { type Authorization, type Order, Orders, statusOfOrder } from "./orders.js";
 import { problemAnswer, problemOf } from "./problems.js";
 import { Renewals, isCertificateIdentifier } from "./renewals.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
 
-/** Signed requests of one address: an order with eight names takes about forty. */
-const ASKING = { perSecond: 5, burst: 200 } as const;
-const BODY_BYTES = 10_000;
+/** Signed requests of one address: an order with 100 names takes up to 500. */
+const ASKING = { perSecond: 5, burst: 1_000 } as const;
 /** After which clients look for other renewal information. */
 const RENEWAL_SECONDS = 3_600;
 const JOSE = "application/jose+json";
@@ -45,7 +44,6 @@ export interface AcmeIssuer {
 }
 
 export interface AcmeOptions {
-  readonly meshId: Uint8Array;
   /** `https://host:port` of this validator, at which clients reach this port. */
   readonly base: () => string;
   /** The same of a validator in office. */
@@ -76,7 +74,6 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
   const orders = new Orders();
   const renewals = new Renewals();
   const asking = new TokenBuckets(ASKING);
-  const label = meshLabel(options.meshId);
   const url = (path: string): string => `${base()}/acme/${path}`;
   const accountUrl = (account: Uint8Array): string => url(`account?id=${Buffer.from(account).toString("base64url")}`);
 
@@ -112,7 +109,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
     method: "POST",
     path: `/acme/${path}`,
     consumes: JOSE,
-    bodyBytes: BODY_BYTES,
+    bodyBytes: MAXIMUM_ACME_REQUEST,
     handle: answering((exchange) => {
       expectToken(asking.take(addressKey(exchange.peer.address)), "of this kind from this address");
       return handle(exchange);
@@ -143,7 +140,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       {
         status: statusOfOrder(order),
         expires: new Date(order.expires * 1000).toISOString(),
-        identifiers: order.names.map((value) => ({ type: "dns", value })),
+        identifiers: order.names.map(identifierOf),
         authorizations: order.authorizations.map(({ id }) => url(`authorization/${id}`)),
         finalize: url(`finalize/${order.id}`),
         ...(order.replaces === undefined ? {} : { replaces: order.replaces }),
@@ -152,7 +149,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       },
       { ...extra, headers: { ...extra?.headers, ...(order.isWorking && { "retry-after": "2" }) } },
     );
-  const challengeOf = (authorization: Authorization, type: (typeof CHALLENGE_TYPES)[number]): object => {
+  const challengeOf = (authorization: Authorization, type: AcmeChallengeType): object => {
     const { id, token, status, chosen, error, validated } = authorization;
     const own = chosen === type;
     return {
@@ -197,7 +194,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       const { subscriber, account, payload } = signed(exchange, "new-order");
       const names = namesOf(payload["identifiers"]);
       const replaces = replacedIn(payload);
-      expectServerNames(label, subscriber.scope, names);
+      ordering.expectNames(subscriber, names);
       ordering.expectPermitted(subscriber);
       issuer.expectReady?.();
       const order = orders.create(subscriber, { account, names, replaces }, checks().now);
@@ -214,19 +211,19 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       return json({
         status,
         expires: new Date(order.expires * 1000).toISOString(),
-        identifier: { type: "dns", value: name },
+        ...authorizedIdentifier(name),
         // Once one is chosen, the others no longer count (RFC 8555, section 7.1.4).
-        challenges: CHALLENGE_TYPES.filter((type) => (chosen ?? type) === type).map((type) =>
-          challengeOf(authorization, type),
-        ),
+        challenges: challengeTypesOf(name)
+          .filter((type) => (chosen ?? type) === type)
+          .map((type) => challengeOf(authorization, type)),
       });
     }),
     post("challenge/:id/:type", (exchange) => {
       const { id } = exchange.parameters;
-      const type = CHALLENGE_TYPES.find((one) => one === exchange.parameters["type"]);
-      if (type === undefined) throw badRequest("there is no such type of challenge");
-      const { subscriber } = signed(exchange, `challenge/${id}/${type}`);
+      const { subscriber } = signed(exchange, `challenge/${id}/${exchange.parameters["type"]}`);
       const { order, authorization } = orders.authorization(id, subscriber);
+      const type = challengeTypesOf(authorization.name).find((one) => one === exchange.parameters["type"]);
+      if (type === undefined) throw badRequest("the authorization has no such type of challenge");
       if (authorization.chosen === undefined) {
         authorization.chosen = type;
         void ordering.authorize(order, authorization, options.signal);
@@ -266,16 +263,4 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
 function replacedIn({ replaces }: JsonObject): string | undefined {
   if (replaces === undefined || (typeof replaces === "string" && isCertificateIdentifier(replaces))) return replaces;
   throw badRequest("the certificate to replace is not identified by authority and serial");
-}
-
-/** Returns the requested names, ascending. */
-function namesOf(identifiers: unknown): string[] {
-  const isDns = (one: unknown): one is { value: string } => {
-    const { type, value } = (one ?? {}) as Record<string, unknown>;
-    return type === "dns" && typeof value === "string";
-  };
-  if (!Array.isArray(identifiers) || identifiers.length > 100 || !identifiers.every(isDns)) {
-    throw badRequest("an order has a list of identifiers of type dns");
-  }
-  return [...new Set(identifiers.map(({ value }) => value.toLowerCase()))].sort();
 }

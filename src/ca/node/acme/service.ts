@@ -83,7 +83,7 @@ export class AcmeService {
 
   /** @param base `https://host:port` of the port with these routes @param twins for the directory of the P-256 issuer */
   routes(base: () => string, explain: (error: unknown) => SwarmkeepError | undefined, twins?: TwinSource): Route[] {
-    const { context, signingStatus, channel, nowSeconds, office, revoking } = this.#options;
+    const { signingStatus, channel, nowSeconds, office, revoking } = this.#options;
     const checks = () => this.proofs.checks;
     const place = new OrderingPlace({
       path: (twins === undefined ? CA_PATH : TWIN_PATH).acmePlace,
@@ -98,7 +98,6 @@ export class AcmeService {
       ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
     };
     return acmeRoutes({
-      meshId: context.meshId,
       base,
       orderingAt: () => place.find(base()),
       checks,

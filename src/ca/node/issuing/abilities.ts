@@ -3,6 +3,8 @@
  * code or a serial as used before it asks the others, so it first makes sure that enough of them know the kind.
  */
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { isWithin } from "../../../base/encoding/x509/x509-names.js";
+import { MAXIMUM_REQUESTED_NAMES, NAME_SUFFIX } from "../../../base/statements/x509.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { GatherError, gather } from "../../../committee/core/gather.js";
@@ -13,6 +15,7 @@ import type { CertificateRequest } from "../../core/x509/pkcs10.js";
 /** By their name between members, with the words for errors. */
 const ABILITIES = {
   "key-types": "requests with RSA, P-384 or another hash than SHA-256",
+  "own-names": "names outside swarm.internal, or more than 8 names",
 } as const;
 
 export type Ability = keyof typeof ABILITIES;
@@ -20,6 +23,12 @@ export type Ability = keyof typeof ABILITIES;
 /** Returns the abilities that a certificate request needs. */
 export function abilitiesFor({ scheme }: CertificateRequest): Ability[] {
   return scheme === undefined ? [] : ["key-types"];
+}
+
+/** Returns the abilities that the names of a server need. */
+export function abilitiesForNames(names: readonly string[]): Ability[] {
+  const isKnown = names.length <= MAXIMUM_REQUESTED_NAMES && names.every((name) => isWithin(name, NAME_SUFFIX));
+  return isKnown ? [] : ["own-names"];
 }
 
 const LIMITS = { maximumLength: 4_096, maximumDepth: 1 } as const;

@@ -3,6 +3,8 @@ import { fromHex0x } from "../../../base/encoding/hex.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { type MeshAuthority, authorityToSign, meshAuthority, permittedHosts } from "../../core/x509/x509-authority.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
+import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
+import { type NameRights, nameGrantsOf } from "../../core/names/name-grants.js";
 import { type MeshFacts, readMeshFacts } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -19,6 +21,8 @@ export interface KnownAuthority {
   readonly toSign: Uint8Array;
   /** Hosts that members' certificates may contain in addition to their names in the mesh. */
   readonly hosts: MemberHosts;
+  /** Name spaces that the root permits for registrars. */
+  readonly names: readonly string[];
 }
 
 /** The last decoded one: it changes only when the root certifies again, which is rare. */
@@ -30,13 +34,15 @@ export function knownAuthority(projection: Projection, generation: number): Know
   if (hex === undefined) return undefined;
   if (last?.hex !== hex) {
     const crossCertificate = fromHex0x(hex);
-    const facts = readMeshFacts(decodeX509Certificate(crossCertificate, "crossCertificate"), "crossCertificate");
+    const cross = decodeX509Certificate(crossCertificate, "crossCertificate");
+    const facts = readMeshFacts(cross, "crossCertificate");
     const known = {
       crossCertificate,
       facts,
       authority: meshAuthority(facts),
       toSign: authorityToSign(crossCertificate),
       hosts: permittedHosts(crossCertificate),
+      names: readOwnNames(cross),
     };
     last = { hex, known };
   }
@@ -54,11 +60,25 @@ export function neededAuthority(projection: Projection, generation: number): Kno
   });
 }
 
-/** Returns the hosts of an endpoint that the authority permits. */
-export function namedHosts(endpoint: string, permitted: MemberHosts): MemberHosts {
-  const { dns, ip } = endpointHosts([endpoint]);
+/** Returns the inputs of the decision about the own names of a device's registrar. @throws SwarmkeepError `no-bundle` */
+export function nameRightsOf(projection: Projection, generation: number, index: number, now: number): NameRights {
+  const fleet = projection.fleets.get(projection.batchOf(BigInt(index))?.fleetId ?? 0n);
   return {
-    dns: dns.filter((name) => permitted.dns.some((domain) => isWithin(name, domain))),
+    registrar: fleet?.registrar ?? "",
+    permitted: neededAuthority(projection, generation).names,
+    grants: nameGrantsOf(projection.grants.values(), now),
+  };
+}
+
+/**
+ * Returns the hosts of an endpoint that the authority permits. A validator chooses its endpoint, so in the registrars' name
+ * spaces it gets only hosts that the root has named.
+ */
+export function namedHosts(endpoint: string, permitted: MemberHosts, spaces: readonly string[] = []): MemberHosts {
+  const { dns, ip } = endpointHosts([endpoint]);
+  const isOwnName = (name: string): boolean => spaces.some((space) => isWithin(name, space));
+  return {
+    dns: dns.filter((name) => permitted.dns.some((host) => (isOwnName(name) ? name === host : isWithin(name, host)))),
     ip: ip.filter((address) => permitted.ip.some((allowed) => equalBytes(allowed, address))),
   };
 }

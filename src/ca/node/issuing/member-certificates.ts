@@ -60,7 +60,7 @@ type Registered = Pick<MemberFields, "scope" | "hosts"> & {
 /** Returns the registered fields that a member's certificate repeats; undefined for an account that is not active. */
 function registeredFields(
   projection: Projection,
-  { hosts: permitted }: KnownAuthority,
+  { hosts: permitted, names }: KnownAuthority,
   account: Uint8Array,
 ): Registered | undefined {
   const position = projection.members().findIndex((member) => equalBytes(fromHex0x(member.account), account));
@@ -68,7 +68,7 @@ function registeredFields(
   const contact = member?.contact;
   if (member?.state !== "active" || contact === undefined) return undefined;
   const scope = isScope(contact.scope) ? contact.scope : "";
-  const hosts = namedHosts(contact.endpoint, permitted);
+  const hosts = namedHosts(contact.endpoint, permitted, names);
   return { scope, hosts, contact, pin: fromHex0x(contact.tlsPin), position };
 }
 

@@ -3,6 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
+import { registerNames } from "../../../ca/cli/mesh-names.js";
 import { certifyGroupKeys } from "../../client/mesh/certification.js";
 import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../client/mesh/chains.js";
 import { foundMesh } from "../../client/mesh/founding.js";
@@ -81,6 +82,7 @@ export function register(group: Command): void {
     .description("add the log of attestation records to a mesh that has none, and to its mesh file")
     .action(action(attestationLog));
   registerIssuer(group);
+  registerNames(group);
   registerAnonymousCredentials(group);
   registerGovernance(group);
   registerRecover(group);

@@ -29,7 +29,10 @@ export function registerApprove(group: Command): void {
     .command("approve")
     .description("approve a statement, so that this validator signs it on request; without --yes only show it")
     .requiredOption("--statement <file>", `the proposal, as written by one of: swarmkeep mesh ${COMMANDS}`)
-    .option("--mesh <file>", "mesh.json, to show the changes that a successor on the same chain makes")
+    .option(
+      "--mesh <file>",
+      "mesh.json, to show the changes by a successor on the same chain, or check the names of a grant",
+    )
     .option("--yes", "approve the statement")
     .action(
       action<ApproveOptions>(async (context, options) => {

@@ -7,13 +7,21 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { type MeshFacts, createCrossCertificate, isCrlUrl } from "../../../base/encoding/x509/x509-root.js";
+import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
+import {
+  type MeshFacts,
+  createCrossCertificate,
+  isCrlUrl,
+  verifyCrossCertificate,
+} from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
 import { endpointHosts } from "../../../base/net/endpoint.js";
+import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { type MeshLedger, blockTime, overPlaces } from "../ledger.js";
@@ -54,6 +62,31 @@ async function memberHosts({ contracts, mesh }: MeshLedger, block: number | unde
 }
 
 /**
+ * Returns the root's last certificate for the newest generation that has one. It is verified, so that a ledger endpoint
+ * cannot add names to the next one. @throws Refusal
+ */
+export async function newestCrossCertificate(ledger: MeshLedger): Promise<X509Certificate | undefined> {
+  const { deployedBlock, rootCertificate, meshId } = ledger.mesh;
+  const posted = await overPlaces(ledger, ({ anchor }) =>
+    anchor.queryFilter(anchor.filters.KeysCertified(), deployedBlock),
+  );
+  const newest = posted.toSorted((a, b) => Number(a.args.generation - b.args.generation)).at(-1);
+  if (newest === undefined) return undefined;
+  const encoded = fromHex0x(newest.args.certificate);
+  const facts = verifyCrossCertificate(encoded, decodeX509Certificate(rootCertificate, "root"), nativeSignatures);
+  return equalBytes(facts.meshId, meshId) ? decodeX509Certificate(encoded, "crossCertificate") : undefined;
+}
+
+/** Content of a cross-certificate. */
+export interface CertifiedContent {
+  readonly facts: MeshFacts;
+  /** By default those of the registry. */
+  readonly hosts?: MemberHosts;
+  /** Name spaces for registrars. */
+  readonly names: readonly string[];
+}
+
+/**
  * Creates the cross-certificate of the newest generation. The same input gives the same TBS certificate, so that an
  * external root signs it once: it is valid from the time of the block that put the keys into office, as long as the
  * root.
@@ -62,7 +95,7 @@ async function memberHosts({ contracts, mesh }: MeshLedger, block: number | unde
 async function crossCertificate(
   ledger: MeshLedger,
   root: RootAuthority,
-  facts: MeshFacts,
+  { facts, hosts: given, names }: CertifiedContent,
   earlier: number,
 ): Promise<Uint8Array> {
   const { endpoint, mesh } = ledger;
@@ -79,15 +112,18 @@ async function crossCertificate(
       facts.meshId,
       facts.keys.bls,
       facts.keys.ed25519,
+      // An attempt that was signed and not sent must not share its serial with one for other names.
+      utf8ToBytes(names.join()),
     ),
   ).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
   // A later certificate is created for members that joined or moved after the first one.
-  const hosts = await memberHosts(ledger, earlier === 0 ? first?.blockNumber : undefined);
+  const hosts = given ?? (await memberHosts(ledger, earlier === 0 ? first?.blockNumber : undefined));
   return createCrossCertificate({
     root: root.certificate,
     facts,
     hosts,
+    names,
     serial,
     notBefore,
     notAfter,
@@ -127,7 +163,6 @@ export async function certifyGroupKeys(
   sender: TransactionSender,
   { crlUrl, again = false, confirm }: CertifyOptions = {},
 ): Promise<Certified> {
-  const { contracts, addresses, mesh } = ledger;
   if (crlUrl !== undefined && !isCrlUrl(crlUrl)) {
     throw new SwarmkeepError(`${JSON.stringify(crlUrl.slice(0, 80))} is not a valid address of a revocation list`, {
       kind: "usage",
@@ -136,15 +171,33 @@ export async function certifyGroupKeys(
     });
   }
   const facts = { ...(await groupFacts(ledger)), ...(crlUrl === undefined ? {} : { crlUrl }) };
-  const posted = await overPlaces(ledger, ({ anchor }) =>
-    anchor.queryFilter(anchor.filters.KeysCertified(facts.generation), mesh.deployedBlock),
-  );
+  const posted = await certifications(ledger, facts.generation);
   const known = posted.at(-1);
   if (known !== undefined && !again)
     return { facts, certificate: fromHex0x(known.args.certificate), receipt: undefined };
 
   await confirm?.();
-  const certificate = await crossCertificate(ledger, root, facts, posted.length);
+  const newest = await newestCrossCertificate(ledger);
+  return postCertificate(ledger, root, sender, { facts, names: newest === undefined ? [] : readOwnNames(newest) });
+}
+
+function certifications(ledger: MeshLedger, generation: number) {
+  return overPlaces(ledger, ({ anchor }) =>
+    anchor.queryFilter(anchor.filters.KeysCertified(generation), ledger.mesh.deployedBlock),
+  );
+}
+
+/** Has the root sign one more certificate for a generation, and stores it on the ledger. */
+export async function postCertificate(
+  ledger: MeshLedger,
+  root: RootAuthority,
+  sender: TransactionSender,
+  content: CertifiedContent,
+): Promise<Certified> {
+  const { contracts, addresses } = ledger;
+  const { facts } = content;
+  const posted = await certifications(ledger, facts.generation);
+  const certificate = await crossCertificate(ledger, root, content, posted.length);
   const digest = statementDigest(ledger.placeSeparator("anchor"), "KeyCertification", {
     generation: facts.generation,
     certificateHash: keccak_256(certificate),

@@ -363,7 +363,7 @@ describe("ACME", () => {
       expect((await send("new-order", body)).type).to.equal("malformed");
     }
     expect((await send("new-order", used, "application/json")).status).to.equal(415);
-    expect((await send("new-order", Buffer.alloc(20_000))).status).to.equal(413);
+    expect((await send("new-order", Buffer.alloc(30_000))).status).to.equal(413);
   });
 
   it("an order names the certificate that it replaces", async () => {
@@ -390,11 +390,11 @@ describe("ACME", () => {
       "",
     ];
     for (const name of others) expect((await order(location, name)).type, name).to.equal("rejectedIdentifier");
-    expect((await order(location)).type).to.equal("rejectedIdentifier");
-    const many = Array.from({ length: 9 }, (_, i) => `s${i}x.${DOMAIN}`);
+    expect((await order(location)).type).to.equal("malformed");
+    const many = Array.from({ length: 101 }, (_, i) => `s${i}x.${DOMAIN}`);
     expect((await order(location, ...many)).type).to.equal("rejectedIdentifier");
     expect((await ask(location, "new-order", { identifiers: [{ type: "ip", value: "10.0.0.1" }] })).type).to.equal(
-      "malformed",
+      "rejectedIdentifier",
     );
     const { location: own } = await order(location, NAME);
     const path = own.slice(url("").length);

@@ -1,14 +1,19 @@
-/** Grants: permission for a registrar to register devices. */
+/** Grants: permission for a registrar to register devices, and to have own names certified. */
 import { randomBytes } from "node:crypto";
 
 import { AbiCoder, keccak256 } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../../base/encoding/hex.js";
 import { MAXIMUM_WORDS } from "../../../../ca/core/drl-tree.js";
+import { checkedNameSpace } from "../../../../base/encoding/x509/name-spaces.js";
+import { meshNames } from "../../../../ca/client/names/mesh-names.js";
+import { expectGrantable, nameSpaceOfScope, scopeOfNameSpace } from "../../../../ca/core/names/name-grants.js";
+import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import { parseAddress } from "../../../../base/ledger/address.js";
 import { checkedScope, parseCount } from "../../../../base/runtime/option-values.js";
 import { isScope } from "../../../../base/statements/scope.js";
 import { when } from "../../../../base/statements/time.js";
+import { type MeshLedger, withLedger } from "../../ledger.js";
 import { badStatement } from "../proposal-fields.js";
 import { type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
@@ -30,15 +35,31 @@ export type GrantProposal = Proposal<"Grant", GrantFields>;
 interface GrantOptions {
   readonly registrar?: string;
   readonly scope?: readonly string[];
+  readonly domain?: readonly string[];
   readonly indexes?: string;
   readonly candidates: string;
   readonly expiresIn: string;
 }
 
+/** Limit of one grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol); each domain or range counts as a scope. */
+export const MAXIMUM_SCOPES = 8;
 /** Limit of one grant: the ledger counts candidates in a byte. */
 export const MAXIMUM_CANDIDATES = 255;
 /** Limit of a mesh, and so of one grant: each index has a bit in a list for which members make heads. */
 export const MAXIMUM_INDEXES = 256 * MAXIMUM_WORDS;
+
+const namesIn = (scopes: readonly string[]): string[] => scopes.flatMap((scope) => nameSpaceOfScope(scope) ?? []);
+
+/** Validators ignore names that an earlier grant has; this check tells the operators before. @throws Refusal */
+async function expectNamesFree(
+  ledger: MeshLedger,
+  { registrar, scopes }: Pick<GrantFields, "registrar" | "scopes">,
+): Promise<void> {
+  const spaces = namesIn(scopes);
+  if (spaces.length === 0) return;
+  const rights = { ...(await meshNames(ledger)), registrar };
+  for (const space of spaces) expectGrantable(space, rights);
+}
 
 export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
   name: "grant",
@@ -49,19 +70,31 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
     options: [
       ["--registrar <address>", "account of the registrar"],
       ["--scope <scope...>", "scopes, such as geo:u33d or grp:plant/line-2"],
+      ["--domain <name...>", "DNS domains and IP ranges that the root CA permits; alone, it needs no --indexes"],
       ["--indexes <number>", "number of devices that it may register"],
       ["--candidates <number>", "number of gateways among them that may become candidates for the committee", "0"],
-      ["--expires-in <time>", "period in which it may register them", "365d"],
+      ["--expires-in <time>", "period in which it may register them, and has the names", "365d"],
     ],
   },
-  propose(_, options) {
-    const { registrar, scope, indexes, candidates } = options;
-    if (registrar === undefined || scope === undefined || indexes === undefined) {
-      throw optionMissing("grant", "--registrar, --scope and --indexes");
+  async propose(ledger, options) {
+    const { scope = [], domain = [], candidates } = options;
+    // The ledger has no grant without an index.
+    const { indexes = scope.length === 0 ? "1" : undefined } = options;
+    if (options.registrar === undefined || scope.length + domain.length === 0 || indexes === undefined) {
+      throw optionMissing("grant", "--registrar, --scope and --indexes (or --registrar and --domain)");
     }
-    const scopes = scope.map(checkedScope);
+    const scopes = [...scope.map(checkedScope), ...new Set(domain.map(checkedNameSpace).map(scopeOfNameSpace))];
+    if (scopes.length > MAXIMUM_SCOPES) {
+      throw new SwarmkeepError(`a grant has up to ${MAXIMUM_SCOPES} scopes, domains and ranges, not ${scopes.length}`, {
+        kind: "usage",
+        code: "bad-scope",
+        advice: "Propose several grants.",
+      });
+    }
+    const registrar = parseAddress(options.registrar, "--registrar");
+    await expectNamesFree(ledger, { registrar, scopes });
     return {
-      registrar: parseAddress(registrar, "--registrar"),
+      registrar,
       scopes,
       indexes: BigInt(parseCount(indexes, "--indexes", MAXIMUM_INDEXES)),
       candidates: BigInt(parseCount(candidates, "--candidates", MAXIMUM_CANDIDATES)),
@@ -71,7 +104,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
   },
   read(file) {
     const scopes = file.value("scopes");
-    const isList = Array.isArray(scopes) && scopes.length >= 1 && scopes.length <= 8;
+    const isList = Array.isArray(scopes) && scopes.length >= 1 && scopes.length <= MAXIMUM_SCOPES;
     if (!isList || !scopes.every((scope) => typeof scope === "string" && isScope(scope))) {
       throw badStatement("scopes", scopes);
     }
@@ -87,14 +120,24 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
   values: ({ scopes }) => ({
     scopesHash: fromHex0x(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [scopes]))),
   }),
-  describe: ({ meshId, chainId, fleets, registrar, scopes, indexes, candidates, expiry }) => [
-    `The account ${registrar} may register up to ${indexes} devices`,
-    `  within    ${scopes.join(", ")}`,
-    `  until     ${when(Number(expiry))}`,
-    ...(candidates === 0n ? [] : [`  of which  ${candidates} gateways may become candidates for the committee`]),
-    `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
-    "Each of these devices can get certificates of this mesh. The ledger accepts the grant once.",
-  ],
+  describe({ meshId, chainId, fleets, registrar, scopes, indexes, candidates, expiry }) {
+    const [names, others] = [namesIn(scopes), scopes.filter((scope) => nameSpaceOfScope(scope) === undefined)];
+    return [
+      `The account ${registrar} may register up to ${indexes} devices`,
+      ...(others.length === 0 ? [] : [`  within    ${others.join(", ")}`]),
+      ...(names.length === 0 ? [] : [`  and has   all names in ${names.join(", ")}, for its servers and devices`]),
+      `  until     ${when(Number(expiry))}`,
+      ...(candidates === 0n ? [] : [`  of which  ${candidates} gateways may become candidates for the committee`]),
+      `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
+      "Each of these devices can get certificates of this mesh. The ledger accepts the grant once.",
+    ];
+  },
+  expectCurrent: expectNamesFree,
+  async changes(grant, mesh) {
+    if (namesIn(grant.scopes).length === 0) return [];
+    await withLedger(mesh, (ledger) => expectNamesFree(ledger, grant));
+    return ["The root CA permits these names, and no other registrar has one of them."];
+  },
   call: ({ registrar, scopes, indexes, candidates, expiry, salt }) => ({
     method: "giveGrant",
     values: [{ registrar, scopes: [...scopes], indexes, candidates, expiry, salt }],

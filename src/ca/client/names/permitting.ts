@@ -1,0 +1,132 @@
+/** The operator's changes of the name spaces in the issuers' certificates (docs/protocol.md, section 6.4). */
+import { covers, rangeOf } from "../../../base/encoding/x509/name-spaces.js";
+import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { meshDomain, meshLabel } from "../../../base/encoding/x509/x509-names.js";
+import { MAXIMUM_NAME_SPACES } from "../../../base/encoding/x509/x509-own-names.js";
+import { verifyCrossCertificate } from "../../../base/encoding/x509/x509-root.js";
+import { isPermittedBy } from "../../../base/encoding/x509/x509-root-use.js";
+import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import { RemoteError } from "../../../base/net/error-body.js";
+import { seconds, systemClock } from "../../../base/runtime/clock.js";
+import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
+import { postCertificate } from "../../../committee/client/mesh/certification.js";
+import { CA_PATH } from "../../core/paths.js";
+import { permittedHosts } from "../../core/x509/x509-authority.js";
+import type { DocumentHolder } from "../issuer/document-holders.js";
+import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
+import { type OperatedMesh, operatedMesh } from "../issuer/operated-mesh.js";
+import type { RootKeeper } from "../issuer/second-root.js";
+
+export interface NameChange {
+  /** Canonical name spaces (`checkedNameSpace`). */
+  readonly permit?: readonly string[];
+  readonly withdraw?: readonly string[];
+  /** Permits a range although validators do not answer, which may run a program that cannot read it. */
+  readonly force?: boolean | undefined;
+}
+
+export interface ChangedNames {
+  readonly permitted: readonly string[];
+  /** Undefined if the root's certificate had these names. */
+  readonly receipt: Receipt | undefined;
+  /** Undefined for a mesh without the P-256 issuer. */
+  readonly p256: ChainChange | undefined;
+}
+
+/**
+ * Has both roots certify their issuers again, with the same keys. A second call continues one that was interrupted.
+ * @throws SwarmkeepError `keys-uncertified`, `too-many-domains`, `domain-unknown`, `root-forbids-name`, `validators-outdated`
+ */
+export async function changeOwnNames(
+  ledger: MeshLedger,
+  keeper: RootKeeper,
+  sender: TransactionSender,
+  change: NameChange,
+): Promise<ChangedNames> {
+  const mesh = await operatedMesh(ledger);
+  const { names: before = [] } = await mesh.keys();
+  const permitted = changedNameSpaces(before, change);
+  const added = permitted.filter((space) => !before.includes(space));
+  const issuer = new IssuerOperator({ keeper, mesh, now: () => seconds(systemClock) });
+  const second = await issuer.root();
+  expectPermittedBy(decodeX509Certificate(mesh.rootCertificate, "root"), "root CA", added);
+  if (second !== undefined) expectPermittedBy(second, "P-256 root", added);
+  await expectRangesRead(mesh.holders, added, change.force === true);
+  const isSame = permitted.join() === before.join();
+  const receipt = isSame ? undefined : await certifyNames(ledger, keeper, sender, mesh, permitted);
+  return { permitted, receipt, p256: second && (await issuer.constrain()) };
+}
+
+/** Keeps the hosts: those of the registry are chosen by validators, which may have named a registrar's server. */
+async function certifyNames(
+  ledger: MeshLedger,
+  { root }: RootKeeper,
+  sender: TransactionSender,
+  mesh: OperatedMesh,
+  names: readonly string[],
+): Promise<Receipt | undefined> {
+  const { encoded } = (await mesh.crossCertificates(mesh.generation)).at(-1) as X509Certificate;
+  const facts = verifyCrossCertificate(encoded, decodeX509Certificate(mesh.rootCertificate, "root"), nativeSignatures);
+  const hosts = permittedHosts(encoded);
+  const dns = hosts.dns.filter((host) => host !== meshDomain(meshLabel(mesh.meshId)));
+  return (await postCertificate(ledger, root, sender, { facts, hosts: { ...hosts, dns }, names })).receipt;
+}
+
+/** Returns the name spaces after a change, ascending, without those that another one covers. */
+export function changedNameSpaces(before: readonly string[], { permit = [], withdraw = [] }: NameChange): string[] {
+  for (const space of withdraw) {
+    const outer = before.find((one) => covers(one, space) && !withdraw.includes(one));
+    if (outer === undefined) continue;
+    throw new SwarmkeepError(`${space} is only a part of the permitted ${outer}`, {
+      kind: "usage",
+      code: "domain-unknown",
+      advice: `Withdraw ${outer}, then permit the parts to keep.`,
+    });
+  }
+  const all = [...new Set([...before.filter((one) => !withdraw.some((space) => covers(space, one))), ...permit])];
+  const spaces = all.filter((space) => !all.some((outer) => outer !== space && covers(outer, space))).sort();
+  if (spaces.length <= MAXIMUM_NAME_SPACES) return spaces;
+  throw new SwarmkeepError(`a mesh has at most ${MAXIMUM_NAME_SPACES} domains and ranges, not ${spaces.length}`, {
+    kind: "usage",
+    code: "too-many-domains",
+    advice: "Permit a domain or range that covers several of them; grants can still give out its parts.",
+  });
+}
+
+function expectPermittedBy(root: X509Certificate, which: string, spaces: readonly string[]): void {
+  const space = spaces.find((one) => !isPermittedBy(root, one));
+  if (space === undefined) return;
+  throw new SwarmkeepError(`the name constraints of the ${which} do not permit all of ${space}`, {
+    kind: "refused",
+    code: "root-forbids-name",
+    advice: "Permit a part that they allow. Only the owner of that root can change its constraints.",
+  });
+}
+
+/** Programs without own names refuse a cross-certificate with more than single addresses, and then issue nothing. */
+export async function expectRangesRead(
+  holders: readonly DocumentHolder[],
+  spaces: readonly string[],
+  isForced: boolean,
+): Promise<void> {
+  const range = spaces.find((space) => {
+    const found = rangeOf(space);
+    return found !== undefined && found.bits < 8 * found.base.length;
+  });
+  if (range === undefined) return;
+  const answers = await Promise.allSettled(holders.map((holder) => holder.request(CA_PATH.names)));
+  const problems = answers.flatMap((answer, i) => {
+    if (answer.status === "fulfilled") return [];
+    const isEarlier = answer.reason instanceof RemoteError && answer.reason.status === 404;
+    if (isForced && !isEarlier) return [];
+    return `${holders[i]?.endpoint} ${isEarlier ? "runs an earlier program" : "does not answer"}`;
+  });
+  if (problems.length === 0) return;
+  throw new SwarmkeepError(`earlier programs stop issuing under a range such as ${range}: ${problems.join("; ")}`, {
+    kind: "refused",
+    code: "validators-outdated",
+    advice: "Have their operators update and start them, or permit single addresses. --force ignores silent ones.",
+  });
+}

@@ -1,0 +1,91 @@
+/**
+ * The names of a server's certificate (docs/protocol.md, section 23.3). Each is a text: a DNS name in lower case, a wildcard
+ * such as `*.example.com`, or an IP address in its canonical form.
+ */
+import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { isHostName, isWildcard, withoutWildcard } from "../../../base/encoding/x509/name-spaces.js";
+import type { AlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
+import { isWithin, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
+import { NAME_SUFFIX } from "../../../base/statements/x509.js";
+import { type NameRights, grantedUntil, nameRefused } from "./name-grants.js";
+
+/** Limits of one certificate. With the largest key, its request and its twin stay below 10,240 bytes. */
+export const SERVER_NAMES = { count: 100, characters: 8_000 } as const;
+const MAXIMUM_NAME_LENGTH = 253;
+const DIGITS = /^[0-9]+$/;
+
+export const isAddress = (name: string): boolean => addressBytes(name) !== undefined;
+
+/** Returns the names by their type in a certificate. */
+export function alternativeNamesOf(names: readonly string[]): AlternativeNames {
+  const ip = names.flatMap((name) => addressBytes(name) ?? []);
+  return { dns: names.filter((name) => !isAddress(name)), ip, uri: [] };
+}
+
+/** Checks that a text is a DNS name or a wildcard, and so not an address. @throws Refusal `name-not-allowed` */
+export function expectDnsName(name: string): void {
+  if (name.length <= MAXIMUM_NAME_LENGTH && isHostName(withoutWildcard(name))) return;
+  throw nameRefused(
+    name,
+    "a DNS name has labels of letters, digits and hyphens, the last not a number, and `*` only as the whole first label",
+    "Correct the name in the client. An IP address has the type ip, and other characters are written as xn-- labels.",
+  );
+}
+
+/** An ACME account, with the inputs of the decision about its names. */
+export interface NamedServer {
+  /** `meshLabel` */
+  readonly label: string;
+  readonly scope: string;
+  /** Called only for names outside `swarm.internal`. */
+  readonly rights: () => NameRights;
+}
+
+/**
+ * Checks the names of a certificate. @returns the time by which it has to end, in seconds since 1970; Infinity for names of
+ * a scope. @throws Refusal `name-not-allowed`
+ */
+export function expectServerNames(names: readonly string[], server: NamedServer): number {
+  const characters = names.join("").length;
+  const { count } = SERVER_NAMES;
+  if (names.length < 1 || new Set(names).size !== names.length || names.length > count) {
+    throw beyondLimit(`${names.length} names, but a certificate has 1 to ${count} different ones`);
+  }
+  if (characters > SERVER_NAMES.characters) {
+    throw beyondLimit(`names of ${characters} characters, but a certificate has at most ${SERVER_NAMES.characters}`);
+  }
+  let rights: NameRights | undefined;
+  const ends = names.map((name) => {
+    const address = addressBytes(name);
+    if (address === undefined || addressText(address) !== name) expectDnsName(name);
+    if (!isWithin(name, NAME_SUFFIX)) return grantedUntil(name, (rights ??= server.rights()));
+    expectInScope(name, scopeDomain(server.label, server.scope));
+    return Infinity;
+  });
+  return Math.min(...ends);
+}
+
+function beyondLimit(problem: string): Refusal {
+  return new Refusal("name-not-allowed", `the order has ${problem}`, {
+    field: "names",
+    advice: "The limit is fixed: order several certificates, or a wildcard.",
+  });
+}
+
+function expectInScope(name: string, domain: string): void {
+  if (!name.endsWith(`.${domain}`)) {
+    throw nameRefused(
+      name,
+      `in ${NAME_SUFFIX} this account has only the names below ${domain}`,
+      "The fleet's registrar can create a credential for another scope with `swarmkeep fleet acme --scope`.",
+    );
+  }
+  const labels = name.slice(0, -domain.length).split(".");
+  if (!isWildcard(name) && !labels.some((label) => DIGITS.test(label))) return;
+  throw nameRefused(
+    name,
+    `below ${domain}, labels of digits are the names of devices, and a wildcard would match them`,
+    "Use another name, or a domain that the validators' operators grant with `swarmkeep mesh grant --domain`.",
+  );
+}
