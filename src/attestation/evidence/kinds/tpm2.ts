@@ -7,7 +7,6 @@ import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { DerReader } from "../../../base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encoding/reader.js";
-import { malformed } from "../../../base/encoding/refusal.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
@@ -41,26 +40,23 @@ export interface Tpm2Evidence extends SignedQuote {
   readonly imageSignature?: ImageSignature | undefined;
 }
 
-const readEvidence = extendedTuple(
-  {
-    quote: bytes(1, 1_024),
-    signature: bytes(1, 1_024),
-    key: bytes(1, 1_024),
-    registers: list(bytes(20, 64), 1, BANKS.size * REGISTERS),
-    eventLog: nullable(bytes(1, MAXIMUM_EVENT_LOG)),
-  },
-  {
-    endorsement: nullable(
-      tuple<Tpm2Endorsement>({
-        activation: bytes(1, MAXIMUM_ACTIVATION_LENGTH),
-        deviceKey: bytes(1, 1_024),
-        certification: bytes(1, 1_024),
-        signature: bytes(1, 1_024),
-      }),
-    ),
-    imageSignature: readImageSignature,
-  },
-);
+const QUOTED = {
+  quote: bytes(1, 1_024),
+  signature: bytes(1, 1_024),
+  key: bytes(1, 1_024),
+  registers: list(bytes(20, 64), 1, BANKS.size * REGISTERS),
+  eventLog: nullable(bytes(1, MAXIMUM_EVENT_LOG)),
+};
+const readEndorsement = tuple<Tpm2Endorsement>({
+  activation: bytes(1, MAXIMUM_ACTIVATION_LENGTH),
+  deviceKey: bytes(1, 1_024),
+  certification: bytes(1, 1_024),
+  signature: bytes(1, 1_024),
+});
+const readEvidence = extendedTuple(QUOTED, { endorsement: readEndorsement });
+/** Only before the signature of an image may the endorsement be null, so that evidence has one encoding. */
+const WITH_IMAGE = { ...QUOTED, endorsement: nullable(readEndorsement), imageSignature: readImageSignature };
+const readWithImage = tuple<Omit<Tpm2Evidence, "endorsement"> & { endorsement: Tpm2Endorsement | null }>(WITH_IMAGE);
 
 export function encodeTpm2(evidence: Tpm2Evidence): Uint8Array {
   const { quote, signature, key, registers, eventLog, endorsement: own, imageSignature: image } = evidence;
@@ -72,9 +68,8 @@ export function encodeTpm2(evidence: Tpm2Evidence): Uint8Array {
 /** @throws Refusal `malformed` */
 export function decodeTpm2(evidence: Uint8Array): Tpm2Evidence {
   const decoded = decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 });
-  const { endorsement, ...parts } = readEvidence(decoded, "evidence");
-  // Members of release 566d5392 refuse it, and evidence has one encoding.
-  if (endorsement === null && parts.imageSignature === undefined) throw malformed("evidence", "must not end with null");
+  const hasImage = Array.isArray(decoded) && decoded.length >= Object.keys(WITH_IMAGE).length;
+  const { endorsement, ...parts } = (hasImage ? readWithImage : readEvidence)(decoded, "evidence");
   return { ...parts, ...(endorsement && { endorsement }) };
 }
 
