@@ -80,6 +80,8 @@ describe("the operator of the P-256 issuer", () => {
       expect(await codeOf(world.operator().add())).to.equal("issuer-key-missing");
       expect(numbers()).to.deep.equal([]);
     }
+    expect(warnings(), "in the ten minutes for a first key").to.deep.equal([]);
+    world.state.now += 600;
     expect(warnings()).to.have.length(1);
     world.state.records = (_, position) => recordsOf(1, 1, position < 3 ? forged : {});
     await world.operator().add();
