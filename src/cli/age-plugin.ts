@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 /**
- * The program `age-plugin-swarmkeep`, which age starts to decrypt files with X25519 keys in custody. Its data folder is that of
+ * The program `age-plugin-swarmkeep`, which age starts for files of X25519 keys in custody. Its data folder is that of
  * `swarmkeep keys`; if the environment has no passphrase, age asks for it.
  */
 import { KEYS_ROLE } from "../custody/client/key-folder.js";
-import { unwrapForAge } from "../custody/age/age-plugin.js";
+import { unwrapForAge, wrapForAge } from "../custody/age/age-plugin.js";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { asSwarmkeepError, contextOf, renderError } from "./shared/command.js";
 import { openAccess } from "../custody/client/access.js";
@@ -13,15 +13,16 @@ const MACHINE = "--age-plugin=";
 
 async function main(): Promise<void> {
   const machine = process.argv.find((word) => word.startsWith(MACHINE))?.slice(MACHINE.length);
-  if (machine !== "identity-v1") {
-    throw new SwarmkeepError("age-plugin-swarmkeep only decrypts, and is only started by age", {
+  const serve = machine === "identity-v1" ? unwrapForAge : machine === "recipient-v1" ? wrapForAge : undefined;
+  if (serve === undefined) {
+    throw new SwarmkeepError("age-plugin-swarmkeep is started by age, for identity-v1 or recipient-v1", {
       kind: "usage",
       code: "age-machine",
       advice: "Encrypt with `age -r age1...`, which needs no plugin, and decrypt with `age -d -j swarmkeep`.",
     });
   }
   const context = contextOf({});
-  await unwrapForAge({
+  await serve({
     input: process.stdin,
     write: (text) => void process.stdout.write(text),
     async open(askSecret) {

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 
 import { ageRecipient } from "../custody/core/age-format.js";
 import type { KeyRecord } from "../custody/core/record.js";
+import { sshPublicKey } from "../custody/core/ssh-format.js";
 import type { CustodianClient } from "../custody/client/custodian-client.js";
 import { startSshAgent } from "../custody/ssh/ssh-agent.js";
 import { systemCode } from "../base/runtime/errors.js";
@@ -35,10 +36,9 @@ async function withProgram(work: (file: (name: string) => string) => Promise<voi
 /** Has `ssh-keygen` sign a file through an SSH agent, and verify the signature. */
 export function signBySsh(custodians: CustodianClient, name: string, record: KeyRecord): Promise<boolean> {
   return withProgram(async (file) => {
-    const publicKey = record.keys.ed25519;
     const agent = await startSshAgent({
       path: file("agent"),
-      keys: async () => [{ name, publicKey }],
+      identities: async () => [{ name, key: sshPublicKey(record.keys.ed25519) }],
       sign: (_, message, signal) => custodians.sign(record, message, signal),
       log: silentLogger,
     });

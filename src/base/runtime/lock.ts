@@ -53,9 +53,14 @@ const RETRY_MILLISECONDS = 25;
 
 /** Same as `takeLock`, but waits for a lock that is in use. @throws also if `signal` is aborted while it waits */
 export function waitForLock(folder: string, milliseconds: number, signal?: AbortSignal): Promise<Lock> {
+  return whileLocked(() => takeLock(folder), milliseconds, signal);
+}
+
+/** Repeats `open` as long as it fails with `folder-locked`. @throws the last error of `open`; the signal's reason */
+export function whileLocked<T>(open: () => Promise<T>, milliseconds: number, signal?: AbortSignal): Promise<T> {
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && error.code === "folder-locked" ? RETRY_MILLISECONDS : undefined;
-  return retry(() => takeLock(folder), { milliseconds, signal, delayAfter });
+  return retry(open, { milliseconds, signal, delayAfter });
 }
 
 function lockPath(folder: string, number: number): string {

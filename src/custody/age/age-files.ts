@@ -1,64 +1,31 @@
-/**
- * Files in the format of age, encrypted to an X25519 custody key and decrypted with it. The format is that of the package
- * `age-encryption`, an optional peer dependency: most people have age itself, and `age-plugin-swarmkeep` needs no package.
- */
-import { ageRecipient, decodeFileKeyStanza } from "../core/age-format.js";
+/** Files in the format of age, encrypted to an X25519 custody key and decrypted with it. */
+import { ageFormOf, ageRecipient, decodeFileKeyStanza, withHints } from "../core/age-format.js";
 import type { KeyRecord } from "../core/record.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { decryptFileKey } from "./age-decryption.js";
-import type { CustodianClient } from "../client/custodian-client.js";
+import { decryptFileKey } from "./file-keys.js";
+import { ageEncrypter, loadAge } from "../client/age-package.js";
+import type { KeyAccess } from "../client/custody-keys.js";
 
-/** The version to install, for error messages. */
-const PACKAGE = "age-encryption@0.3.1";
 /** Limit of a file, which is held in memory. */
 export const MAXIMUM_FILE_BYTES = 1 << 28;
-const ARMOR = "-----BEGIN AGE ENCRYPTED FILE-----";
-
-/** The parts of the package that are used here. */
-interface AgeEncryption {
-  readonly Encrypter: new () => {
-    addRecipient(recipient: string): void;
-    encrypt(content: Uint8Array): Promise<Uint8Array>;
-  };
-  readonly Decrypter: new () => {
-    addIdentity(identity: { unwrapFileKey(stanzas: readonly PackageStanza[]): Promise<Uint8Array | null> }): void;
-    decrypt(file: Uint8Array): Promise<Uint8Array>;
-  };
-  readonly armor: { decode(text: string): Uint8Array };
-}
-
-interface PackageStanza {
-  readonly args: readonly string[];
-  readonly body: Uint8Array;
-}
 
 /** Encrypts a file, without custodians. @throws SwarmkeepError `age-missing` */
 export async function encryptFile(record: KeyRecord, content: Uint8Array): Promise<Uint8Array> {
-  const { Encrypter } = await loadPackage();
-  const encrypter = new Encrypter();
-  encrypter.addRecipient(ageRecipient(record));
-  return encrypter.encrypt(content);
+  return (await ageEncrypter(ageRecipient(record))).encrypt(content);
 }
 
 /**
  * Decrypts a file of age, also one in its text form.
  * @throws SwarmkeepError `age-missing`, `age-recipient`, `age-file`, and those of `decryptFileKey`
  */
-export async function decryptFile(
-  custodians: CustodianClient,
-  record: KeyRecord,
-  file: Uint8Array,
-): Promise<Uint8Array> {
-  const { Decrypter, armor } = await loadPackage();
+export async function decryptFile(access: KeyAccess, record: KeyRecord, file: Uint8Array): Promise<Uint8Array> {
+  const { Decrypter, armor } = await loadAge();
   const decrypter = new Decrypter();
   decrypter.addIdentity({
     async unwrapFileKey(stanzas) {
-      const wrapped = stanzas.map(({ args, body }) => decodeFileKeyStanza({ words: args, body }));
-      const fileKey = await decryptFileKey(
-        custodians,
-        record,
-        wrapped.filter((one) => one !== undefined),
-      );
+      const all = stanzas.map(({ args, body }) => ({ words: args, body }));
+      const wrapped = all.flatMap((stanza) => decodeFileKeyStanza(stanza) ?? []);
+      const fileKey = await decryptFileKey(access, record, withHints(wrapped, all));
       if (fileKey !== undefined) return fileKey;
       throw new SwarmkeepError("the file is not encrypted to this key", {
         kind: "refused",
@@ -68,7 +35,7 @@ export async function decryptFile(
     },
   });
   try {
-    const isText = Buffer.from(file.subarray(0, ARMOR.length)).toString("latin1") === ARMOR;
+    const isText = ageFormOf(file) === "text";
     return await decrypter.decrypt(isText ? armor.decode(Buffer.from(file).toString("latin1")) : file);
   } catch (cause) {
     if (cause instanceof SwarmkeepError) throw cause;
@@ -78,23 +45,5 @@ export async function decryptFile(
       advice: "Get the file again from its sender.",
       cause,
     });
-  }
-}
-
-async function loadPackage(): Promise<AgeEncryption> {
-  // A variable, since the compiler would require the package for a constant.
-  const name = PACKAGE.split("@")[0] as string;
-  try {
-    return (await import(name)) as AgeEncryption;
-  } catch (cause) {
-    throw new SwarmkeepError(
-      "`keys encrypt` and `keys decrypt` need the package age-encryption, which is not installed",
-      {
-        kind: "environment",
-        code: "age-missing",
-        advice: `Run: npm install ${PACKAGE}; or use the program age.`,
-        cause,
-      },
-    );
   }
 }

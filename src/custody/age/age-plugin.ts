@@ -1,32 +1,24 @@
-/**
- * The protocol between age and its plugins (C2SP, age-plugin), state machine `identity-v1`: age sends identities and the stanzas of
- * a file's header, then the plugin sends file keys or errors. Both talk in stanzas, over the plugin's standard input and output.
- */
+/** The two state machines of age's plugins (C2SP, age-plugin): `identity-v1` decrypts the keys of files, `recipient-v1` encrypts them. */
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { KeyAccess } from "../client/custody-keys.js";
+import { expectKept, presentKeys } from "../client/deleted-keys.js";
+import { expectNotInferred } from "../client/whole-key/inferred.js";
 import {
-  BODY_COLUMNS,
   type Stanza,
   type WrappedFileKey,
   decodeAgeIdentity,
   decodeFileKeyStanza,
-  encodeStanza,
-  fromBase64,
+  hintedStanzas,
+  readPluginRecipient,
+  withHints,
+  x25519PublicKey,
 } from "../core/age-format.js";
 import type { KeyRecord } from "../core/record.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { decryptFileKey } from "./age-decryption.js";
-import type { KeyAccess } from "../client/custody-keys.js";
-import { presentKeys } from "../client/deleted-keys.js";
+import { decryptFileKey, encryptFileKey } from "./file-keys.js";
+import { PluginChannel, type PluginStreams } from "./plugin-channel.js";
 
-/** Limit of all input from age, for headers with thousands of recipients. */
-const MAXIMUM_INPUT_BYTES = 1 << 20;
-/** The longest known line has a post-quantum key of 1,500 characters. */
-const MAXIMUM_LINE = 8_192;
-const EMPTY = new Uint8Array();
-
-export interface AgePluginOptions {
-  readonly input: AsyncIterable<Uint8Array>;
-  write(text: string): void;
+export interface AgePluginOptions extends PluginStreams {
   /**
    * Opens the client's folder, which `close` closes.
    * @param askSecret asks the person in front of age; undefined if nobody answers
@@ -34,41 +26,97 @@ export interface AgePluginOptions {
   open(askSecret: (question: string) => Promise<string | undefined>): Promise<KeyAccess & { close(): void }>;
 }
 
-/** Serves age until it has all file keys. @throws SwarmkeepError `age-protocol` */
-export async function unwrapForAge({ input, write, open }: AgePluginOptions): Promise<void> {
-  const commands = stanzasOf(input);
-  const next = async (): Promise<Stanza> => {
-    const { value } = await commands.next();
-    if (value === undefined) throw notOfAge("it ends too early");
-    return value;
-  };
-  const send = async (words: readonly string[], body: Uint8Array | string = EMPTY): Promise<Stanza> => {
-    write(encodeStanza({ words, body: typeof body === "string" ? new TextEncoder().encode(body) : body }));
-    return next();
-  };
-  const sendError = async (words: readonly string[], error: unknown): Promise<void> => {
-    await send(["error", ...words], explain(error));
-  };
+interface NamedKey {
+  readonly name: string;
+  readonly record: KeyRecord;
+}
 
-  const identities: string[] = [];
-  const files = new Map<string, Stanza[]>();
-  for (let command = await next(); command.words[0] !== "done"; command = await next()) {
-    const [type, first = "", ...others] = command.words;
-    if (type === "add-identity") identities.push(first);
-    if (type === "recipient-stanza") {
-      files.set(first, [...(files.get(first) ?? []), { words: others, body: command.body }]);
+/** Serves age until it has all file keys. @throws SwarmkeepError `age-protocol` */
+export async function unwrapForAge(options: AgePluginOptions): Promise<void> {
+  const age = new PluginChannel(options);
+  const commands = await age.commands();
+  const keyIds = await readAll(age, commands, "identity", decodeAgeIdentity);
+  const wrapped = await wrappedKeys(age, commands);
+  if (keyIds !== undefined && wrapped.size > 0) {
+    // A message instead of an error, with which age would not try its other identities.
+    const note = (error: unknown): Promise<void> => age.report(["msg"], error);
+    await withKeys(age, options, async (access, all) => {
+      const keys = new Set<NamedKey>();
+      for (const id of keyIds) {
+        try {
+          for (const key of keysOf(access, all, id)) keys.add(key);
+        } catch (error) {
+          await note(error);
+        }
+      }
+      for (const [file, stanzas] of wrapped) {
+        for (const { record } of keys) {
+          const fileKey = await decryptFileKey(access, record, stanzas).catch(note);
+          if (!(fileKey instanceof Uint8Array)) continue;
+          await age.send(["file-key", file], fileKey);
+          break;
+        }
+      }
+    }).catch(note);
+  }
+  age.end();
+}
+
+/** Encrypts the keys of files to all recipients and identities, or to none. @throws SwarmkeepError `age-protocol` */
+export async function wrapForAge(options: AgePluginOptions): Promise<void> {
+  const age = new PluginChannel(options);
+  const commands = await age.commands();
+  const recipients = await readAll(age, commands, "recipient", readPluginRecipient);
+  const keyIds = await readAll(age, commands, "identity", decodeAgeIdentity);
+  if (recipients === undefined || keyIds === undefined) return age.end();
+  const stanzas: Stanza[] = [];
+  try {
+    if (keyIds.length > 0) {
+      await withKeys(age, options, async (access, all) => {
+        for (const id of keyIds) recipients.push(await recipientOf(access, keysOf(access, all, id)));
+      });
+    }
+    for (const [file, { body: fileKey }] of commands.filter(({ words }) => words[0] === "wrap-file-key").entries()) {
+      const made = recipients.flatMap((recipient) => hintedStanzas(encryptFileKey(fileKey, recipient), recipient));
+      stanzas.push(...made.map(({ words, body }) => ({ words: ["recipient-stanza", `${file}`, ...words], body })));
+    }
+  } catch (error) {
+    await age.report(["error", "internal"], error);
+    return age.end();
+  }
+  for (const { words, body } of stanzas) await age.send(words, body);
+  age.end();
+}
+
+/** Reads the values of `add-identity` or `add-recipient`; undefined once invalid ones are reported. */
+async function readAll<T>(
+  age: PluginChannel,
+  commands: readonly Stanza[],
+  kind: "identity" | "recipient",
+  read: (text: string) => T,
+): Promise<T[] | undefined> {
+  const given = commands.filter(({ words }) => words[0] === `add-${kind}`);
+  const values: T[] = [];
+  for (const [i, { words }] of given.entries()) {
+    try {
+      values.push(read(words[1] ?? ""));
+    } catch (error) {
+      await age.report(["error", kind, `${i}`], error);
     }
   }
+  return values.length === given.length ? values : undefined;
+}
 
-  const keyIds = new Set<Uint8Array | undefined>();
-  let isWrong = false;
-  for (const [i, identity] of identities.entries()) {
-    try {
-      keyIds.add(decodeAgeIdentity(identity));
-    } catch (error) {
-      isWrong = true;
-      await sendError(["identity", `${i}`], error);
-    }
+/** The encrypted keys of each file, without files whose malformed stanzas were reported. */
+async function wrappedKeys(age: PluginChannel, commands: readonly Stanza[]): Promise<Map<string, WrappedFileKey[]>> {
+  const files = new Map<string, Stanza[]>();
+  for (const { words, body } of commands) {
+    const [type, file = "", ...others] = words;
+    if (type !== "recipient-stanza") continue;
+    files
+      .set(file, files.get(file) ?? [])
+      .get(file)
+      ?.push({ words: others, body });
   }
   const wrapped = new Map<string, WrappedFileKey[]>();
   for (const [file, stanzas] of files) {
@@ -80,101 +128,54 @@ export async function unwrapForAge({ input, write, open }: AgePluginOptions): Pr
         if (one !== undefined) found.push(one);
       } catch (error) {
         malformed = true;
-        await sendError(["stanza", file, `${i}`], error);
+        await age.report(["error", "stanza", file, `${i}`], error);
       }
     }
-    if (!malformed && found.length > 0) wrapped.set(file, found);
+    if (!malformed && found.length > 0) wrapped.set(file, withHints(found, stanzas));
   }
-
-  if (!isWrong && wrapped.size > 0) {
-    try {
-      const access = await open(async (question) => {
-        const { words, body } = await send(["request-secret"], question);
-        return words[0] === "ok" ? new TextDecoder().decode(body) : undefined;
-      });
-      try {
-        const records = await recordsOf(access, [...keyIds]);
-        for (const [file, stanzas] of wrapped) {
-          const fileKey = await firstFileKey(access, records, stanzas);
-          if (fileKey !== undefined) await send(["file-key", file], fileKey);
-        }
-      } finally {
-        await access.close();
-      }
-    } catch (error) {
-      await sendError(["internal"], error);
-    }
-  }
-  write(encodeStanza({ words: ["done"], body: EMPTY }));
+  return wrapped;
 }
 
-async function firstFileKey(
-  { custodians }: KeyAccess,
-  records: readonly KeyRecord[],
-  stanzas: readonly WrappedFileKey[],
-): Promise<Uint8Array | undefined> {
-  for (const record of records) {
-    const fileKey = await decryptFileKey(custodians, record, stanzas);
-    if (fileKey !== undefined) return fileKey;
+/** Opens the folder for work with its X25519 keys. */
+async function withKeys(
+  age: PluginChannel,
+  { open }: AgePluginOptions,
+  work: (access: KeyAccess, all: readonly NamedKey[]) => Promise<void>,
+): Promise<void> {
+  const access = await open((question) => age.askSecret(question));
+  try {
+    const stored = await presentKeys(access, "noted");
+    await work(
+      access,
+      stored.flatMap(({ name, record }) => (record?.plan.kind === "x25519" ? [{ name, record }] : [])),
+    );
+  } finally {
+    await access.close();
   }
-  return undefined;
 }
 
-/** The keys that identities name; undefined names all X25519 keys. @throws SwarmkeepError `age-key` */
-async function recordsOf(access: KeyAccess, keyIds: readonly (Uint8Array | undefined)[]): Promise<KeyRecord[]> {
-  const { folder } = access;
-  const stored = await presentKeys(access, "noted");
-  const all = stored.flatMap((key) => (key.record?.plan.kind === "x25519" ? [key.record] : []));
-  if (keyIds.includes(undefined) && all.length > 0) return all;
-  const named = keyIds.map((id) => all.find(({ plan }) => id !== undefined && equalBytes(plan.keyId, id)));
-  const known = named.filter((record) => record !== undefined);
-  if (known.length === named.length) return known;
-  throw new SwarmkeepError(`${folder.path} does not have the X25519 key that decrypts the file`, {
+/** The keys that an identity names; without an id, all. @throws SwarmkeepError `age-key` */
+function keysOf({ folder }: KeyAccess, all: readonly NamedKey[], id: Uint8Array | undefined): readonly NamedKey[] {
+  const named = id === undefined ? all : all.filter(({ record }) => equalBytes(record.plan.keyId, id)).slice(0, 1);
+  if (named.length > 0) return named;
+  throw new SwarmkeepError(`${folder.path} does not have the X25519 key of the identity`, {
     kind: "usage",
     code: "age-key",
     advice: "Set SWARMKEEP_DATA to the folder of the client that has the key, or run `swarmkeep keys add` there.",
   });
 }
 
-function explain(error: unknown): string {
-  if (error instanceof SwarmkeepError) return `${error.message} (${error.code}). ${error.advice}`;
-  return error instanceof Error ? error.message : String(error);
-}
-
-async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<string, undefined> {
-  let [rest, length] = ["", 0];
-  for await (const part of input) {
-    length += part.length;
-    const lines = (rest + Buffer.from(part).toString("latin1")).split("\n");
-    rest = lines.pop() ?? "";
-    if (length > MAXIMUM_INPUT_BYTES || rest.length > MAXIMUM_LINE) throw notOfAge("it is too long");
-    yield* lines;
+/** @throws SwarmkeepError `age-which-key`, `key-deleted`, `version-inherited` */
+async function recipientOf(access: KeyAccess, keys: readonly NamedKey[]): Promise<Uint8Array> {
+  const [key] = keys;
+  if (key === undefined || keys.length > 1) {
+    throw new SwarmkeepError(`${access.folder.path} has ${keys.length} X25519 keys, and none of them is named`, {
+      kind: "usage",
+      code: "age-which-key",
+      advice: "Encrypt with -r and a recipient of `swarmkeep keys show`, or with -i and a file that has its identity.",
+    });
   }
-}
-
-async function* stanzasOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<Stanza, undefined> {
-  const lines = linesOf(input);
-  for await (const line of lines) {
-    const words = line.split(" ").slice(1);
-    if (!line.startsWith("-> ") || words.includes(""))
-      throw notOfAge("a stanza does not begin with an arrow and words");
-    let text = "";
-    for (let isOpen = true; isOpen;) {
-      const { value } = await lines.next();
-      if (value === undefined || value.length > BODY_COLUMNS) throw notOfAge("the body of a stanza does not end");
-      text += value;
-      isOpen = value.length === BODY_COLUMNS;
-    }
-    const body = fromBase64(text);
-    if (body === undefined) throw notOfAge("the body of a stanza is not in base64");
-    yield { words, body };
-  }
-}
-
-function notOfAge(problem: string): SwarmkeepError {
-  return new SwarmkeepError(`the input does not follow the protocol of age's plugins: ${problem}`, {
-    kind: "usage",
-    code: "age-protocol",
-    advice: "Let age start this program: age --decrypt -j swarmkeep FILE.",
-  });
+  await expectKept(access, key.name, key.record);
+  await expectNotInferred(access.folder, key.name, key.record);
+  return x25519PublicKey(key.record);
 }

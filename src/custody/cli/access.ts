@@ -2,9 +2,9 @@
 import { openAccess } from "../client/access.js";
 import type { KeyAccess } from "../client/custody-keys.js";
 import { KEYS_ROLE } from "../client/key-folder.js";
-import { connectAs, readRecoveryFiles } from "../client/recovery-files.js";
+import { MAXIMUM_RECOVERY_BYTES, connectAs, readRecoveryFiles } from "../client/recovery-files.js";
 import { WholeKey } from "../client/whole-key/whole-key.js";
-import type { CommandContext } from "../../cli/shared/command.js";
+import { type CommandContext, readInput } from "../../cli/shared/command.js";
 
 /** For commands that only read the folder: they work beside an agent, and beside one another. */
 export async function using(context: CommandContext, work: (access: KeyAccess) => Promise<void>): Promise<void> {
@@ -22,7 +22,10 @@ export async function changing(context: CommandContext, work: (access: KeyAccess
   await using(context, (access) => access.folder.alone(() => work(access)));
 }
 
-export const RECOVERY = ["--recovery <file>", "act as the approver in this recovery file"] as const;
+export const RECOVERY = [
+  "--recovery <file>",
+  "act as the approver in this recovery file; - for standard input",
+] as const;
 
 export interface RecoveryOptions {
   readonly recovery?: string;
@@ -37,8 +40,8 @@ export async function deciding(
 ): Promise<void> {
   await using(context, async (access) => {
     if (recovery === undefined) return work(new WholeKey(access, name), access);
-    const files = await readRecoveryFiles(recovery);
-    const custodians = await connectAs(access.folder, name, recovery);
+    const files = await readRecoveryFiles(recovery, await readInput(recovery, MAXIMUM_RECOVERY_BYTES));
+    const custodians = await connectAs(access.folder, name, files.own);
     const asFile = { ...access, custodians };
     await work(new WholeKey(asFile, name, files), asFile).finally(() => custodians.close());
   });

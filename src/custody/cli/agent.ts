@@ -3,10 +3,11 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { type KeyAccess, keepUp, usableRecord } from "../client/custody-keys.js";
+import { type KeyAccess, keepUp } from "../client/custody-keys.js";
 import { anchorLogs } from "../client/anchoring.js";
 import { presentKeys } from "../client/deleted-keys.js";
 import { pendingRequests } from "../client/pending-requests.js";
+import { offeredKeys } from "../ssh/offered-keys.js";
 import { startSshAgent } from "../ssh/ssh-agent.js";
 import { type Logger, createLogger } from "../../base/runtime/log.js";
 import { stopOnSignal } from "../../base/runtime/signals.js";
@@ -20,19 +21,28 @@ const LOOK_MILLISECONDS = 1_800_000;
 
 interface AgentOptions extends TransitOptions {
   readonly socket?: string;
+  readonly key?: readonly string[];
+  readonly certificate?: readonly string[];
 }
 
 export function registerAgent(group: Command): void {
   const command = group
     .command("agent")
     .description("serve the keys of this folder to SSH, git and programs for HashiCorp Vault until stopped")
-    .option("--socket <path>", "path of the SSH agent's socket (default: agent.sock in the data folder)");
+    .option("--socket <path>", "path of the SSH agent's socket (default: agent.sock in the data folder)")
+    .option("--key <name...>", "keys to offer to SSH, in this order (default: all that can sign, except transit keys)")
+    .option(
+      "--certificate <file...>",
+      "SSH certificates of these keys to offer; the files are read again for each login",
+    );
   withTransitOptions(command).action(
     action<AgentOptions>(async (context, options) => {
       await using(context, async (access) => {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });
-        const agent = await sshAgent(access, resolve(options.socket ?? `${folder.path}/agent.sock`), log);
+        const offered = await offeredKeys(access, { names: options.key, certificates: options.certificate, log });
+        const path = resolve(options.socket ?? `${folder.path}/agent.sock`);
+        const agent = await startSshAgent({ ...offered, path, log });
         const stops = [agent.stop.bind(agent)];
         try {
           const transit = await serveTransit(options, access, log);
@@ -49,21 +59,6 @@ export function registerAgent(group: Command): void {
       });
     }),
   );
-}
-
-function sshAgent(access: KeyAccess, path: string, log: Logger): ReturnType<typeof startSshAgent> {
-  const { folder, custodians } = access;
-  return startSshAgent({
-    path,
-    keys: async () => {
-      const keys = await presentKeys(access, "noted");
-      return keys.flatMap(({ name, record }) =>
-        record?.plan.kind === "ed25519" ? [{ name, publicKey: record.keys.ed25519 }] : [],
-      );
-    },
-    sign: async ({ name }, message, signal) => custodians.sign(await usableRecord(folder, name), message, signal),
-    log,
-  });
 }
 
 /** Logs requests of other users that take effect unless a user cancels them, and completes rotations of this client's keys. */
@@ -89,7 +84,6 @@ async function watchUntilStopped(access: KeyAccess, log: Logger): Promise<void> 
   const look = (): void => {
     void warn().catch((error: unknown) => log.error({ error }, "pending requests could not be read"));
     void presentKeys(access, "all").catch((error: unknown) => log.warn({ error }, "deleted keys could not be removed"));
-    // Fails while a command changes the folder: the next look is soon enough.
     void keepUp(access).catch((error: unknown) => log.warn({ error }, "older shares of keys could not be erased yet"));
     void audit().catch((error: unknown) => log.warn({ error }, "the logs of custodians could not be anchored yet"));
   };

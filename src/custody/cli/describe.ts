@@ -3,18 +3,18 @@ import { computeAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { ristrettoKey } from "../core/threshold-oprf.js";
-import { ageIdentity, ageRecipient, x25519PublicKey } from "../core/age-format.js";
+import { ageIdentity, agePluginRecipient, ageRecipient, x25519PublicKey } from "../core/age-format.js";
 import { type KeyPlan, isEcdsa, shareCount, signersOf } from "../core/plan.js";
 import { describeHours } from "../core/hours.js";
 import { type KeyPolicy, OPERATION } from "../core/policy.js";
 import { type KeyRecord, ecdsaPublicKey } from "../core/record.js";
-import { SSH_ED25519, sshPublicKey, sshString } from "../core/ssh-format.js";
+import { sshKeyLine } from "../core/ssh-format.js";
 import { describeUser } from "../core/users.js";
 import type { PendingChange } from "../client/changes.js";
 import type { KeyFolder } from "../client/key-folder.js";
 import { custodianText } from "../client/new-key.js";
 import { recoveryPaths } from "../client/recovery-files.js";
-import { publicKeyObject } from "../client/signatures.js";
+import { publicKeyObject, sshKeyOf } from "../client/signatures.js";
 import type { WholeKey } from "../client/whole-key/whole-key.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, type Printable, describe } from "../../cli/shared/command.js";
@@ -24,6 +24,7 @@ export const OPERATIONS = {
   any: OPERATION.any,
   "ssh-login": OPERATION.sshLogin,
   "ssh-signature": OPERATION.sshSignature,
+  "ssh-certificate": OPERATION.sshCertificate,
 } as const;
 
 export function describeKey(name: string, record: KeyRecord): { readonly [key: string]: Printable } {
@@ -43,7 +44,7 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
       note: ecdsaNote(plan),
       publicKey: toHex0x(ecdsaPublicKey(record)),
       ...(plan.kind === "p256"
-        ? { ssh: p256Line(name, record) }
+        ? { ssh: sshLine(name, record) }
         : { address: computeAddress(toHex0x(ecdsaPublicKey(record))) }),
       pem: publicKeyObject(record).export({ format: "pem", type: "spki" }) as string,
     };
@@ -53,6 +54,7 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
       ...common,
       publicKey: toHex0x(x25519PublicKey(record)),
       recipient: ageRecipient(record),
+      pluginRecipient: agePluginRecipient(record),
       identity: ageIdentity(record),
     };
   }
@@ -61,7 +63,7 @@ export function describeKey(name: string, record: KeyRecord): { readonly [key: s
   return {
     ...common,
     publicKey: toHex0x(keys.ed25519),
-    ssh: sshLine(name, keys.ed25519),
+    ssh: sshLine(name, record),
     pem: publicKeyObject(record).export({ format: "pem", type: "spki" }) as string,
   };
 }
@@ -76,20 +78,14 @@ function ecdsaNote(plan: KeyPlan): string {
 export function publicLine(name: string, record: KeyRecord): string {
   const { plan, keys } = record;
   if (plan.kind === "x25519") return `${ageRecipient(record)} ${name}`;
-  if (plan.kind === "p256") return p256Line(name, record);
+  if (plan.kind === "p256") return sshLine(name, record);
   if (plan.kind === "secp256k1") return `secp256k1 ${computeAddress(toHex0x(ecdsaPublicKey(record)))} ${name}`;
   if (plan.kind === "bls") return `bls ${toHex0x(keys.bls)} ${name}`;
-  return plan.kind === "prf" ? `prf ${toHex0x(ristrettoKey(keys.ed25519))} ${name}` : sshLine(name, keys.ed25519);
+  return plan.kind === "prf" ? `prf ${toHex0x(ristrettoKey(keys.ed25519))} ${name}` : sshLine(name, record);
 }
 
-function sshLine(name: string, publicKey: Uint8Array): string {
-  return `${SSH_ED25519} ${Buffer.from(sshPublicKey(publicKey)).toString("base64")} ${name}`;
-}
-
-/** RFC 5656, section 3.1. */
-function p256Line(name: string, record: KeyRecord): string {
-  const type = "ecdsa-sha2-nistp256";
-  return `${type} ${Buffer.concat([type, "nistp256", ecdsaPublicKey(record)].map(sshString)).toString("base64")} ${name}`;
+function sshLine(name: string, record: KeyRecord): string {
+  return sshKeyLine(sshKeyOf(record) as Uint8Array, name);
 }
 
 export function describePolicy(policy: KeyPolicy): { readonly [key: string]: Printable } {

@@ -104,6 +104,7 @@ export interface NewKeyOptions extends PolicyOptions, MandateOptions, CandidateO
   readonly shares?: string;
   readonly lifetime?: string;
   readonly recoveryTo?: readonly string[];
+  readonly recoveryRecipient?: readonly string[];
 }
 
 /** Adds the options of commands that give custodians a key. */
@@ -126,6 +127,10 @@ export function withNewKeyOptions(command: Command): Command {
     .option("--lifetime <duration>", "time after which the key does nothing (default: no end)")
     .option("--recovery-to <folder...>", "a folder for each recovery file (default: recovery in the data folder)")
     .option(
+      "--recovery-recipient <recipient...>",
+      "encrypt the recovery files with age: a recipient for each, or one for all",
+    )
+    .option(
       "--deletion-delay <duration>",
       "time in which deletions and changes can be cancelled, from 1h",
       `${DELETION_DELAY.standard}s`,
@@ -144,6 +149,7 @@ export async function parseNewKey(options: NewKeyOptions): Promise<Omit<KeySetti
     shares: parseShares(options.shares),
     threshold: parseThreshold(options.threshold),
     ...(options.recoveryTo && { recoveryTo: options.recoveryTo }),
+    ...(options.recoveryRecipient && { recoveryRecipients: options.recoveryRecipient }),
     expires: lifetime === 0 ? 0 : Math.floor(Date.now() / 1_000) + lifetime,
     ...parsePolicy(options),
     ...parseMandate(options),

@@ -108,10 +108,11 @@ export function registerRotate(group: Command): void {
     .description("write a new recovery file for a key; it is an approver once `keys rotate --approver` has named it")
     .argument("<name>")
     .argument("<file>")
+    .option("--recovery-recipient <recipient>", "encrypt the file with age, to this recipient (age1...)")
     .action(
-      action(async (context, _options, name = "", file = "") => {
+      action<{ readonly recoveryRecipient?: string }>(async (context, options, name = "", file = "") => {
         await using(context, async (access) => {
-          const { identity } = await newRecoveryFile(file, await newestRecord(access, name));
+          const { identity } = await newRecoveryFile(file, await newestRecord(access, name), options.recoveryRecipient);
           const pin = toHex0x(identity.pin);
           const next = context.next(`keys rotate ${name} --approver ${pin} <the approvers that stay>`);
           context.print({ name, file, pin }, `pin   ${pin}\nnext  ${next}`);

@@ -92,8 +92,8 @@ export function registerUse(group: Command): void {
     .action(
       action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
         const content = await readInput(file, MAXIMUM_FILE_BYTES);
-        await using(context, async ({ folder, custodians }) => {
-          const decrypted = await decryptFile(custodians, await usableRecord(folder, name), content);
+        await using(context, async (access) => {
+          const decrypted = await decryptFile(access, await usableRecord(access.folder, name), content);
           await writeOutput(options.out, decrypted);
           context.print({ name, file: options.out });
         });

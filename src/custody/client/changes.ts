@@ -3,7 +3,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { changeDigest, missingApprovals } from "../core/approval.js";
 import { remedyOf } from "../core/ceremony.js";
 import type { Target } from "../core/mandate.js";
-import { type Custodian, type KeyPlan, decodePlan, positionOf } from "../core/plan.js";
+import { type Custodian, type KeyPlan, decodePlan, positionOf, shareCount, signersOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { CustodianClient } from "./custodian-client.js";
@@ -69,16 +69,43 @@ export async function requestChange({ custodians }: Asking, plan: KeyPlan, befor
  * @throws SwarmkeepError `custody-own-removal`; `custody-silent` if no custodian responded
  */
 export async function cancelChange({ custodians }: Asking, { plan }: KeyRecord): Promise<void> {
-  await requestFromAll(plan.custodians, (target) => custodians.change(target, plan.keyId, undefined), 1);
+  await requestFromAll(
+    plan.custodians,
+    (target) => custodians.change(target, plan.keyId, undefined),
+    ({ length }) => length > 0,
+  );
 }
 
 /**
- * Requests the deletion of a key after the delay of its policy, or cancels the request.
+ * Requests the deletion of a key after the delay of its policy, or cancels the request. Custodians may be lost: it is sufficient that
+ * the others can neither use the key any more, nor, after a cancellation, destroy it.
+ * @param onMissing gets the endpoints of custodians that have not confirmed a sufficient request
  * @returns when the last custodian deletes it, in seconds since 1970; 0 once cancelled
  * @throws SwarmkeepError `custody-unapproved` until approvers have approved it; `custody-silent` naming the custodians that did not respond
  */
-export function deleteKey({ custodians }: Asking, { plan }: KeyRecord, cancel: boolean): Promise<number> {
-  return requestFromAll(plan.custodians, (target) => custodians.delete(target, plan.keyId, cancel));
+export async function deleteKey(
+  { custodians }: Asking,
+  { plan }: KeyRecord,
+  cancel: boolean,
+  onMissing?: (endpoints: readonly string[]) => void,
+): Promise<number> {
+  const confirmed = new Set<Target>();
+  const request = async (target: Target): Promise<number> => {
+    const time = await custodians.delete(target, plan.keyId, cancel);
+    confirmed.add(target);
+    return time;
+  };
+  const needed = cancel ? signersOf(plan) : sharesThatEnd(plan);
+  const isEnough = (custodians: readonly Custodian[]): boolean => shareCount({ custodians }) >= needed;
+  const time = await requestFromAll(plan.custodians, request, isEnough);
+  const missing = plan.custodians.filter((one) => !confirmed.has(one)).map(({ endpoint }) => endpoint);
+  if (missing.length > 0) onMissing?.(missing);
+  return time;
+}
+
+/** Shares whose deletion ends a key: enough that the others reveal nothing, and more than liars have. */
+export function sharesThatEnd(plan: KeyPlan): number {
+  return Math.max(plan.threshold, shareCount(plan) - plan.threshold + 1);
 }
 
 export function notCustomer(what: string): SwarmkeepError {
@@ -94,19 +121,19 @@ const ANSWERS = new Set(["custody-unapproved", "custody-approver", "custody-cust
 
 /**
  * Returns the latest time that the custodians answer.
- * @throws SwarmkeepError `custody-silent` naming the custodians that did not respond, if fewer than `needed` did
+ * @throws SwarmkeepError `custody-silent` naming the custodians that did not respond, unless the others are enough
  */
 async function requestFromAll(
   all: readonly Custodian[],
   request: (target: Target) => Promise<number>,
-  needed = all.length,
+  isEnough = ({ length }: readonly Custodian[]): boolean => length === all.length,
 ): Promise<number> {
   const answers = await Promise.allSettled(all.map(request));
   const times = answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   const reasons = answers.flatMap((one) => (one.status === "rejected" ? [one.reason as Error] : []));
   const refusal = reasons.find((one) => one instanceof SwarmkeepError && ANSWERS.has(one.code));
   if (refusal !== undefined) throw refusal;
-  if (times.length >= needed) return Math.max(...times);
+  if (isEnough(all.filter((_, i) => answers[i]?.status === "fulfilled"))) return Math.max(...times);
   const missing = all.filter((_, i) => answers[i]?.status === "rejected").map(({ endpoint }) => endpoint);
   const reason = reasons[0] as Error;
   throw new SwarmkeepError(

@@ -63,6 +63,8 @@ export interface NewKey {
   readonly mandate?: Omit<Mandate, "isListed">;
   /** Folders for the recovery files that the key gets if its policy has too few approvers; the client's folder by default. */
   readonly recoveryTo?: readonly string[];
+  /** Age recipients to which these files are encrypted. */
+  readonly recoveryRecipients?: readonly string[];
 }
 
 /** @throws SwarmkeepError `key-exists`, and those of `firstPlan`, `dealKey` and `storeKey` */
@@ -92,7 +94,7 @@ export async function firstPlan(
   name: string,
   key: NewKey & Pick<KeyPlan, "imported">,
 ): Promise<{ readonly plan: KeyPlan; readonly files: readonly RecoveryFile[] }> {
-  const { mandate, recoveryTo, ...shared } = key;
+  const { mandate, recoveryTo: folders, recoveryRecipients: recipients, ...shared } = key;
   const { user } = access.custodians;
   if (!equalBytes(user, access.folder.identity.pin)) {
     throw new SwarmkeepError(`this client acts as ${describeUser(user)}, which can use keys but not create them`, {
@@ -112,9 +114,15 @@ export async function firstPlan(
   };
   // Before files are written for it.
   checkPlan({ ...plan, policy: { approvers: [], ...plan.policy } });
-  const { policy, files } = await withRecovery(access.folder, name, plan.policy, recoveryTo);
-  checkPlan({ ...plan, policy });
-  return { plan: { ...plan, policy }, files };
+  const withFiles = async (kept?: readonly Uint8Array[]) => {
+    const { policy, files } = await withRecovery(access.folder, name, plan.policy, { folders, recipients, kept });
+    checkPlan({ ...plan, policy });
+    return { plan: { ...plan, policy }, files };
+  };
+  const { pending } = (await access.folder.find(name)) ?? {};
+  if (recipients === undefined || pending?.receipts === undefined) return withFiles();
+  const continued = await withFiles(pending.record.plan.policy.approvers);
+  return isSameKey(pending.record.plan, continued.plan) ? continued : withFiles();
 }
 
 function mandateOf({ directory }: KeyAccess, mandate: Partial<Mandate> | undefined): { mandate?: Mandate } {

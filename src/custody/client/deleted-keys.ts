@@ -12,12 +12,12 @@ import { dirname, join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { isAmong, membersOf } from "../core/approval.js";
-import { shareCount } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { slotOf } from "../core/subkeys.js";
 import { makeFolder, syncFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
 import { inParallel } from "../../base/runtime/in-parallel.js";
+import { sharesThatEnd } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { KeyAccess } from "./custody-keys.js";
 import type { KeyFolder } from "./key-folder.js";
@@ -60,8 +60,7 @@ async function reportedState(access: KeyAccess, record: KeyRecord): Promise<Dele
   });
   if (shares.kept >= plan.threshold) return "kept";
   if (shares.deleting > 0) return "deleting";
-  // Enough that the key cannot work, and more than liars have.
-  if (shares.deleted < Math.max(plan.threshold, shareCount(plan) - plan.threshold + 1)) return "unknown";
+  if (shares.deleted < sharesThatEnd(plan)) return "unknown";
   // Custodians that were replaced have no share either.
   const next = await custodians.successor(record);
   return next === undefined ? "deleted" : reportedState(access, next.record);
@@ -141,7 +140,7 @@ export async function presentKeys(access: KeyAccess, asked: "all" | "noted"): Re
   if (!isGone.includes(true)) return keys;
   for (const { name } of keys.filter((_, i) => isGone[i])) {
     // Fails while a command changes the folder: the next list tries again.
-    await folder.alone(() => releaseName(access, name)).catch(() => undefined);
+    await folder.alone(() => releaseName(access, name), 0).catch(() => undefined);
   }
   const left = new Set(await folder.names());
   return keys.filter(({ name }, i) => !isGone[i] && left.has(name));
@@ -167,7 +166,7 @@ export async function releaseName(access: KeyAccess, name: string): Promise<void
   // The main key last, and each record after its other files, so that an interrupted move is completed.
   for (const one of all.toReversed()) {
     const recovery = (await entriesOf(folder.recovery)).filter(
-      (file) => file.startsWith(one.name) && /^\.[0-9]+\.recovery$/.test(file.slice(one.name.length)),
+      (file) => file.startsWith(one.name) && /^\.[0-9]+\.recovery(\.age)?$/.test(file.slice(one.name.length)),
     );
     const files = [`choices/${one.name}.json`, `weights/${one.name}.json`, `keys/${one.name}.cbor`];
     for (const file of [...recovery.map((entry) => `recovery/${entry}`), ...files]) {

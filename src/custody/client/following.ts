@@ -115,7 +115,7 @@ export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next:
       if (record === undefined || pending !== undefined) continue;
       if (equalBytes(recordDigest(record), recordDigest(known))) await storeSuccessor(folder, name, known, next);
     }
-  });
+  }, 0);
 }
 
 /** Whether the ledger contradicts a record. @throws LedgerError */

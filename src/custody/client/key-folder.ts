@@ -13,6 +13,7 @@
  * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
  * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
  * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
+ * other-stanzas     digests of stanzas of age that are for other keys (../age/other-stanzas.ts)
  * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
  * ```
  *
@@ -39,6 +40,7 @@ import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tl
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { type DataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
+import { whileLocked } from "../../base/runtime/lock.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../base/runtime/mesh-file.js";
 import { type KdfCost, type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
@@ -61,6 +63,8 @@ const TLS_PURPOSE = "TLS key";
 const ACCOUNT_PURPOSE = "account";
 const EXTENSION = ".cbor";
 const MAXIMUM_CHOICE_BYTES = 1 << 24;
+/** Longer than the creation of a key takes, even if a custodian hangs. */
+const WAITING_MILLISECONDS = 300_000;
 
 export interface PendingKey extends AgreedKey {
   /** Of all custodians, once they have stored it: then it cannot be given up, since the ledger may list it. */
@@ -258,10 +262,14 @@ export class KeyFolder {
     return join(this.path, FILE.recovery);
   }
 
-  /** Writes to the folder, one process and one task at a time. @throws SwarmkeepError `folder-locked` */
-  alone<T>(work: () => Promise<T>): Promise<T> {
+  /**
+   * Writes to the folder, one process and one task at a time.
+   * @param milliseconds for which it waits for another process; 0 for work that a later call does as well
+   * @throws SwarmkeepError `folder-locked`
+   */
+  alone<T>(work: () => Promise<T>, milliseconds = WAITING_MILLISECONDS): Promise<T> {
     return this.#changes.run(async () => {
-      const lock = await openDataFolder(this.path, KEYS_ROLE);
+      const lock = await whileLocked(() => openDataFolder(this.path, KEYS_ROLE), milliseconds);
       return work().finally(() => lock.close());
     });
   }

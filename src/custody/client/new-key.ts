@@ -41,6 +41,8 @@ export interface KeySettings {
   readonly approvers?: readonly Uint8Array[];
   /** Folders for the recovery files, one for each; `recovery` in the client's folder by default. */
   readonly recoveryTo?: readonly string[];
+  /** Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. Needs `age-encryption`. */
+  readonly recoveryRecipients?: readonly string[];
   /** Approvers that a deletion takes besides this client; one by default. */
   readonly deletionApprovals?: number;
   /** Approvers that a change takes besides the first; one by default. */
@@ -88,6 +90,7 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
       ...(settings.changeApprovals !== undefined && { changeApprovals: settings.changeApprovals }),
     },
     ...(settings.recoveryTo && { recoveryTo: settings.recoveryTo }),
+    ...(settings.recoveryRecipients && { recoveryRecipients: settings.recoveryRecipients }),
     ...(mandate && { mandate: { standby: [], silence: SILENCE.standard, refresh: 0, ...mandate } }),
   };
 }

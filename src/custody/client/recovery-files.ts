@@ -1,12 +1,14 @@
 /**
  * Recovery files: approvers of a key that need no client of their own. A file has a private key, which can approve and cancel but not use the
- * custody key, and that key's record. It is not encrypted: it has to outlast the client's passphrase, and is given to other people.
+ * custody key, and that key's record. It has to outlast the client's passphrase, and is given to other people, so it is either not
+ * encrypted, or to an age recipient of its keeper.
  */
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
+import { ageFormOf } from "../core/age-format.js";
 import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
 import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
@@ -14,23 +16,44 @@ import { roleOf } from "../core/subkeys.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
 import { makeFolder, readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type AgeEncrypter, ageEncrypter } from "./age-package.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
 import type { KeyFolder } from "./key-folder.js";
 
 const FORMAT = "swarmkeep recovery 1";
-const MAXIMUM_BYTES = 65_536;
+export const MAXIMUM_RECOVERY_BYTES = 65_536;
+const ENCRYPTED = ".age";
 
 export interface RecoveryFile {
   readonly path: string;
   readonly identity: TlsIdentity;
   /** Undefined until custodians have agreed on the key. */
   readonly record: KeyRecord | undefined;
+  /** Encrypts it when it is written. */
+  readonly encrypter?: AgeEncrypter | undefined;
 }
 
-/** @throws SwarmkeepError `bad-recovery-file`, and those of files */
-export async function readRecoveryFile(path: string): Promise<RecoveryFile> {
-  const content = await readLimited(path, MAXIMUM_BYTES);
+export interface RecoveryPlaces {
+  /** A folder for each file; further files are in the client's folder. */
+  readonly folders?: readonly string[] | undefined;
+  /** An age recipient for each file, or one for all. */
+  readonly recipients?: readonly string[] | undefined;
+  /** The approvers of an interrupted attempt, whose encrypted files are kept: this client cannot read them. */
+  readonly kept?: readonly Uint8Array[] | undefined;
+}
+
+/** @param given its content, which is erased. @throws SwarmkeepError `bad-recovery-file`, `recovery-encrypted`, and those of files */
+export async function readRecoveryFile(path: string, given?: Uint8Array): Promise<RecoveryFile> {
+  const content = given ?? (await readLimited(path, MAXIMUM_RECOVERY_BYTES));
+  if (ageFormOf(content) !== undefined) {
+    throw new SwarmkeepError(`the recovery file ${path} is encrypted`, {
+      kind: "usage",
+      code: "recovery-encrypted",
+      advice: "Pass it through age: age -d -i IDENTITY FILE | swarmkeep keys ... --recovery -",
+      details: { path },
+    });
+  }
   try {
     const { format, key, record } = JSON.parse(new TextDecoder().decode(content)) as Record<string, string | null>;
     if (format !== FORMAT) throw new Error("unknown format");
@@ -50,23 +73,29 @@ export async function readRecoveryFile(path: string): Promise<RecoveryFile> {
   }
 }
 
-export async function writeRecoveryFile({ path, identity, record }: RecoveryFile): Promise<void> {
+export async function writeRecoveryFile({ path, identity, record, encrypter }: RecoveryFile): Promise<void> {
   const content = {
     format: FORMAT,
     pin: toHex0x(identity.pin),
     key: identity.key.export({ format: "der", type: "pkcs8" }).toString("base64"),
     record: record === undefined ? null : Buffer.from(encodeRecord(record)).toString("base64"),
   };
-  await writeAtomically(path, `${JSON.stringify(content, undefined, 2)}\n`);
+  const text = `${JSON.stringify(content, undefined, 2)}\n`;
+  await writeAtomically(path, (await encrypter?.encrypt(text)) ?? text);
 }
 
-/** Writes a file with a new private key. @throws SwarmkeepError `recovery-exists`, and those of files */
-export async function newRecoveryFile(path: string, record?: KeyRecord): Promise<RecoveryFile> {
+/** Writes a file with a new private key. @throws SwarmkeepError `recovery-exists`, and those of `ageEncrypter` and of files */
+export async function newRecoveryFile(path: string, record?: KeyRecord, recipient?: string): Promise<RecoveryFile> {
   if ((await readIfPresent(path)) !== undefined) throw recoveryExists(path);
-  const key = await generateTlsKey();
-  const file = { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record };
+  const file = { ...(await drawnFile(path, recipient)), record };
   await writeRecoveryFile(file);
   return file;
+}
+
+async function drawnFile(path: string, recipient: string | undefined): Promise<RecoveryFile> {
+  const encrypter = recipient === undefined ? undefined : await ageEncrypter(recipient);
+  const key = await generateTlsKey();
+  return { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record: undefined, encrypter };
 }
 
 /** @param folders one for each file; further files are in the client's folder */
@@ -76,26 +105,49 @@ function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly st
 
 /**
  * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again, so that it can be
- * completed.
- * @throws SwarmkeepError `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and those of files
+ * completed. An encrypted one is only written with the key's record.
+ * @throws SwarmkeepError `recovery-recipients`, `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and those of files
  */
 export async function withRecovery(
   folder: KeyFolder,
   name: string,
   policy: KeyPolicy,
-  folders: readonly string[] = [],
+  { folders = [], recipients = [], kept }: RecoveryPlaces = {},
 ): Promise<{ readonly policy: KeyPolicy; readonly files: readonly RecoveryFile[] }> {
   const customer = folder.identity.pin;
+  const count = missingApprovers({ customer, policy });
+  expectRecipients(recipients.length, count);
   const files: RecoveryFile[] = [];
-  for (let i = 0; i < missingApprovers({ customer, policy }); i++) {
-    const path = pathOf(folder, name, i, folders);
+  const approvers = [...(policy.approvers ?? [])];
+  for (let i = 0; i < count; i++) {
+    const recipient = recipients[i] ?? recipients[0];
+    const path = pathOf(folder, name, i, folders) + (recipient === undefined ? "" : ENCRYPTED);
     await (folders[i] === undefined ? makeFolder(dirname(path)) : expectFolder(dirname(path)));
-    const file = await ((await readIfPresent(path)) === undefined ? newRecoveryFile(path) : readRecoveryFile(path));
+    const exists = (await readIfPresent(path)) !== undefined;
+    const pin = recipient !== undefined && exists ? kept?.[approvers.length] : undefined;
+    if (pin !== undefined) {
+      approvers.push(pin);
+      continue;
+    }
+    let file: RecoveryFile;
+    if (recipient === undefined) file = await (exists ? readRecoveryFile(path) : newRecoveryFile(path));
+    else if (exists && (await folder.find(name))?.pending === undefined) throw recoveryExists(path);
+    else file = await drawnFile(path, recipient);
     if (file.record !== undefined && !equalBytes(file.record.plan.customer, customer)) throw recoveryExists(path);
     files.push(file);
+    approvers.push(file.identity.pin);
   }
-  const approvers = [...(policy.approvers ?? []), ...files.map(({ identity }) => identity.pin)];
   return { policy: { ...policy, approvers }, files };
+}
+
+/** A recipient without a file would believe to have one. @throws SwarmkeepError `recovery-recipients` */
+function expectRecipients(given: number, files: number): void {
+  if (given === 0 || given === files || (given === 1 && files > 0)) return;
+  throw new SwarmkeepError(`the key gets ${files} recovery files, and ${given} recipients are given`, {
+    kind: "usage",
+    code: "recovery-recipients",
+    advice: "Give --recovery-recipient one for each file, or one for all.",
+  });
 }
 
 /** A missing folder is not created: it may be a disk that is not mounted. @throws SwarmkeepError `no-recovery-folder` */
@@ -116,7 +168,9 @@ export async function recoveryPaths(
   { plan }: KeyRecord,
   folders: readonly string[] = [],
 ): Promise<string[]> {
-  const paths = (plan.policy.approvers ?? []).map((_, i) => pathOf(folder, name, i, folders));
+  const paths = (plan.policy.approvers ?? []).flatMap((_, i) =>
+    ["", ENCRYPTED].map((ending) => pathOf(folder, name, i, folders) + ending),
+  );
   const found = await Promise.allSettled(paths.map((path) => stat(path)));
   return paths.filter((_, i) => found[i]?.status === "fulfilled");
 }
@@ -124,10 +178,10 @@ export async function recoveryPaths(
 /**
  * Connects to a key's custodians as a recovery file. The folder gets the key's newest record unless it is the customer's: a client that
  * replaces a lost one has no other source.
- * @throws SwarmkeepError `key-unknown`, `recovery-other-key`, and as `readRecoveryFile`
+ * @throws SwarmkeepError `key-unknown`, `recovery-other-key`
  */
-export async function connectAs(folder: KeyFolder, name: string, path: string): Promise<CustodianClient> {
-  const file = await readRecoveryFile(path);
+export async function connectAs(folder: KeyFolder, name: string, file: RecoveryFile): Promise<CustodianClient> {
+  const { path } = file;
   const custodians = new CustodianClient(file.identity);
   try {
     const stored = (await folder.find(name))?.record;
@@ -164,8 +218,8 @@ export interface RecoveryFiles {
  * Reads `orders.1.recovery`, and `orders@mac.1.recovery` if it is in the same folder: earlier releases gave that key approvers of its own.
  * @throws SwarmkeepError as `readRecoveryFile`
  */
-export async function readRecoveryFiles(path: string): Promise<RecoveryFiles> {
-  const own = await readRecoveryFile(path);
+export async function readRecoveryFiles(path: string, content?: Uint8Array): Promise<RecoveryFiles> {
+  const own = await readRecoveryFile(path, content);
   const beside = path.replace(/\.[0-9]+\.recovery$/, "@mac$&");
   const isThere = beside !== path && (await stat(beside).catch(() => undefined)) !== undefined;
   const file = isThere ? await readRecoveryFile(beside) : undefined;

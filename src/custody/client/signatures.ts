@@ -8,6 +8,7 @@ import type { EcdsaInput } from "../core/ecdsa-requests.js";
 import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import { curveOf, expectKind, isEcdsa } from "../core/plan.js";
 import { type KeyRecord, ecdsaPublicKey } from "../core/record.js";
+import { sshP256Key, sshPublicKey } from "../core/ssh-format.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
@@ -72,4 +73,10 @@ export function publicKeyObject(record: KeyRecord): KeyObject {
   if (kind !== "x25519") expectKind(record.plan, "ed25519");
   const [crv, key] = kind === "x25519" ? ["X25519", x25519PublicKey(record)] : ["Ed25519", record.keys.ed25519];
   return createPublicKey({ key: { kty: "OKP", crv, x: text(key) }, format: "jwk" });
+}
+
+/** The key's blob in SSH; undefined for kinds that SSH does not have. */
+export function sshKeyOf(record: KeyRecord): Uint8Array | undefined {
+  if (record.plan.kind === "p256") return sshP256Key(ecdsaPublicKey(record));
+  return record.plan.kind === "ed25519" ? sshPublicKey(record.keys.ed25519) : undefined;
 }

@@ -2,6 +2,9 @@
  * Texts of the age file format (age-encryption.org/v1) for X25519 custody keys: recipients, which every version of age encrypts
  * to, identities, which make age start `age-plugin-swarmkeep`, and the stanzas of a file's header.
  */
+import { hmac } from "@noble/hashes/hmac.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64nopad, bech32 } from "@scure/base";
 
 import { montgomeryCoordinate } from "./threshold-x25519.js";
@@ -10,7 +13,10 @@ import type { KeyRecord } from "./record.js";
 
 const RECIPIENT = "age";
 const IDENTITY = "age-plugin-swarmkeep-";
+const PLUGIN_RECIPIENT = "age1swarmkeep";
 const KEY_ID_BYTES = 16;
+const HINT = "swarmkeep-hint";
+const HINT_BYTES = 4;
 
 /** A stanza of a file's header, or a command between age and its plugins. */
 export interface Stanza {
@@ -26,6 +32,8 @@ export interface WrappedFileKey {
   readonly sealed: Uint8Array;
   /** If the recipient is the public key of an Ed25519 key of SSH: the first 4 bytes of its SHA-256. */
   readonly sshTag?: Uint8Array;
+  /** If the plugin has made the stanza: `hintFor` of its recipient. */
+  readonly hint?: Uint8Array;
 }
 
 /** The public key in the form of X25519, 32 bytes. */
@@ -36,6 +44,53 @@ export function x25519PublicKey({ keys }: KeyRecord): Uint8Array {
 /** `age1...` */
 export function ageRecipient(record: KeyRecord): string {
   return bech32.encodeFromBytes(RECIPIENT, x25519PublicKey(record));
+}
+
+/** `age1swarmkeep1...`: the same key, for which age starts the plugin. */
+export function agePluginRecipient(record: KeyRecord): string {
+  return bech32.encodeFromBytes(PLUGIN_RECIPIENT, x25519PublicKey(record));
+}
+
+/** The public key in a recipient of the plugin. @throws SwarmkeepError `age-plugin-recipient` */
+export function readPluginRecipient(text: string): Uint8Array {
+  const decoded = bech32.decodeUnsafe(text);
+  const publicKey = decoded && bech32.fromWordsUnsafe(decoded.words);
+  if (publicKey && publicKey.length === 32 && decoded?.prefix === PLUGIN_RECIPIENT) return Uint8Array.from(publicKey);
+  throw new SwarmkeepError(`${JSON.stringify(text.slice(0, 80))} is not a recipient of a key in custody`, {
+    kind: "usage",
+    code: "age-plugin-recipient",
+    advice: "Copy the whole `pluginRecipient` that `swarmkeep keys show` prints.",
+  });
+}
+
+/** Lets those who know a recipient recognise its stanza without custodians. It differs in each file. */
+export function hintFor(recipient: Uint8Array, ephemeralKey: Uint8Array): Uint8Array {
+  return hmac(sha256, recipient, concatBytes(utf8ToBytes(HINT), ephemeralKey)).subarray(0, HINT_BYTES);
+}
+
+/** A standard stanza, which every copy of the key can open, and one that other software ignores, with the hint. */
+export function hintedStanzas({ ephemeralKey, sealed }: WrappedFileKey, recipient: Uint8Array): Stanza[] {
+  const share = base64nopad.encode(ephemeralKey);
+  return [
+    { words: ["X25519", share], body: sealed },
+    { words: [HINT, share], body: hintFor(recipient, ephemeralKey) },
+  ];
+}
+
+/** Gives file keys the hints among the stanzas of their file. */
+export function withHints(wrapped: readonly WrappedFileKey[], stanzas: readonly Stanza[]): WrappedFileKey[] {
+  const hints = new Map(stanzas.flatMap(({ words, body }) => (words[0] === HINT ? [[words[1], body] as const] : [])));
+  return wrapped.map((one) => {
+    const hint = hints.get(base64nopad.encode(one.ephemeralKey));
+    return hint?.length === HINT_BYTES ? { ...one, hint } : one;
+  });
+}
+
+/** The form of a file that age has encrypted; undefined for other files. */
+export function ageFormOf(file: Uint8Array): "binary" | "text" | undefined {
+  const start = String.fromCharCode(...file.subarray(0, 40));
+  if (start.startsWith("age-encryption.org/")) return "binary";
+  return start.startsWith("-----BEGIN AGE ENCRYPTED FILE-----") ? "text" : undefined;
 }
 
 /** `AGE-PLUGIN-SWARMKEEP-1...`: names the key, and contains no secret. */

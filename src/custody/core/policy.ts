@@ -12,8 +12,14 @@ import { type PermittedHours, describeHours, hoursValue, isPermittedHour, readHo
 import { sshMessageKind } from "./ssh-format.js";
 
 /** Permitted uses of a key. `any` includes the others. */
-export const OPERATION = { any: 1, sshLogin: 2, sshSignature: 3 } as const;
+export const OPERATION = { any: 1, sshLogin: 2, sshSignature: 3, sshCertificate: 4 } as const;
 export type Operation = (typeof OPERATION)[keyof typeof OPERATION];
+
+const SSH_OPERATION = {
+  login: OPERATION.sshLogin,
+  signature: OPERATION.sshSignature,
+  certificate: OPERATION.sshCertificate,
+} as const;
 
 export interface KeyPolicy {
   /** Clients, devices and accounts that may use the key (`users.ts`). */
@@ -63,7 +69,7 @@ const readRules: Reader<Rules> = (value, field) => {
 const readParts = extendedTuple<Omit<KeyPolicy, keyof Rules>, { rules: Rules }>(
   {
     users: list(bytes(32), 1, MAXIMUM_USERS),
-    operations: list(oneOf(OPERATION.any, OPERATION.sshLogin, OPERATION.sshSignature), 1, 3),
+    operations: list(oneOf(...Object.values(OPERATION)), 1, 4),
     dailyLimit: uint(1_000_000_000),
     expires: uint(LATEST),
     deletionDelay: uint(DELETION_DELAY.maximum),
@@ -154,7 +160,7 @@ export function expectAllowed(policy: KeyPolicy, { user, message, nowSeconds }: 
   }
   const kind = sshMessageKind(message);
   const allowed: Operation[] = [OPERATION.any];
-  if (kind !== undefined) allowed.push(kind === "login" ? OPERATION.sshLogin : OPERATION.sshSignature);
+  if (kind !== undefined) allowed.push(SSH_OPERATION[kind]);
   if (policy.operations.some((operation) => allowed.includes(operation))) return;
   const asked = kind === undefined ? "other messages than those of SSH" : `an SSH ${kind}`;
   throw new SwarmkeepError(`the key may not sign ${asked}`, {

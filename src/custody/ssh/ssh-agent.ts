@@ -1,35 +1,20 @@
-/**
- * An SSH agent (draft-ietf-sshm-ssh-agent) on a Unix socket, whose keys are in custody: it lists them and signs with them, and refuses
- * all other requests. SSH clients need no setting but SSH_AUTH_SOCK.
- */
+/** The Unix socket of an SSH agent (RFC 9987) whose keys are in custody. SSH clients need no setting but SSH_AUTH_SOCK. */
 import { chmod, lstat, rm } from "node:fs/promises";
 import { type Server, type Socket, connect, createServer } from "node:net";
 
-import { concatBytes, equalBytes, toBytes } from "../../base/crypto/bytes.js";
-import { SSH_ED25519, SshReader, sshPublicKey, sshString } from "../core/ssh-format.js";
+import { sshString } from "../core/ssh-format.js";
 import { PRIVATE_FILE } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
+import { type AgentKeys, AgentRequests } from "./agent-requests.js";
 
-/** Numbers of messages, section 6.1. */
-const AGENT = { failure: 5, requestIdentities: 11, identities: 12, signRequest: 13, signature: 14 } as const;
 /** OpenSSH's own limit. */
 const MAXIMUM_REQUEST = 256 * 1024;
-const MAXIMUM_CONNECTIONS = 64;
-const IDLE_MILLISECONDS = 600_000;
+/** Within the usual limit of 1,024 open files. Idle ones stay open: a forwarded agent may be used once a day. */
+const MAXIMUM_CONNECTIONS = 512;
 
-export interface AgentKey {
-  readonly name: string;
-  /** 32 bytes. */
-  readonly publicKey: Uint8Array;
-}
-
-export interface SshAgentOptions {
+export interface SshAgentOptions extends AgentKeys {
   readonly path: string;
-  /** Called for each request, so that new keys are available immediately. */
-  keys(): Promise<readonly AgentKey[]>;
-  /** 64 bytes. */
-  sign(key: AgentKey, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
   readonly log: Logger;
 }
 
@@ -52,10 +37,11 @@ export async function startSshAgent(options: SshAgentOptions): Promise<RunningAg
   }
   await expectFree(path);
   const open = new Set<Socket>();
+  const requests = new AgentRequests(options, log);
   const server = createServer((socket) => {
     open.add(socket);
     socket.once("close", () => open.delete(socket));
-    serve(socket, options);
+    serve(socket, requests, log);
   });
   server.maxConnections = MAXIMUM_CONNECTIONS;
   await listen(server, path);
@@ -118,15 +104,15 @@ async function listen(server: Server, path: string): Promise<void> {
 }
 
 /** Answers the requests of one connection in order. */
-function serve(socket: Socket, options: SshAgentOptions): void {
+function serve(socket: Socket, requests: AgentRequests, log: Logger): void {
   const gone = new AbortController();
   let received = Buffer.alloc(0);
   let isWorking = false;
   const next = async (): Promise<void> => {
-    if (isWorking || received.length < 4) return;
+    if (isWorking || received.length < 4 || socket.destroyed) return;
     const length = received.readUInt32BE(0);
     if (length === 0 || length > MAXIMUM_REQUEST) {
-      options.log.warn({ length }, "disconnected a client that sent a message of invalid length");
+      log.warn({ length }, "disconnected a client that sent a message of invalid length");
       socket.destroy();
       return;
     }
@@ -135,45 +121,17 @@ function serve(socket: Socket, options: SshAgentOptions): void {
     received = received.subarray(4 + length);
     isWorking = true;
     socket.pause();
-    const response = await answer(request, options, gone.signal);
-    if (!socket.destroyed) socket.write(sshString(response));
+    const response = await requests.answer(request, gone.signal);
+    // A client that does not read its answers gets no more of them.
+    await new Promise((written) => socket.write(sshString(response), written));
     isWorking = false;
     socket.resume();
     await next();
   };
-  socket.setTimeout(IDLE_MILLISECONDS, () => socket.destroy());
   socket.on("data", (part) => {
     received = Buffer.concat([received, part]);
     void next();
   });
   socket.on("error", () => socket.destroy());
   socket.once("close", () => gone.abort(new Error("the client disconnected")));
-}
-
-/** Returns the answer to one request. Logs the reason of a failure, which the protocol cannot transmit. */
-async function answer(request: Uint8Array, options: SshAgentOptions, signal: AbortSignal): Promise<Uint8Array> {
-  const { log } = options;
-  try {
-    const reader = new SshReader(request);
-    const type = reader.byte();
-    if (type === AGENT.requestIdentities) {
-      const keys = await options.keys();
-      const rows = keys.flatMap(({ name, publicKey }) => [sshString(sshPublicKey(publicKey)), sshString(name)]);
-      return concatBytes(Uint8Array.of(AGENT.identities), toBytes(keys.length, 4), ...rows);
-    }
-    if (type === AGENT.signRequest) {
-      const [blob, message] = [reader.string(), reader.string()];
-      const key = (await options.keys()).find(({ publicKey }) => equalBytes(sshPublicKey(publicKey), blob));
-      if (key !== undefined) {
-        const signature = await options.sign(key, message, signal);
-        const signed = concatBytes(sshString(SSH_ED25519), sshString(signature));
-        log.info({ key: key.name }, "signed");
-        return concatBytes(Uint8Array.of(AGENT.signature), sshString(signed));
-      }
-      log.warn("refused a signature by an unknown key");
-    }
-  } catch (error) {
-    log.warn({ error }, "refused");
-  }
-  return Uint8Array.of(AGENT.failure);
 }

@@ -8,15 +8,17 @@ import { combineSecret, edwardsPoint, multiplyByShare } from "../../../src/custo
 import {
   type Stanza,
   ageIdentity,
+  agePluginRecipient,
   ageRecipient,
   decodeAgeIdentity,
   encodeStanza,
   x25519PublicKey,
 } from "../../../src/custody/core/age-format.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
-import { unwrapForAge } from "../../../src/custody/age/age-plugin.js";
+import { unwrapForAge, wrapForAge } from "../../../src/custody/age/age-plugin.js";
 import type { KeyAccess } from "../../../src/custody/client/custody-keys.js";
 import { seeded } from "../../base/crypto/ceremony-fixture.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { sharedKeys } from "../core/shared-key-fixture.js";
 import { custodians, planOf } from "../core/custodians.js";
 
@@ -50,10 +52,15 @@ function wrapped(file: string, recipient = x25519PublicKey(record)): Stanza {
 interface Answers {
   readonly secret?: string;
   readonly keys?: readonly KeyRecord[];
+  readonly serve?: typeof unwrapForAge;
+  readonly path?: string;
 }
 
 /** Sends commands, responds to all messages, and returns the plugin's output, with bodies as text. */
-async function converse(commands: readonly (Stanza | string)[], { secret, keys = [record] }: Answers = {}) {
+async function converse(commands: readonly (Stanza | string)[], given: Answers = {}) {
+  const { secret, keys = [record], serve = unwrapForAge, path = "/keys" } = given;
+  const stanzas: Stanza[] = [];
+  let operations = 0;
   const sent: string[] = [];
   const answers: string[] = [];
   let passphrase: string | undefined;
@@ -64,11 +71,12 @@ async function converse(commands: readonly (Stanza | string)[], { secret, keys =
     // The plugin reads a response only after it has sent a message.
     while (answers.length > 0) yield Buffer.from(answers.shift() as string);
   }
-  await unwrapForAge({
+  await serve({
     input: input(),
     write(text) {
       const [head = "", ...body] = text.trimEnd().split("\n");
       sent.push(`${head} ${Buffer.from(body.join(""), "base64").toString("latin1")}`.trimEnd());
+      stanzas.push({ words: head.split(" ").slice(1), body: Buffer.from(body.join(""), "base64") });
       const answer = head === "-> request-secret" ? secret : "";
       answers.push(encodeStanza({ words: [answer === undefined ? "fail" : "ok"], body: Buffer.from(answer ?? "") }));
     },
@@ -76,11 +84,12 @@ async function converse(commands: readonly (Stanza | string)[], { secret, keys =
       passphrase = await askSecret("which?");
       return {
         folder: {
-          path: "/keys",
+          path,
           all: async () => keys.map((record, i) => ({ name: `${i}`, record })),
         },
         custodians: {
           async decrypt<T>(_: KeyRecord, publicKey: Uint8Array, open: (secret: Uint8Array) => T) {
+            operations++;
             const peer = edwardsPoint(publicKey);
             const own = [...edShares].slice(0, 3);
             const parts = own.map(([seat, share]) => [seat, multiplyByShare(share, peer, random)] as const);
@@ -91,13 +100,15 @@ async function converse(commands: readonly (Stanza | string)[], { secret, keys =
       } as unknown as KeyAccess & { close(): void };
     },
   });
-  return { sent, passphrase };
+  return { sent, passphrase, stanzas, operations };
 }
 
 const ASKED = "-> request-secret which?";
 const FILE_KEY = Buffer.from(fileKey).toString("latin1");
 
 describe("age-plugin-swarmkeep", () => {
+  after(removeScratchFolders);
+
   it("encodes recipients like age, and decodes its own identities", () => {
     // The example of the format's specification, whose identity is 32 bytes of 0x42.
     const example = edwardsPoint(x25519.getPublicKey(new Uint8Array(32).fill(0x42)));
@@ -125,6 +136,45 @@ describe("age-plugin-swarmkeep", () => {
     );
     expect(sent).to.deep.equal([ASKED, `-> file-key 0 ${FILE_KEY}`, `-> file-key 2 ${FILE_KEY}`, "-> done"]);
     expect(passphrase).to.equal("words");
+  });
+
+  it("spends an operation on a stanza of others once, and is not misled by a changed copy", async () => {
+    const path = await scratchFolder();
+    const [own, other] = [wrapped("0"), wrapped("0", x25519.getPublicKey(random(32)))];
+    const decrypt = (...stanzas: Stanza[]) =>
+      converse([command("add-identity", identity), ...stanzas, command("done")], { path });
+    expect((await decrypt({ ...own, body: new Uint8Array(32) })).sent).to.deep.equal([ASKED, "-> done"]);
+    for (const operations of [2, 1]) {
+      const result = await decrypt(other, own);
+      expect([result.operations, result.sent[1]]).to.deep.equal([operations, `-> file-key 0 ${FILE_KEY}`]);
+    }
+  });
+
+  it("encrypts to its recipients with hints, and then spends nothing on the stanzas of others", async () => {
+    const stranger = { ...record, keys: { ...record.keys, ed25519: edwardsPoint(x25519.getPublicKey(random(32))) } };
+    const encrypt = async (...to: KeyRecord[]): Promise<Stanza[]> => {
+      const recipients = to.map((one) => command("add-recipient", agePluginRecipient(one)));
+      const commands = [...recipients, { words: ["wrap-file-key"], body: fileKey }, command("done")];
+      const { stanzas, sent } = await converse(commands, { serve: wrapForAge });
+      expect(sent, "the folder is not opened").not.to.include(ASKED);
+      return stanzas;
+    };
+    const standard = wrapped("0", x25519.getPublicKey(random(32)));
+    const both = await converse([command("add-identity", identity), standard, ...(await encrypt(stranger, record))]);
+    expect([both.operations, both.sent[1]]).to.deep.equal([1, `-> file-key 0 ${FILE_KEY}`]);
+    expect((await converse([command("add-identity", identity), ...(await encrypt(stranger))])).operations).to.equal(0);
+  });
+
+  it("encrypts nothing if one recipient is invalid, or if it has to guess the key", async () => {
+    const rest = [{ words: ["wrap-file-key"], body: fileKey }, command("done")];
+    const good = command("add-recipient", agePluginRecipient(record));
+    const wrong = await converse([good, command("add-recipient", ageRecipient(record)), ...rest], {
+      serve: wrapForAge,
+    });
+    expect(wrong.sent.join()).to.match(/^-> error recipient 1 [^>]*\(age-plugin-recipient\)[^>]*> done$/);
+    const all = command("add-identity", ageIdentity({ ...record, plan: { ...record.plan, keyId: new Uint8Array() } }));
+    const guessed = await converse([good, all, ...rest], { serve: wrapForAge, keys: [record, record] });
+    expect(guessed.sent.slice(1).join()).to.match(/^-> error internal [^>]*\(age-which-key\)[^>]*> done$/);
   });
 
   it("reports malformed stanzas, and decrypts only other files", async () => {
@@ -162,7 +212,7 @@ describe("age-plugin-swarmkeep", () => {
     const missing = await converse([command("add-identity", identity), wrapped("0"), command("done")], {
       keys: [signing],
     });
-    expect(missing.sent[1]).to.match(/^-> error internal \/keys does not have .*\(age-key\)/);
+    expect(missing.sent[1]).to.match(/^-> msg \/keys does not have .*\(age-key\)/);
   });
 
   it("fails if the other side is not age", async () => {

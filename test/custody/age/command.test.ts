@@ -1,14 +1,14 @@
 /** Files encrypted and decrypted by Debian's age, with X25519 keys that no machine has. */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmod, readFile, stat, writeFile } from "node:fs/promises";
+import { chmod, readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 
 import { type CustodianServer, startCustodians } from "../client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { type Ran, withTool } from "../../tools.js";
+import { type Ran, run, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 
 const TEXT = "a file for a key that no machine has\n";
@@ -99,15 +99,35 @@ describe("X25519 keys in custody", function () {
       expect(await readFile(at("asked"), "utf8")).to.equal(TEXT);
     });
 
-    it("report which custodians are unavailable if there are too few", async () => {
-      expect((await age("-r", recipient, "-o", "few.age", "text")).code).to.equal(0);
+    it("report which custodians are unavailable if there are too few, and let age try its next identity", async () => {
+      spawnSync("age-keygen", ["-o", at("spare")]);
+      expect((await age("-e", "-i", "identity", "-i", "spare", "-o", "few.age", "text")).code).to.equal(0);
+      expect((await age("-d", "-i", "identity", "few.age")).stdout).to.equal(TEXT);
       const away = servers.slice(1);
       for (const server of away) await server.stop();
       const { code, stdout, stderr } = await age("-d", "-i", "identity", "few.age");
       expect([code, stdout]).to.deep.equal([1, ""]);
       expect(stderr).to.contain("1 of the 2 shares").and.to.contain("custody-too-few");
       for (const { endpoint } of away) expect(stderr).to.contain(endpoint);
+      expect((await age("-d", "-i", "identity", "-i", "spare", "few.age")).stdout).to.equal(TEXT);
       for (const server of away) await server.start();
+    });
+
+    it("have recovery files that only their keepers can read", async () => {
+      spawnSync("age-keygen", ["-o", at("keeper")]);
+      const keeper = spawnSync("age-keygen", ["-y", at("keeper")], { encoding: "utf8" }).stdout.trim();
+      const custodians = servers.map(
+        ({ identity, endpoint }) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}`,
+      );
+      const created = await json("create", "kept", "--recovery-recipient", keeper, "--custodian", ...custodians);
+      const [file = ""] = created["recovery"] as string[];
+      expect(await readdir(dirname(file)))
+        .to.include("kept.2.recovery.age")
+        .and.not.to.include("kept.1.recovery");
+      expectSentence(await keys("delete", "kept", "--cancel", "--recovery", file), "usage", "recovery-encrypted");
+      const words = `keys delete kept --cancel --recovery - --data "${at("client")}"`;
+      const line = `age -d -i "${at("keeper")}" "${file}" | SWARMKEEP_PASSPHRASE="${PASSPHRASE}" "$0" "${MAIN}" ${words}`;
+      expect(await run("sh", ["-c", line, process.execPath], "", 120)).to.include({ stdout: "kept is kept\n" });
     });
 
     it("do not decrypt files for other recipients", async () => {
@@ -137,7 +157,7 @@ describe("X25519 keys in custody", function () {
 
   it("sign nothing", async () => {
     expectSentence(await keys("sign", "backup", at("text")), "refused", "custody-kind");
-    expect((await keys("list")).stdout).to.equal(`${recipient} backup\n`);
+    expect((await keys("list")).stdout).to.include(`${recipient} backup\n`);
     const pin = "ab".repeat(32);
     const custodians = ["a", "b", "c"].map((host, i) => `${i}${pin.slice(1)}@${host}:1`);
     const created = await keys("create", "x", "--kind", "x25519", "--allow", "ssh-login", "--custodian", ...custodians);

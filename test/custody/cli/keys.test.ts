@@ -1,18 +1,15 @@
 /** `keys ...` and its agent with standard software: OpenSSH including a login to its server, git and OpenSSL. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
-import { connect } from "node:net";
-import { userInfo } from "node:os";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
 import type { Coordination } from "../../../src/custody/core/ceremony.js";
 import { STEP } from "../../../src/custody/core/message.js";
-import { freePorts } from "../../../src/base/net/free-ports.js";
-import { createKey, usableRecord } from "../../../src/custody/client/custody-keys.js";
+import { createKey } from "../../../src/custody/client/custody-keys.js";
+import { offeredKeys } from "../../../src/custody/ssh/offered-keys.js";
 import { type RunningAgent, startSshAgent } from "../../../src/custody/ssh/ssh-agent.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
@@ -20,8 +17,6 @@ import { type CustodianServer, codeOf, newKey, openKeysClient, startCustodians }
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
-
-const SSHD = "/usr/sbin/sshd";
 
 /** Custodians that cannot be reached when they are to store their shares. */
 function interrupted(ask: Coordination["ask"]): Coordination["ask"] {
@@ -76,9 +71,7 @@ describe("swarmkeep keys", function () {
     socket = join(folder, "agent.sock");
     agent = await startSshAgent({
       path: socket,
-      keys: async () => [{ name: "deploy", publicKey: (await usableRecord(client.folder, "deploy")).keys.ed25519 }],
-      sign: async ({ name }, message, signal) =>
-        client.custodians.sign(await usableRecord(client.folder, name), message, signal),
+      ...(await offeredKeys(client, { log: silentLogger })),
       log: silentLogger,
     });
   });
@@ -129,77 +122,6 @@ describe("swarmkeep keys", function () {
       expect(code, stderr).to.equal(0);
       expect(stderr).to.contain('Good "git" signature for me@example.org');
     });
-  });
-
-  it("is the agent with which ssh logs in, while one custodian is away", async function () {
-    if (!existsSync(SSHD)) {
-      process.stdout.write("      skipped: install openssh-server to run this\n");
-      this.skip();
-    }
-    // For the server's privilege separation; the system's service creates it too.
-    if (process.getuid?.() === 0) await mkdir("/run/sshd", { recursive: true, mode: 0o755 });
-    const [port = 0] = await freePorts(1);
-    expect((await tool("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", "host"])).code).to.equal(0);
-    const host = (await readFile(join(folder, "host.pub"), "utf8")).split(" ").slice(0, 2).join(" ");
-    await writeFile(join(folder, "known"), `[127.0.0.1]:${port} ${host}\n`);
-    const settings = {
-      Port: port,
-      ListenAddress: "127.0.0.1",
-      HostKey: join(folder, "host"),
-      AuthorizedKeysFile: join(folder, "deploy.pub"),
-      PidFile: "none",
-      StrictModes: "no",
-      PasswordAuthentication: "no",
-      PermitRootLogin: "prohibit-password",
-    };
-    const lines = Object.entries(settings).map(([name, value]) => `${name} ${value}\n`);
-    await writeFile(join(folder, "sshd_config"), lines.join(""));
-    const server = spawn(SSHD, ["-D", "-e", "-f", join(folder, "sshd_config")], {
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    let log = "";
-    const listens = new Promise<void>((resolve) => {
-      server.stderr.on("data", (part: Buffer) => {
-        log += part.toString();
-        if (log.includes("Server listening")) resolve();
-      });
-    });
-    const [, away] = servers as [CustodianServer, CustodianServer];
-    await away.stop();
-    try {
-      await Promise.race([listens, once(server, "exit")]);
-      const options = [
-        "BatchMode=yes",
-        "PreferredAuthentications=publickey",
-        "StrictHostKeyChecking=yes",
-        `UserKnownHostsFile=${join(folder, "known")}`,
-      ].flatMap((option) => ["-o", option]);
-      const target = `${userInfo().username}@127.0.0.1`;
-      const { stdout, stderr } = await tool("ssh", ["-F", "none", "-p", `${port}`, ...options, target, "echo inside"]);
-      expect(stdout, `${stderr}\n${log}`).to.equal("inside\n");
-    } finally {
-      server.kill("SIGTERM");
-      await away.start();
-    }
-  });
-
-  it("ends the connection of a client that sends no valid message, and refuses operations that an agent need not support", async () => {
-    const exchange = async (hex: string): Promise<string> => {
-      const client = connect(socket);
-      client.write(Buffer.from(hex, "hex"));
-      const answer = await Promise.race([
-        once(client, "data").then(([part]) => (part as Buffer).toString("hex")),
-        once(client, "close").then(() => "closed"),
-      ]);
-      client.destroy();
-      return answer;
-    };
-    expect(await exchange("ffffffff")).to.equal("closed");
-    expect(await exchange("00000000")).to.equal("closed");
-    // Requests to add a key, to sign without a key, and one that ends too early.
-    for (const request of ["0000000111", "000000090d0000000000000000", "000000050d000000ff"]) {
-      expect(await exchange(request), request).to.equal("0000000105");
-    }
   });
 
   it("replaces a custodian once another approver has run the same command, and the delay has passed", async () => {

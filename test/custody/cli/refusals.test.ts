@@ -16,6 +16,7 @@ import { sshPublicKey, sshString } from "../../../src/custody/core/ssh-format.js
 import type { HttpListener } from "../../../src/base/net/http-listener.js";
 import { unwrapForAge } from "../../../src/custody/age/age-plugin.js";
 import { createKey, usableRecord } from "../../../src/custody/client/custody-keys.js";
+import { offeredKeys } from "../../../src/custody/ssh/offered-keys.js";
 import { type RunningAgent, startSshAgent } from "../../../src/custody/ssh/ssh-agent.js";
 import { TransitKeys } from "../../../src/custody/vault/keys.js";
 import { startTransitServer } from "../../../src/custody/vault/server.js";
@@ -62,15 +63,7 @@ describe("refusals of custodians", function () {
     const logger = createLogger({ name: "test", level: "info", destination: { write: (line) => void (log += line) } });
     agent = await startSshAgent({
       path: join(folder, "agent.sock"),
-      keys: async () =>
-        Promise.all(
-          ["narrow", "limited"].map(async (name) => ({
-            name,
-            publicKey: (await usableRecord(client.folder, name)).keys.ed25519,
-          })),
-        ),
-      sign: async ({ name }, message, signal) =>
-        client.custodians.sign(await usableRecord(client.folder, name), message, signal),
+      ...(await offeredKeys(client, { names: ["narrow", "limited"], log: logger })),
       log: logger,
     });
     const tokens = join(folder, "vault-tokens");
@@ -106,7 +99,7 @@ describe("refusals of custodians", function () {
     };
     const keyOf = async (name: string): Promise<Uint8Array> => (await usableRecord(client.folder, name)).keys.ed25519;
     expect(await ask(new Uint8Array(32))).to.equal(FAILURE);
-    expect(log).to.include("unknown key");
+    expect(log).to.include("does not offer this key");
     expect(await ask(await keyOf("narrow"))).to.equal(FAILURE);
     expect(log).to.include("custody-operation");
     expect(await ask(await keyOf("limited"))).to.equal(FAILURE);
@@ -138,7 +131,7 @@ describe("refusals of custodians", function () {
     }
   });
 
-  it("are errors of age's plugin", async () => {
+  it("are messages of age's plugin", async () => {
     const record: KeyRecord = await usableRecord(client.folder, "closed");
     const sent: string[] = [];
     const share = Buffer.from(x25519.getPublicKey(new Uint8Array(32).fill(9)))
@@ -159,7 +152,7 @@ describe("refusals of custodians", function () {
       open: async () => ({ ...client, close: () => undefined }),
     });
     const [head = "", ...body] = (sent[0] ?? "").trimEnd().split("\n");
-    expect(head).to.equal("-> error internal");
+    expect(head).to.equal("-> msg");
     expect(Buffer.from(body.join(""), "base64").toString()).to.include("(custody-hours)");
   });
 

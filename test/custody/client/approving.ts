@@ -3,7 +3,7 @@ import { approveOperation, requestedOperations } from "../../../src/custody/clie
 import { deleteKey, pendingChanges, requestChange } from "../../../src/custody/client/changes.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { type KeyAccess, type Rotation, newestRecord, rotateKey } from "../../../src/custody/client/custody-keys.js";
-import { connectAs } from "../../../src/custody/client/recovery-files.js";
+import { connectAs, readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import type { FakeClock } from "../../../src/base/runtime/clock.js";
 
 export function recoveryFile({ folder }: KeyAccess, name: string, number = 1): string {
@@ -17,7 +17,10 @@ export async function asRecovery<T>(
   file: string,
   work: (access: KeyAccess, record: KeyRecord) => Promise<T>,
 ): Promise<T> {
-  const access = { folder: client.folder, custodians: await connectAs(client.folder, name, file) };
+  const access = {
+    folder: client.folder,
+    custodians: await connectAs(client.folder, name, await readRecoveryFile(file)),
+  };
   try {
     return await work(access, await newestRecord(access, name));
   } finally {

@@ -1,8 +1,9 @@
 /** Keys whose client or recovery file is lost or stolen, and keys of earlier versions, which name no approvers. */
 import { randomBytes } from "node:crypto";
-import { mkdir, stat, writeFile } from "node:fs/promises";
+import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { Decrypter, generateIdentity, identityToRecipient } from "age-encryption";
 import { expect } from "chai";
 
 import { dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
@@ -17,13 +18,17 @@ import {
   firstPlan,
   rotateKey,
 } from "../../../src/custody/client/custody-keys.js";
-import { newRecoveryFile } from "../../../src/custody/client/recovery-files.js";
+import { deletionState } from "../../../src/custody/client/deleted-keys.js";
+import { WholeKey } from "../../../src/custody/client/whole-key/whole-key.js";
+import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
+import { whileLocked } from "../../../src/base/runtime/lock.js";
+import { newRecoveryFile, readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { sharedKeys } from "../core/shared-key-fixture.js";
 import { recordKeys } from "../core/custodians.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { approveAll, asRecovery, recoveryFile } from "./approving.js";
+import { approveAll, asRecovery, deleteApproved, recoveryFile } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
@@ -160,6 +165,54 @@ describe("the approvers of a key", function () {
     await clock.advance(DELAY);
     const second = await rotateKey(client, "earlier", adding);
     expect(await codeOf(deleteKey(client, second, false))).to.equal("custody-unapproved");
+  });
+
+  it("delete a key, and keep it, although one of its custodians is lost", async () => {
+    const [lost, second] = servers as [CustodianServer, CustodianServer];
+    const record = await createKey(client, "orphan", key());
+    await lost.stop();
+    try {
+      expect(await deleteApproved(client, "orphan")).to.be.greaterThan(0);
+      const whole = new WholeKey(client, "orphan");
+      expect(await whole.delete(true)).to.equal(0);
+      expect(whole.warnings.join()).to.include(`${lost.endpoint} did not confirm, and may still delete`);
+      expect(isSignature(record, MESSAGE, await client.custodians.sign(record, MESSAGE))).to.equal(true);
+      await second.stop();
+      expect(await codeOf(deleteKey(client, record, true))).to.equal("custody-silent");
+      await second.start();
+      await deleteApproved(client, "orphan");
+      expect(await deletionState(client, record)).to.equal("deleting");
+    } finally {
+      await lost.start();
+    }
+  });
+
+  it("keep their encrypted files when a creation is continued that the ledger may list", async () => {
+    const identity = await generateIdentity();
+    const recoveryRecipients = [await identityToRecipient(identity)];
+    const create = (by: KeyAccess, recipients = recoveryRecipients) =>
+      createKey(by, "sealed", { ...key(), recoveryRecipients: recipients });
+    expect(await codeOf(create(client, [identity]))).to.equal("bad-age-recipient");
+    expect(await codeOf(create(client, Array(3).fill(recoveryRecipients[0])))).to.equal("recovery-recipients");
+    const directory = { list: () => Promise.reject({ code: "away" }) };
+    expect(await codeOf(create({ ...client, directory } as unknown as KeyAccess))).to.equal("away");
+    const begun = (await client.folder.read("sealed")).pending?.record;
+    const record = await create(client);
+    expect(record).to.deep.equal(begun);
+    const decrypter = new Decrypter();
+    decrypter.addIdentity(identity);
+    const content = await decrypter.decrypt(await readFile(`${recoveryFile(client, "sealed", 2)}.age`));
+    const file = await readRecoveryFile("-", content);
+    expect([file.identity.pin, file.record]).to.deep.equal([record.plan.policy.approvers?.[1], record]);
+  });
+
+  it("have a client that waits while another process changes its folder", async () => {
+    const other = await openDataFolder(client.folder.path, "keys");
+    expect(await codeOf(client.folder.alone(async () => 0, 0))).to.equal("folder-locked");
+    const waiting = client.folder.alone(async () => "done");
+    expect(await codeOf(whileLocked(() => openDataFolder(client.folder.path, "keys"), 100))).to.equal("folder-locked");
+    await other.close();
+    expect(await waiting).to.equal("done");
   });
 
   it("get their files in the folders that the customer names, and never in place of another file", async () => {

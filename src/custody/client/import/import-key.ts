@@ -10,7 +10,7 @@ import { x25519PublicKey } from "../../core/age-format.js";
 import { dealImported } from "../../core/dealings.js";
 import { type KeyPolicy, OPERATION } from "../../core/policy.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
-import { sshLoginMessage, sshSignatureMessage } from "../../core/ssh-format.js";
+import { expiredSshCertificate, sshLoginMessage, sshSignatureMessage } from "../../core/ssh-format.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import {
   type KeyAccess,
@@ -136,6 +136,8 @@ async function isUsable({ custodians }: KeyAccess, record: KeyRecord): Promise<b
 /** A message that the policy permits, and whose signature is of no use. @param content 32 bytes */
 function trialMessage({ operations }: KeyPolicy, publicKey: Uint8Array, content: Uint8Array): Uint8Array {
   if (operations.includes(OPERATION.any)) return concatBytes(PURPOSE, content);
+  if (operations.includes(OPERATION.sshCertificate))
+    return expiredSshCertificate(content, "swarmkeep import", publicKey);
   return operations.includes(OPERATION.sshSignature)
     ? sshSignatureMessage("swarmkeep import", concatBytes(content, content))
     : sshLoginMessage(content, "swarmkeep import", publicKey);

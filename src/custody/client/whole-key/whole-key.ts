@@ -149,11 +149,15 @@ export class WholeKey {
 
   /** @returns when the last custodian deletes the last subkey; 0 once cancelled. @throws SwarmkeepError as `deleteKey` */
   async delete(cancel: boolean): Promise<number> {
+    const missing = new Set<string>();
     const times = await this.#forAll(async (record, access) => {
-      const time = await deleteKey(access, record, cancel);
+      const time = await deleteKey(access, record, cancel, (endpoints) => endpoints.forEach((one) => missing.add(one)));
       await noteDeletion(access.folder, record, !cancel);
       return time;
     });
+    const effect = cancel ? "may still delete its shares" : "keeps its shares, which are too few to use the key";
+    const notes = [...missing].map((one) => `${one} did not confirm, and ${effect}: repeat this if it comes back`);
+    this.warnings = [...this.warnings, ...notes];
     return Math.max(...times);
   }
 

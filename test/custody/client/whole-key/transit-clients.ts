@@ -65,7 +65,7 @@ export async function byFile<T>(
   file: string,
   work: (key: WholeKey) => Promise<T>,
 ): Promise<T> {
-  const custodians = await connectAs(folder, name, file);
+  const custodians = await connectAs(folder, name, (await readRecoveryFiles(file)).own);
   try {
     return await work(new WholeKey({ folder, custodians }, name, await readRecoveryFiles(file)));
   } finally {

@@ -1,17 +1,18 @@
 /** File keys of age that are encrypted to an X25519 custody key. */
-import { createDecipheriv, hkdfSync } from "node:crypto";
+import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 
 import { x25519 } from "@noble/curves/ed25519.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { type WrappedFileKey, x25519PublicKey } from "../core/age-format.js";
+import { type WrappedFileKey, hintFor, x25519PublicKey } from "../core/age-format.js";
 import type { KeyRecord } from "../core/record.js";
 import { sshPublicKey } from "../core/ssh-format.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import type { CustodianClient } from "../client/custodian-client.js";
+import type { KeyAccess } from "../client/custody-keys.js";
+import { OtherStanzas } from "./other-stanzas.js";
 
-/** Limit of stanzas to try: they do not name their recipient, and each costs an operation by the custodians. */
+/** Limit of stanzas to try that do not name their recipient: each costs an operation by the custodians. */
 const MAXIMUM_TRIED = 64;
 const INFO = "age-encryption.org/v1/X25519";
 const SSH_INFO = "age-encryption.org/v1/ssh-ed25519";
@@ -22,7 +23,7 @@ const TAG_BYTES = 16;
  * @throws SwarmkeepError `age-recipients`, and those of `decryptWithShares`
  */
 export async function decryptFileKey(
-  custodians: CustodianClient,
+  { custodians, folder }: KeyAccess,
   record: KeyRecord,
   wrapped: readonly WrappedFileKey[],
   signal?: AbortSignal,
@@ -30,7 +31,13 @@ export async function decryptFileKey(
   // Such a stanza names its recipient. Only an imported key has a public key of SSH.
   const sshKey = sshPublicKey(record.keys.ed25519);
   const ownTag = sha256(sshKey).subarray(0, 4);
-  const tried = wrapped.filter(({ sshTag }) => sshTag === undefined || equalBytes(sshTag, ownTag));
+  const recipient = x25519PublicKey(record);
+  const isOwn = ({ sshTag, hint, ephemeralKey }: WrappedFileKey): boolean | undefined =>
+    sshTag === undefined ? hint && equalBytes(hint, hintFor(recipient, ephemeralKey)) : equalBytes(sshTag, ownTag);
+  const others = await OtherStanzas.open(folder.path, recipient);
+  const candidates = wrapped.filter((one) => isOwn(one) !== false && !others.has(one));
+  const named = candidates.filter(isOwn);
+  const tried = named.length > 0 ? named : candidates;
   if (tried.length > MAXIMUM_TRIED) {
     throw new SwarmkeepError(`the file is encrypted to ${tried.length} X25519 keys, more than ${MAXIMUM_TRIED}`, {
       kind: "refused",
@@ -39,18 +46,32 @@ export async function decryptFileKey(
       details: { recipients: tried.length },
     });
   }
-  const recipient = x25519PublicKey(record);
-  for (const { ephemeralKey, sealed, sshTag } of tried) {
+  for (const stanza of tried) {
+    const { ephemeralKey, sealed, sshTag } = stanza;
     const open = (agreed: Uint8Array): Uint8Array | undefined => {
       const [secret, info] = sshTag === undefined ? [agreed, INFO] : [tweaked(agreed, sshKey), SSH_INFO];
       if (secret === undefined) return undefined;
-      const key = hkdfSync("sha256", secret, Buffer.concat([ephemeralKey, recipient]), info, 32);
-      return opened(new Uint8Array(key), sealed);
+      return opened(wrappingKey(secret, ephemeralKey, recipient, info), sealed);
     };
     const fileKey = await custodians.decrypt(record, ephemeralKey, open, signal);
     if (fileKey !== undefined) return fileKey;
+    await others.add(stanza);
   }
   return undefined;
+}
+
+/** Encrypts the key of a file as age does for `age1...`. @throws Error for a recipient of small order */
+export function encryptFileKey(fileKey: Uint8Array, recipient: Uint8Array): WrappedFileKey {
+  const { secretKey, publicKey: ephemeralKey } = x25519.keygen();
+  const key = wrappingKey(x25519.getSharedSecret(secretKey, recipient), ephemeralKey, recipient, INFO);
+  const cipher = createCipheriv("chacha20-poly1305", key, new Uint8Array(12), { authTagLength: TAG_BYTES });
+  const sealed = Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
+  for (const secret of [secretKey, key]) secret.fill(0);
+  return { ephemeralKey, sealed };
+}
+
+function wrappingKey(secret: Uint8Array, ephemeralKey: Uint8Array, recipient: Uint8Array, info: string): Uint8Array {
+  return new Uint8Array(hkdfSync("sha256", secret, Buffer.concat([ephemeralKey, recipient]), info, 32));
 }
 
 /**

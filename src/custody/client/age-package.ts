@@ -1,0 +1,59 @@
+/**
+ * The package `age-encryption`, which has the format of age's files. It is an optional peer dependency: most people have age itself, and
+ * `age-plugin-swarmkeep` needs no package.
+ */
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+
+/** The version to install, for error messages. */
+const PACKAGE = "age-encryption@0.3.1";
+
+export interface AgeEncrypter {
+  encrypt(content: Uint8Array | string): Promise<Uint8Array>;
+}
+
+/** The parts of the package that are used here. */
+export interface AgeEncryption {
+  readonly Encrypter: new () => AgeEncrypter & { addRecipient(recipient: string): void };
+  readonly Decrypter: new () => {
+    addIdentity(identity: { unwrapFileKey(stanzas: readonly PackageStanza[]): Promise<Uint8Array | null> }): void;
+    decrypt(file: Uint8Array): Promise<Uint8Array>;
+  };
+  readonly armor: { decode(text: string): Uint8Array };
+}
+
+interface PackageStanza {
+  readonly args: readonly string[];
+  readonly body: Uint8Array;
+}
+
+/** @throws SwarmkeepError `age-missing` */
+export async function loadAge(): Promise<AgeEncryption> {
+  // A variable, since the compiler would require the package for a constant.
+  const name = PACKAGE.split("@")[0] as string;
+  try {
+    return (await import(name)) as AgeEncryption;
+  } catch (cause) {
+    throw new SwarmkeepError("files of age need the package age-encryption, which is not installed", {
+      kind: "environment",
+      code: "age-missing",
+      advice: `Run: npm install ${PACKAGE}; or use the program age.`,
+      cause,
+    });
+  }
+}
+
+/** @throws SwarmkeepError `age-missing`, `bad-age-recipient` */
+export async function ageEncrypter(recipient: string): Promise<AgeEncrypter> {
+  const encrypter = new (await loadAge()).Encrypter();
+  try {
+    encrypter.addRecipient(recipient);
+    return encrypter;
+  } catch {
+    // The beginning only, and no cause: it may be a secret key that was given by mistake.
+    throw new SwarmkeepError(`${JSON.stringify(recipient.slice(0, 15))}... is not a recipient of age`, {
+      kind: "usage",
+      code: "bad-age-recipient",
+      advice: "Give the line age1... that `age-keygen -y` prints; keys of SSH and of plugins are not supported.",
+    });
+  }
+}
