@@ -62,7 +62,7 @@ export async function readCertificates(files: readonly string[]): Promise<readon
   const contents = await Promise.all(files.map((file) => readInput(file, 1 << 20)));
   return contents.flatMap((content, at) => {
     const text = decodeText(content);
-    const found = isPem(text) ? parsePem(text).map(({ der }) => der) : certificatesIn(content);
+    const found = isPem(text) ? parsePem(text).flatMap(({ der }) => certificatesIn(der)) : certificatesIn(content);
     if (found.length > 0) return found;
     throw malformed(files[at] as string, "is not a certificate in PEM or DER");
   });

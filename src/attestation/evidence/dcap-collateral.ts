@@ -89,14 +89,18 @@ export function platformOf({ extensions }: VendorCertificate, field: string): Pl
   };
 }
 
-export type TcbStatus =
-  | "UpToDate"
-  | "SWHardeningNeeded"
-  | "ConfigurationNeeded"
-  | "ConfigurationAndSWHardeningNeeded"
-  | "OutOfDate"
-  | "OutOfDateConfigurationNeeded"
-  | "Revoked";
+/** Statuses that a verified quote may have. */
+export const TCB_STATUSES = [
+  "UpToDate",
+  "SWHardeningNeeded",
+  "ConfigurationNeeded",
+  "ConfigurationAndSWHardeningNeeded",
+  "OutOfDate",
+  "OutOfDateConfigurationNeeded",
+  "TDRelaunchAdvised",
+  "TDRelaunchAdvisedConfigurationNeeded",
+] as const;
+export type TcbStatus = (typeof TCB_STATUSES)[number] | "Revoked";
 
 interface Level<Tcb> {
   readonly tcb: Tcb;
@@ -225,14 +229,37 @@ function worse(platform: TcbStatus, part: TcbStatus): TcbStatus {
 export interface TdxModule {
   /** TEE_TCB_SVN: version and major version of the module, then components of the platform. */
   readonly versions: readonly number[];
+  /** TEE_TCB_SVN_2 of TDX 1.5: the same now, while `versions` are those at the machine's launch. */
+  readonly current?: readonly number[] | undefined;
   readonly signer: Uint8Array;
   readonly attributes: Uint8Array;
 }
 
+function moduleNamed(major: number, info: TcbInfo): NonNullable<TcbInfo["tdxModuleIdentities"]>[number] | undefined {
+  const name = `TDX_${major.toString(16).padStart(2, "0").toUpperCase()}`;
+  return info.tdxModuleIdentities?.find(({ id }) => id === name);
+}
+
+/** Returns whether the host has loaded the newest module since the machine's launch, as Intel's verification library decides it. */
+function isUpdatedSince({ current }: TdxModule, info: TcbInfo): boolean {
+  if (current === undefined) return false;
+  const [version = 0, major = 0, microcode = 0] = current;
+  const newest = info.tcbLevels[0]?.tcb.tdxtcbcomponents;
+  const wanted = major === 0 ? newest?.[0]?.svn : moduleNamed(major, info)?.tcbLevels[0]?.tcb.isvsvn;
+  return version >= (wanted ?? Infinity) && microcode >= (newest?.[2]?.svn ?? Infinity);
+}
+
+/** Returns the status of a machine that was launched under an outdated module, which a restart would make current. */
+function relaunchStatus(outdated: TcbStatus, processor: TcbStatus): TcbStatus {
+  if ([outdated, processor].includes("Revoked") || processor.startsWith("OutOfDate")) return outdated;
+  return `${outdated}${processor}`.includes("Configuration")
+    ? "TDRelaunchAdvisedConfigurationNeeded"
+    : "TDRelaunchAdvised";
+}
+
 function statusOfModule({ versions, signer, attributes }: TdxModule, info: TcbInfo): TcbStatus | undefined {
   const major = versions[1] as number;
-  const name = `TDX_${major.toString(16).padStart(2, "0").toUpperCase()}`;
-  const named = info.tdxModuleIdentities?.find(({ id }) => id === name);
+  const named = moduleNamed(major, info);
   const identity = major === 0 ? info.tdxModule : named;
   const isFromIntel =
     identity !== undefined &&
@@ -284,11 +311,11 @@ export function platformStatus(request: StatusRequest): PlatformStatus {
     throw new EvidenceError("evidence-untrusted", infoField, problem);
   }
   const fromPlatform = (module?.versions[1] ?? 0) > 0 ? 2 : 0;
-  const level = info.tcbLevels.find(
-    ({ tcb }) =>
-      reaches(platform.components, tcb.sgxtcbcomponents) &&
-      platform.pceVersion >= tcb.pcesvn &&
-      (module === undefined || reaches(module.versions, tcb.tdxtcbcomponents, fromPlatform)),
+  const ofProcessor = info.tcbLevels.filter(
+    ({ tcb }) => reaches(platform.components, tcb.sgxtcbcomponents) && platform.pceVersion >= tcb.pcesvn,
+  );
+  const level = ofProcessor.find(
+    ({ tcb }) => module === undefined || reaches(module.versions, tcb.tdxtcbcomponents, fromPlatform),
   );
   const ofModule = module === undefined ? "UpToDate" : statusOfModule(module, info);
   const ofEnclave = statusOfQuotingEnclave(request, quotingEnclave);
@@ -296,7 +323,10 @@ export function platformStatus(request: StatusRequest): PlatformStatus {
     const part = level === undefined ? "versions of this platform" : "TDX module";
     throw new EvidenceError("evidence-untrusted", infoField, `does not list the ${part}`);
   }
-  const status = worse(worse(level.tcbStatus, ofModule), ofEnclave.status);
+  const launched = worse(level.tcbStatus, ofModule);
+  const isUpdated = module !== undefined && ofModule === "OutOfDate" && isUpdatedSince(module, info);
+  const { tcbStatus: processor } = ofProcessor[0] ?? level;
+  const status = worse(isUpdated ? relaunchStatus(launched, processor) : launched, ofEnclave.status);
   if (status === "Revoked") throw new EvidenceError("evidence-revoked", infoField, "lists this platform as revoked");
   return { status, evaluation: Math.min(info.tcbEvaluationDataNumber, ofEnclave.evaluation) };
 }

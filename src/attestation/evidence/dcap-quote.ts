@@ -10,9 +10,19 @@ export const TEE = { sgx: 0x00, tdx: 0x81 } as const;
 export type Tee = keyof typeof TEE;
 
 const ENCLAVE_REPORT = 384;
-const REPORT_BYTES = { sgx: ENCLAVE_REPORT, tdx: 584 } as const;
-/** Versions of the quote: SGX has 3, and both may have 4. */
-const VERSIONS = { sgx: [3, 4], tdx: [4] } as const;
+/** Lengths of reports by their type in version 5: of SGX; of TDX 1.0, 1.5, and 1.5 with the history of migrations. */
+const REPORTS: Readonly<Record<Tee, ReadonlyMap<number, number>>> = {
+  sgx: new Map([[1, ENCLAVE_REPORT]]),
+  tdx: new Map([
+    [2, 584],
+    [3, 648],
+    [4, 885],
+  ]),
+};
+/** The type in earlier versions. */
+const FIRST_TYPE = { sgx: 1, tdx: 2 } as const;
+/** Versions of the quote. */
+const VERSIONS = { sgx: [3, 4, 5], tdx: [4, 5] } as const;
 const ECDSA_P256 = 2;
 const CERTIFIED_BY = { chain: 5, quotingEnclave: 6 } as const;
 
@@ -28,6 +38,7 @@ export interface EnclaveReport {
 }
 
 export interface DcapQuote {
+  readonly version: number;
   /** Header and report: the data that the attestation key signs. */
   readonly signed: Uint8Array;
   readonly report: Uint8Array;
@@ -56,36 +67,69 @@ export function readEnclaveReport(report: Uint8Array): EnclaveReport {
   };
 }
 
-/** @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
-export function parseDcapQuote(encoded: Uint8Array, tee: Tee): DcapQuote {
-  const field = "evidence.quote";
+/** Returns the technology if a file begins like a quote, with a small version and type of key. */
+export function teeOfQuote(file: Uint8Array): Tee | undefined {
+  const [version = 0, high, keyType = 0, ...rest] = file.subarray(0, 8);
+  const isHeader = version >= 3 && version < 16 && high === 0 && keyType >= ECDSA_P256 && rest[0] === 0;
+  if (!isHeader || file.length < ENCLAVE_REPORT || rest[2] !== 0 || rest[3] !== 0) return undefined;
+  return (["sgx", "tdx"] as const).find((tee) => TEE[tee] === rest[1]);
+}
+
+const field = "evidence.quote";
+
+function readReport(reader: ByteReader, tee: Tee, version: number): Uint8Array {
+  const type = version < 5 ? FIRST_TYPE[tee] : reader.u16("the type of the report");
+  const length = REPORTS[tee].get(type);
+  if (length === undefined) {
+    throw new EvidenceError("evidence-unsupported", field, `has a report of type ${type} from ${tee.toUpperCase()}`);
+  }
+  const stated = version < 5 ? length : reader.u32("the length of the report");
+  if (stated !== length) throw reader.problem(`has a report of ${stated} bytes instead of ${length}`);
+  return reader.bytes(length, "the report");
+}
+
+type Frame = Pick<DcapQuote, "version" | "report" | "signed"> & { readonly data: ByteReader; readonly length: number };
+
+function readFrame(encoded: Uint8Array, tee: Tee): Frame {
   const reader = new ByteReader(encoded, field, "little-endian");
   const version = reader.u16("the version");
   const keyType = reader.u16("the type of the key");
   const type = reader.u32("the type of the machine");
   if (type !== TEE[tee]) throw reader.problem(`is not a quote of ${tee.toUpperCase()}`);
   if (!VERSIONS[tee].some((one) => one === version) || keyType !== ECDSA_P256) {
-    const found = `has version ${version} and key type ${keyType}; supported are ${VERSIONS[tee].join(" and ")} with 2`;
+    const found = `has version ${version} and key type ${keyType}; supported are ${VERSIONS[tee].join(", ")} with 2`;
     throw new EvidenceError("evidence-unsupported", field, found);
   }
   reader.bytes(40, "the header");
-  const report = reader.bytes(REPORT_BYTES[tee], "the report");
+  const report = readReport(reader, tee, version);
   const signed = encoded.subarray(0, reader.position);
   const data = new ByteReader(reader.bytes(reader.u32("a length"), "the signature"), field, "little-endian");
+  return { version, report, signed, data, length: reader.position };
+}
+
+/** Removes what follows a quote in a tool's buffer; it is not signed. @throws as `parseDcapQuote` */
+export function withoutExtraBytes(file: Uint8Array, tee: Tee): Uint8Array {
+  return file.subarray(0, readFrame(file, tee).length);
+}
+
+/** @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
+export function parseDcapQuote(encoded: Uint8Array, tee: Tee): DcapQuote {
+  const { version, report, signed, data, length } = readFrame(encoded, tee);
   // Drivers return a buffer of fixed length, with zeros after the quote.
-  if (encoded.subarray(reader.position).some((byte) => byte !== 0)) throw reader.problem("has data after its end");
+  if (encoded.subarray(length).some((byte) => byte !== 0)) throw data.problem("has data after its end");
 
   const signature = data.bytes(64, "the signature");
   const attestationKey = data.bytes(64, "the attestation key");
-  const certification = version === 3 ? data : enter(data, CERTIFIED_BY.quotingEnclave, field);
+  const certification = version === 3 ? data : enter(data, CERTIFIED_BY.quotingEnclave);
   const quotingEnclave = certification.bytes(ENCLAVE_REPORT, "the report of the quoting enclave");
   const quotingEnclaveSignature = certification.bytes(64, "the signature of the quoting enclave");
   const authentication = certification.sized(1_024, "the authentication data");
-  const certificates = enter(certification, CERTIFIED_BY.chain, field);
+  const certificates = enter(certification, CERTIFIED_BY.chain);
   certification.end();
   const text = new TextDecoder("latin1").decode(certificates.rest("the certificates"));
   const chain = parsePem(text).map(({ der }) => der);
   return {
+    version,
     signed,
     report,
     signature,
@@ -98,7 +142,7 @@ export function parseDcapQuote(encoded: Uint8Array, tee: Tee): DcapQuote {
 }
 
 /** Enters certification data of the given type. */
-function enter(reader: ByteReader, expected: number, field: string): ByteReader {
+function enter(reader: ByteReader, expected: number): ByteReader {
   const type = reader.u16("the type of certification");
   if (type !== expected) {
     const found = `has certification data of type ${type} instead of ${expected}`;

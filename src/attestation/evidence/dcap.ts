@@ -1,8 +1,10 @@
 /** Verifies quotes of Intel SGX and TDX, from the report to Intel's root. */
 import { createHash } from "node:crypto";
 
+import { MAXIMUM_EVIDENCE_LENGTH } from "../core/attestation-request.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { bytes, tuple } from "../../base/encoding/reader.js";
+import { bytes, extendedTuple } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
 import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
 import {
   type Collateral,
@@ -14,13 +16,14 @@ import {
 } from "./dcap-collateral.js";
 import { type Tee, parseDcapQuote, readEnclaveReport } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
-import type { VendorRoots } from "./evidence.js";
+import type { Claims, VendorRoots } from "./evidence.js";
 import { isSignedBy, keyOfPoint } from "./keys.js";
+import { type Paravisor, paravisorItems, readParavisor } from "./paravisor.js";
 import { verifyChain } from "./vendor-certificate.js";
 import { checkNotRevoked } from "./vendor-crl.js";
 import { keyOfCertificate } from "./vendor-x509.js";
 
-export const MAXIMUM_DCAP_LENGTH = 1 << 18;
+export const MAXIMUM_DCAP_LENGTH = MAXIMUM_EVIDENCE_LENGTH;
 
 /** Intel SGX Root CA: https://certificates.trustedservices.intel.com/Intel_SGX_Provisioning_Certification_RootCA.cer */
 export const INTEL_ROOTS: VendorRoots = new Map([
@@ -30,21 +33,34 @@ export const INTEL_ROOTS: VendorRoots = new Map([
 export interface DcapEvidence {
   readonly quote: Uint8Array;
   readonly collateral: Collateral;
+  /** Of TDX in Azure. */
+  readonly paravisor?: Paravisor | undefined;
 }
 
-const readEvidence = tuple<DcapEvidence>({ quote: bytes(1, 16_384), collateral: readCollateral });
+const readEvidence = extendedTuple(
+  { quote: bytes(1, 16_384), collateral: readCollateral },
+  { paravisor: readParavisor },
+);
 
-export function encodeDcap({ quote, collateral }: DcapEvidence): Uint8Array {
+export function encodeDcap({ quote, collateral, paravisor }: DcapEvidence): Uint8Array {
   const { tcbInfo, tcbInfoSignature, enclaveIdentity, enclaveIdentitySignature, signers, rootCrl, platformCrl } =
     collateral;
   const identity = [enclaveIdentity, enclaveIdentitySignature] as const;
-  return encodeCbor([quote, [tcbInfo, tcbInfoSignature, ...identity, signers, rootCrl, platformCrl]]);
+  return encodeCbor([
+    quote,
+    [tcbInfo, tcbInfoSignature, ...identity, signers, rootCrl, platformCrl],
+    ...paravisorItems(paravisor),
+  ]);
 }
 
 /** @throws Refusal `malformed` */
 export function decodeDcap(evidence: Uint8Array): DcapEvidence {
   const limits = { maximumLength: MAXIMUM_DCAP_LENGTH, maximumDepth: 3 };
   return readEvidence(decodeCbor(evidence, "evidence", limits), "evidence");
+}
+
+export interface VerifiedQuote extends PlatformStatus, Pick<Claims, "revision">, Pick<DcapEvidence, "paravisor"> {
+  readonly report: Uint8Array;
 }
 
 const RAW = { hash: "sha256", form: "raw" } as const;
@@ -58,10 +74,11 @@ export function verifyDcap(
   evidence: Uint8Array,
   { tee, time, roots }: { readonly tee: Tee; readonly time: number; readonly roots: VendorRoots },
   moduleOf: (report: Uint8Array) => TdxModule | undefined,
-): PlatformStatus & { readonly report: Uint8Array } {
-  const { quote: encoded, collateral } = decodeDcap(evidence);
+): VerifiedQuote {
+  const { quote: encoded, collateral, paravisor } = decodeDcap(evidence);
   const quote = parseDcapQuote(encoded, tee);
   const field = "evidence.quote";
+  if (paravisor !== undefined && tee !== "tdx") throw malformed("evidence", "has a paravisor, which SGX has not");
   const platform = verifyChain(quote.chain, { roots, time, field: `${field}.certificates` });
   const signers = verifyChain(collateral.signers, { roots, time, field: "evidence.signers" });
   const [authority, root] = platform.authorities;
@@ -105,5 +122,5 @@ export function verifyDcap(
     quotingEnclave,
     module: moduleOf(quote.report),
   });
-  return { report: quote.report, ...platformState };
+  return { report: quote.report, paravisor, ...platformState, ...(quote.version >= 5 && { revision: 2 }) };
 }

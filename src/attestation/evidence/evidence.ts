@@ -27,6 +27,8 @@ export interface Claims {
   readonly measurements: ReadonlyMap<string, Uint8Array>;
   /** Security versions of firmware, by name. A policy lists the minimum. */
   readonly versions: ReadonlyMap<string, number>;
+  /** Generation of the processor, if the vendor counts versions for each (`versions.ts`). */
+  readonly generation?: string | undefined;
   /** The vendor's status of this version of the platform; undefined if the vendor publishes none. */
   readonly status: string | undefined;
   /** Whether the owner of the host can read or change the machine's memory. */
@@ -61,6 +63,12 @@ export interface EvidenceKind {
    * identifies software.
    */
   readonly identifying: { readonly names: readonly string[]; readonly otherwise: string } | undefined;
+  /** Measurements of which a policy may have one, `listed`, only together with one of `names`, or with rules for the boot's programs. */
+  readonly needs?: readonly {
+    readonly listed: readonly string[];
+    readonly names: readonly string[];
+    readonly otherwise: string;
+  }[];
   /**
    * Verifies that the evidence is genuine and valid at `time`, seconds since 1970. Depends on nothing else, so that all
    * members have the same result. The caller compares the nonce.

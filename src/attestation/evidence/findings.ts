@@ -8,6 +8,7 @@ import { registerNamed } from "./boot/needs.js";
 import { ruleFailures, unknownEvents } from "./boot/rule-checks.js";
 import type { Claims, EvidenceKind } from "./evidence.js";
 import type { AttestationPolicy, KindPolicy } from "./policy.js";
+import { unmetVersion } from "./versions.js";
 
 /** Name in the detail of a verdict on evidence that relies on SHA-1. */
 export const SHA1 = "sha1";
@@ -52,7 +53,7 @@ export function* findings(claims: Claims, kind: EvidenceKind, { kinds }: Attesta
     yield { reason, detail: detailOf(rule, objection), value: objection.value };
   }
   yield* ofMeasurements(claims, policy);
-  const version = policy.versions.find(({ name, minimum }) => !((claims.versions.get(name) ?? -1) >= minimum))?.name;
+  const version = unmetVersion(claims, policy.versions);
   if (version !== undefined) yield { reason: ATTESTATION_REASON.version, detail: version };
   const { status } = claims;
   if (status !== undefined && status !== kind.currentStatus && !policy.statuses.includes(status)) {

@@ -11,6 +11,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 import { decodeText, wholeNumber } from "../../base/statements/text.js";
 import { BOOT_FIELDS, bootFields, bootRulesAt } from "./boot/rules-file.js";
+import { TCB_STATUSES } from "./dcap-collateral.js";
 import type { EvidenceKind } from "./evidence.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
 import { type AttestationPolicy, type KindPolicy, RECORD_AGE, decodePolicy, encodePolicy, isUnset } from "./policy.js";
@@ -18,17 +19,6 @@ import { type Refuse, digestsAt, expectKnown, flagAt, listOf, objectAt } from ".
 
 const FIELDS = ["maximumAge", "evidence"];
 const KIND_FIELDS = ["measurements", "minimumVersions", "acceptStatus", "acceptDebug"];
-const TCB_STATUSES = [
-  "UpToDate",
-  "SWHardeningNeeded",
-  "ConfigurationNeeded",
-  "ConfigurationAndSWHardeningNeeded",
-  "TDRelaunchAdvised",
-  "TDRelaunchAdvisedConfigurationNeeded",
-  "OutOfDate",
-  "OutOfDateConfigurationNeeded",
-  "Revoked",
-];
 const DEFAULT_AGE = "24h";
 
 function measurementsAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refuse): KindPolicy["measurements"] {
@@ -55,9 +45,9 @@ function statusesAt(kind: EvidenceKind, value: unknown, place: string, refuse: R
   const statuses = listOf(value ?? []).map((status, at) => {
     if (kind.currentStatus === undefined)
       throw refuse(`${place}[${at}]`, `is not for ${kind.name}, which has no status`);
-    const known = TCB_STATUSES.filter((one) => one !== "Revoked");
-    if (typeof status === "string" && known.includes(status as never)) return status;
-    throw refuse(`${place}[${at}]`, `must be a name of ${known.join(", ")}, not ${JSON.stringify(status)}`);
+    const known = TCB_STATUSES.find((one) => one === status);
+    if (known !== undefined) return known;
+    throw refuse(`${place}[${at}]`, `must be a name of ${TCB_STATUSES.join(", ")}, not ${JSON.stringify(status)}`);
   });
   return [...new Set(statuses)];
 }
@@ -80,6 +70,16 @@ function kindAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refus
   const statuses = statusesAt(kind, fields["acceptStatus"], `${place}.acceptStatus`, refuse);
   const acceptsDebug = flagAt(fields["acceptDebug"], `${place}.acceptDebug`, refuse);
   const rules = hasTpm ? bootRulesAt(fields, measurements, place, refuse) : undefined;
+  const listed = (names: readonly string[]): string | undefined =>
+    measurements.find(({ name }) => names.includes(name))?.name;
+  for (const { names, otherwise, ...need } of kind.needs ?? []) {
+    const name = listed(need.listed);
+    if (name === undefined || listed(names) !== undefined || rules?.bootChains !== undefined) continue;
+    throw refuse(
+      `${place}.measurements.${name}`,
+      `needs ${names.join(" or ")} beside it: the policy accepts ${otherwise}`,
+    );
+  }
   return { kind: kind.number, measurements, versions, statuses, acceptsDebug, rules };
 }
 

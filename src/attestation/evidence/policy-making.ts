@@ -11,6 +11,7 @@ import { type BootChain, type BootRules, KNOWN_EVENT_BYTES, distinct } from "./b
 import { secureBootOf } from "./boot/secure-boot.js";
 import type { Claims, EvidenceKind } from "./evidence.js";
 import { type AttestationPolicy, type KindPolicy, isUnset } from "./policy.js";
+import { versionsToDemand, versionsWith } from "./versions.js";
 
 /** Code of the firmware and of extension cards, which no rule describes. */
 const FIRMWARE_CODE = [0, 2];
@@ -104,7 +105,7 @@ export function policyFor(
   const own = {
     kind: kind.number,
     measurements,
-    versions: [...claims.versions].map(([name, minimum]) => ({ name, minimum })),
+    versions: [...versionsToDemand(claims)].map(([name, minimum]) => ({ name, minimum })),
     statuses: statusesOf(kind, claims),
     acceptsDebug: claims.isDebug,
     ...(Object.keys(rules).length > 0 && { rules }),
@@ -149,14 +150,6 @@ function rulesWith(rules: BootRules, boot: Boot, measurements: KindPolicy["measu
       digests: union(digests, events?.find((one) => one.register === register)?.digests),
     })),
   };
-}
-
-/** Lowers minima to those of the machine. */
-function versionsWith(versions: KindPolicy["versions"], claims: Claims): KindPolicy["versions"] {
-  return versions.map(({ name, minimum }) => ({
-    name,
-    minimum: Math.min(minimum, claims.versions.get(name) ?? minimum),
-  }));
 }
 
 /**

@@ -141,7 +141,7 @@ export function chainAbove(
 /**
  * Returns the certificate of an endorsement key with those above it, as `chainAbove` does.
  * @param certificate DER, perhaps with padding, since the TPM reserves a fixed size
- * @param authorities in any order, with any to spare
+ * @param authorities in any order, with any to spare; some manufacturers publish them with padding too
  * @throws Refusal `malformed`
  */
 export function endorsementChain(
@@ -149,9 +149,10 @@ export function endorsementChain(
   authorities: readonly Uint8Array[],
   time?: number,
 ): readonly Uint8Array[] {
-  const leaf = readVendorCertificate(new DerReader(certificate, "certificate").whole(DER.sequence), "certificate");
-  const others = authorities.flatMap((one) => unlessRefused(() => readVendorCertificate(one, "authority")) ?? []);
-  return chainAbove(leaf, others, time);
+  const read = (padded: Uint8Array, field: string): VendorCertificate =>
+    readVendorCertificate(new DerReader(padded, field).whole(DER.sequence), field);
+  const others = authorities.flatMap((one) => unlessRefused(() => read(one, "authority")) ?? []);
+  return chainAbove(read(certificate, "certificate"), others, time);
 }
 
 /** Some manufacturers state no purpose. */

@@ -1,98 +1,110 @@
-/** Makes evidence of the files that vendors' tools write: a report or quote, with certificates or collateral beside it. */
-import { hexToBytes } from "@noble/hashes/utils.js";
-
-import { DER } from "../../base/encoding/der.js";
-import { isPem, parsePem } from "../../base/encoding/pem.js";
-import { SwarmkeepError } from "../../base/statements/errors.js";
-import { parseJsonObject } from "../../base/statements/json.js";
-import { decodeText } from "../../base/statements/text.js";
+/**
+ * Makes evidence of the files that vendors' tools write: a report or quote, with certificates or collateral beside it. Files are
+ * recognised by their content, in any order. Nothing is verified here.
+ */
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { encodeDcap } from "./dcap.js";
-import type { Collateral } from "./dcap-collateral.js";
-import { TEE } from "./dcap-quote.js";
+import { collateralAmong } from "./dcap-files.js";
+import { type Tee, parseDcapQuote, teeOfQuote, withoutExtraBytes } from "./dcap-quote.js";
 import { type CollectedEvidence, decodeEvidenceFile } from "./evidence-file.js";
 import { nitro } from "./kinds/nitro.js";
 import { PSA, encodePsa } from "./kinds/psa.js";
-import { REPORT_LENGTH, encodeSevSnp, sevSnp } from "./kinds/sev-snp.js";
+import { encodeSevSnp, sevSnp } from "./kinds/sev-snp.js";
 import { sgx } from "./kinds/sgx.js";
 import { tdx } from "./kinds/tdx.js";
-import { chainAbove } from "./vendor-certificate.js";
-import { isRevocationList } from "./vendor-crl.js";
-import { readVendorCertificate } from "./vendor-x509.js";
+import { TPM2 } from "./kinds/tpm2.js";
+import { type Paravisor, isHclReport, parseHclReport } from "./paravisor.js";
+import { REPORT_LENGTH, isSnpReport, parseSnpReport } from "./snp-report.js";
+import { tpmEvidenceFromFiles } from "./tpm/tool-files.js";
+import { chainAbove, unlessRefused } from "./vendor-certificate.js";
+import { listIssuer } from "./vendor-crl.js";
+import { notEvidence, objectsIn } from "./vendor-objects.js";
+import { keyOfCertificate } from "./vendor-x509.js";
 
-/** CBOR tag 18. */
-const SIGN1_TAG = 0xd2;
+type Files = readonly Uint8Array[];
 
-function unknown(problem: string): SwarmkeepError {
-  return new SwarmkeepError(`the files are not known as evidence: ${problem}`, {
-    kind: "usage",
-    code: "evidence-files",
-    advice:
-      "Give a file of `swarmkeep attest evidence`; a SEV-SNP report and its certificates; an SGX or TDX quote and its collateral in JSON; a Nitro document; or a PSA token and its public key.",
-  });
+/** A COSE_Sign1 is an array of four items that begins with a short header, with or without CBOR tag 18. */
+const isTagged = (file: Uint8Array): boolean => file[0] === 0xd2;
+function isSign1(file: Uint8Array): boolean {
+  const [array, header = 0, map = 0] = file.subarray(isTagged(file) ? 1 : 0);
+  return array === 0x84 && header >> 5 === 2 && (header === 0x58 || map >> 5 === 5) && file.length > 64;
 }
 
-/** Returns the certificates, revocation lists or key of a file in PEM or DER, in order. */
-function vendorObjectsIn(content: Uint8Array): readonly Uint8Array[] {
-  const text = decodeText(content);
-  if (isPem(text)) return parsePem(text).map(({ der }) => der);
-  if (content[0] === DER.sequence) return [content];
-  throw unknown("a file beside the report is not a certificate or key in PEM or DER");
+/** A file of this program is an array of two items. */
+const ownEvidence = (file: Uint8Array): CollectedEvidence | undefined =>
+  file[0] === 0x82 ? unlessRefused(() => decodeEvidenceFile(file)) : undefined;
+
+/** Returns the evidence of a TPM among the files. */
+function tpmAmong(files: Files): Uint8Array | undefined {
+  return tpmEvidenceFromFiles(files) ?? files.map(ownEvidence).find((own) => own?.kind === TPM2.number)?.evidence;
 }
 
-/** Reads collateral in the format of Intel's library and of caching services (PCCS): JSON with PEM, JSON texts and hex. */
-export function parseCollateral(content: Uint8Array): Collateral {
-  const { fields } = parseJsonObject(decodeText(content), (problem) =>
-    unknown(`the collateral cannot be read: ${problem}`),
-  );
-  const text = (name: string): string => {
-    const value = fields[name];
-    if (typeof value === "string") return value;
-    throw unknown(`the collateral has no text ${name}`);
-  };
-  const bytes = (name: string): Uint8Array => {
-    if (/^([0-9a-f]{2})+$/i.test(text(name))) return hexToBytes(text(name));
-    throw unknown(`${name} of the collateral does not consist of hexadecimal digits`);
-  };
-  const json = (name: string): Uint8Array => new TextEncoder().encode(text(name));
-  return {
-    tcbInfo: json("tcb_info"),
-    tcbInfoSignature: bytes("tcb_info_signature"),
-    enclaveIdentity: json("qe_identity"),
-    enclaveIdentitySignature: bytes("qe_identity_signature"),
-    signers: parsePem(text("tcb_info_issuer_chain")).map(({ der }) => der),
-    rootCrl: bytes("root_ca_crl"),
-    platformCrl: bytes("pck_crl"),
-  };
+function ofAmd(report: Uint8Array, files: Files, paravisor?: Paravisor): CollectedEvidence {
+  const { certificates: all, lists } = objectsIn(files);
+  const parsed = parseSnpReport(report);
+  // A folder may have the keys of other chips, or of earlier firmware.
+  const keys = all.filter(({ isAuthority }) => !isAuthority);
+  const leaf = keys.find((one) => unlessRefused(() => parsed.isSignedBy(keyOfCertificate(one, "key")))) ?? keys[0];
+  if (leaf === undefined) throw notEvidence(`the certificate of the ${parsed.signer} is missing beside the report`);
+  const certificates = chainAbove(leaf, all);
+  const isOwn = (name: Uint8Array): boolean =>
+    all.some(({ subject, encoded }) => equalBytes(subject, name) && certificates.includes(encoded));
+  const own = lists.filter((list) => isOwn(listIssuer(list, "list")));
+  // Foreign lists alone are a mistake, which the verification reports.
+  const evidence = encodeSevSnp({ report, certificates, lists: own.length > 0 ? own : lists, paravisor });
+  return { kind: sevSnp().number, evidence };
 }
 
-/** @param files the evidence first. @throws SwarmkeepError `evidence-files`; Refusal `malformed` */
-export function evidenceFromFiles([first = new Uint8Array(), ...others]: readonly Uint8Array[]): CollectedEvidence {
-  if (first.length === REPORT_LENGTH && others.length > 0) {
-    const objects = others.flatMap(vendorObjectsIn);
-    const all = objects.filter((one) => !isRevocationList(one)).map((one) => readVendorCertificate(one, "certificate"));
-    const leaf = all.find(({ isAuthority }) => !isAuthority);
-    if (leaf === undefined) throw unknown("the certificate of the chip (VCEK or VLEK) is missing");
-    const certificates = chainAbove(leaf, all);
-    const lists = objects.filter(isRevocationList);
-    return { kind: sevSnp().number, evidence: encodeSevSnp({ report: first, certificates, lists }) };
+function ofIntel(file: Uint8Array, files: Files, paravisor?: Paravisor): CollectedEvidence {
+  const tee = teeOfQuote(file) as Tee;
+  const quote = withoutExtraBytes(file, tee);
+  const collateral = collateralAmong(objectsIn(files), parseDcapQuote(quote, tee).chain);
+  return { kind: (tee === "tdx" ? tdx() : sgx()).number, evidence: encodeDcap({ quote, collateral, paravisor }) };
+}
+
+function ofAzure(file: Uint8Array, files: Files): CollectedEvidence {
+  const { hardware, report, claims } = parseHclReport(file);
+  const paravisor = { claims, quote: tpmAmong(files) ?? null };
+  if (hardware === "sev-snp") return ofAmd(report, files, paravisor);
+  const quote = files.find((one) => teeOfQuote(one) === "tdx");
+  if (quote === undefined) throw notEvidence("the TDX quote is missing beside Azure's report");
+  return ofIntel(quote, files, paravisor);
+}
+
+/** Only a token of PSA has its key in another file. */
+function ofSign1(token: Uint8Array, files: Files): CollectedEvidence {
+  const [key] = objectsIn(files).keys;
+  if (key !== undefined && isTagged(token)) return { kind: PSA.number, evidence: encodePsa({ token, key }) };
+  if (Buffer.from(token).includes("module_id")) return { kind: nitro().number, evidence: token };
+  throw notEvidence("the public key is missing beside the token");
+}
+
+/** By precedence: Azure's report has a quote beside it. */
+const FORMATS: readonly (readonly [
+  is: (file: Uint8Array) => boolean,
+  make: (file: Uint8Array, others: Files) => CollectedEvidence,
+])[] = [
+  [isHclReport, ofAzure],
+  // An extended report has the host's table of certificates at its end.
+  [isSnpReport, (file, others) => ofAmd(file.subarray(0, REPORT_LENGTH), [file.subarray(REPORT_LENGTH), ...others])],
+  [(file) => teeOfQuote(file) !== undefined, ofIntel],
+  [isSign1, ofSign1],
+];
+
+/** @throws SwarmkeepError `evidence-files`; Refusal `malformed`; EvidenceError for a report of an unknown version */
+export function evidenceFromFiles(files: Files): CollectedEvidence {
+  for (const [is, make] of FORMATS) {
+    const [file, ...more] = files.filter(is);
+    if (file === undefined) continue;
+    if (more.length > 0) throw notEvidence(`they have ${more.length + 1} reports instead of one`);
+    return make(
+      file,
+      files.filter((one) => one !== file),
+    );
   }
-  const [version, , , , type] = first;
-  const isQuote = (version === 3 || version === 4) && (type === TEE.sgx || type === TEE.tdx);
-  if (isQuote && others.length === 1) {
-    const evidence = encodeDcap({ quote: first, collateral: parseCollateral(others[0] as Uint8Array) });
-    return { kind: (type === TEE.tdx ? tdx() : sgx()).number, evidence };
-  }
-  // Only a token of PSA has its key in another file.
-  if (first[0] === SIGN1_TAG && others.length === 1) {
-    const [key = new Uint8Array()] = vendorObjectsIn(others[0] as Uint8Array);
-    return { kind: PSA.number, evidence: encodePsa({ token: first, key }) };
-  }
-  if (others.length > 0 || isQuote || first.length === REPORT_LENGTH) {
-    throw unknown("they do not belong together");
-  }
-  // A COSE_Sign1 is an array of four items, a file of this program one of two.
-  const isDocument = first[0] === 0x84 || first[0] === SIGN1_TAG;
-  if (isDocument) return { kind: nitro().number, evidence: first };
-  if (first[0] !== 0x82) throw unknown("the file has none of the known formats");
-  return decodeEvidenceFile(first);
+  const [first, ...others] = files;
+  if (first?.[0] === 0x82 && others.length === 0) return decodeEvidenceFile(first);
+  const quote = tpmEvidenceFromFiles(files);
+  if (quote !== undefined) return { kind: TPM2.number, evidence: quote };
+  throw notEvidence(others.length === 0 ? "the file has none of the known formats" : "they do not belong together");
 }

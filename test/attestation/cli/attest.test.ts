@@ -86,7 +86,7 @@ describe("attest", function () {
       const from = ["policy", "init", "--from", ...names.map(file)];
       expectSentence(await attest(...from), "refused", "machine-in-debug");
       expect(await succeed(...from, "--accept-debug")).to.match(
-        /"launch": \[\s+"b07af962[^]+"snp": 5,[^]+"acceptDebug": true/,
+        /"launch": \[\s+"b07af962[^]+"milan\.snp": 5,[^]+"acceptDebug": true/,
       );
       expectSentence(await attest("policy", "init", "--from", file("attestation.bin")), "usage", "evidence-files");
     });

@@ -22,7 +22,8 @@ import {
   parseTpmSignature,
 } from "../../../src/attestation/evidence/tpm/structures.js";
 import { verifyEndorsementChain } from "../../../src/attestation/evidence/vendor-certificate.js";
-import { evidenceFromFiles, parseCollateral } from "../../../src/attestation/evidence/vendor-files.js";
+import { parseCollateral } from "../../../src/attestation/evidence/dcap-files.js";
+import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-files.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { decodeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";

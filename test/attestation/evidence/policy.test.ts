@@ -96,7 +96,7 @@ describe("an appraisal policy", () => {
     expect(problemOf(snp('"measurements": {"launch": "ab12"}'))).to.match(
       /measurements\.launch\[0\] must have 96 hexadecimal digits, but has 4/,
     );
-    expect(problemOf(snp('"measurements": {"pcr0": "ab"}'))).to.match(/pcr0 is not known here; there are launch/);
+    expect(problemOf(snp('"measurements": {"mrtd": "ab"}'))).to.match(/mrtd is not known here; there are launch/);
     expect(problemOf('{"evidence": {"tpm2": {"measurements": {"pcr0": "ab"}}}}')).to.match(
       /pcr0\[0\] must have 40 or 64/,
     );
@@ -105,7 +105,7 @@ describe("an appraisal policy", () => {
       /must list attestationKey or endorsementAuthority: without it, the policy accepts any TPM/,
     );
     expect(problemOf(snp('"measurements": {"vmpl": "00"}'))).to.match(
-      /must list launch or idKey: without it, the policy accepts any image/,
+      /must list launch or idKey or .*: without it, the policy accepts any image/,
     );
     const launch = `"measurements": {"launch": "${"ab".repeat(48)}"}`;
     expect(problemOf(snp(`${launch}, "minimumVersions": {"snp": -1}`))).to.match(/must be a whole number up to 65535/);
@@ -155,7 +155,7 @@ describe("an appraisal policy", () => {
     const policy = ownPolicy(snpMachine({ snp: 9 }));
     const other = new Uint8Array(48).fill(2);
     expect(judged(snpMachine({ launch: other }), policy)).to.deep.equal([ATTESTATION_REASON.measurement, "launch"]);
-    expect(judged(snpMachine({ snp: 8 }), policy)).to.deep.equal([ATTESTATION_REASON.version, "snp"]);
+    expect(judged(snpMachine({ snp: 8 }), policy)).to.deep.equal([ATTESTATION_REASON.version, "milan.snp"]);
     expect(judged(snpMachine({ snp: 10 }), policy)).to.deep.equal([ATTESTATION_REASON.accepted, ""]);
     expect(judged(snpMachine({ isDebug: true }), policy)).to.deep.equal([ATTESTATION_REASON.debug, ""]);
     expect(judged(nitroEnclave(), policy)).to.deep.equal([ATTESTATION_REASON.kind, "nitro"]);

@@ -40,7 +40,7 @@ describe("a token of PSA", () => {
     const mixed = encodePsa({ ...psaToken(NONCE), key: psaToken(NONCE).key });
     expect(codeOfCall(() => PSA.verify(mixed, 0))).to.equal("evidence-forged");
     for (const changes of [
-      { 265: "PSA_IOT_PROFILE_1" },
+      { 265: "tag:example.org,2023:psa" },
       { 2399: [] },
       { 2399: [new Map()] },
       { 10: new Uint8Array(33) },

@@ -89,6 +89,6 @@ export function revocationList(issuer: Issued, serials: readonly number[], until
   return derSequence(tbs, SIGNATURE[issuer.curve].identifier, derBitString(signDer(issuer, tbs)));
 }
 
-export function rootsOf(root: Issued, name: string): ReadonlyMap<string, string> {
+export function rootsOf(root: Pick<Issued, "certificate">, name: string): ReadonlyMap<string, string> {
   return new Map([[createHash("sha256").update(root.certificate).digest("hex"), name]]);
 }

@@ -2,15 +2,16 @@
  * Attestation documents of AWS Nitro Enclaves: COSE_Sign1 with the chain of certificates in its payload, as documented at
  * https://docs.aws.amazon.com/enclaves/latest/user/verify-root.html
  */
-import { type CborLimits, decodeCbor } from "../../../base/encoding/cbor.js";
+import { type CborLimits, type CborValue, decodeCbor } from "../../../base/encoding/cbor.js";
 import { decodeCoseSign1, sigStructure } from "../../../base/encoding/cose.js";
 import { type Reader, bytes, entry, list, map, nullable, optional, text, uint } from "../../../base/encoding/reader.js";
 import { malformed } from "../../../base/encoding/refusal.js";
+import { concatBytes } from "../../../base/crypto/bytes.js";
 import { COSE_HEADER } from "../../../base/statements/cose.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths } from "../evidence.js";
 import { isSignedBy } from "../keys.js";
-import { MAXIMUM_CHAIN, verifyChain } from "../vendor-certificate.js";
+import { MAXIMUM_CHAIN, unlessRefused, verifyChain } from "../vendor-certificate.js";
 import { keyOfCertificate } from "../vendor-x509.js";
 
 /** The AWS Nitro Enclaves root, G1: its fingerprint is on the page above. */
@@ -54,6 +55,20 @@ const readDocument = map({
   nonce: optional("nonce", nullable(bytes(0, 1_024))),
 });
 
+/** Numbers of fields that a document may have. */
+const FIELD_COUNTS = [9, 8, 7, 6];
+const isIndefinite = (payload: Uint8Array): boolean => payload[0] === 0xbf && payload.at(-1) === 0xff;
+
+/** Decodes the document's map, to which newer hosts give an indefinite length. Only the right count fills its bytes. */
+function fieldsIn(payload: Uint8Array, field: string): CborValue {
+  for (const count of isIndefinite(payload) ? FIELD_COUNTS : []) {
+    const definite = concatBytes(Uint8Array.of(0xa0 | count), payload.subarray(1, -1));
+    const fields = unlessRefused(() => decodeCbor(definite, field, LIMITS));
+    if (fields !== undefined) return fields;
+  }
+  return decodeCbor(payload, field, LIMITS);
+}
+
 /** @param roots other than AWS's only in tests */
 export function nitro(roots: VendorRoots = AWS_ROOTS): EvidenceKind {
   return {
@@ -73,7 +88,7 @@ export function nitro(roots: VendorRoots = AWS_ROOTS): EvidenceKind {
       if (message.protectedHeader.get(COSE_HEADER.alg) !== ES384) {
         throw new EvidenceError("evidence-unsupported", field, "is not signed with ES384");
       }
-      const document = readDocument(decodeCbor(message.payload, field, LIMITS), field);
+      const document = readDocument(fieldsIn(message.payload, field), field);
       // The bundle begins with the root.
       const chain = [document.certificate, ...document.authorities.toReversed()];
       const { leaf } = verifyChain(chain, { roots, time, field: `${field}.certificates` });
@@ -89,6 +104,7 @@ export function nitro(roots: VendorRoots = AWS_ROOTS): EvidenceKind {
         status: undefined,
         // An enclave in debug mode has zeros instead of the digest of its image.
         isDebug: document.registers.get(0)?.every((byte) => byte === 0) ?? true,
+        ...(isIndefinite(message.payload) && { revision: 2 }),
       };
     },
   };

@@ -1,6 +1,6 @@
 /**
- * Attestation tokens of microcontrollers with Arm's Platform Security Architecture, as Trusted Firmware-M signs them (RFC 9783). No
- * vendor certifies the key in a token, so that a policy lists it.
+ * Attestation tokens of microcontrollers with Arm's Platform Security Architecture, as Trusted Firmware-M signs them (RFC 9783, and
+ * the two profiles before it). No vendor certifies the key in a token, so that a policy lists it.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -16,8 +16,19 @@ import { type Hash, isSignedBy, keyOfInfo } from "../keys.js";
 const MAXIMUM_LENGTH = 8_192;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_LENGTH, maximumDepth: 4, hasAnyOrder: true };
 const PROFILE = "tag:psacertified.org,2023:psa#tfm";
-/** Keys of claims, and of the measurement in a software component. */
-const CLAIM = { nonce: 10, profile: 265, lifecycle: 2_395, implementation: 2_396, components: 2_399 } as const;
+/** Keys of claims, and the names of the profiles that have them: of RFC 9783 and its later drafts. */
+const CURRENT = {
+  keys: { nonce: 10, profile: 265, lifecycle: 2_395, implementation: 2_396, components: 2_399 },
+  names: [PROFILE, "http://arm.com/psa/2.0.0"],
+};
+/** The first profile (RFC 9783, section 4.6), whose name is optional, and has two spellings. */
+const FIRST: typeof CURRENT = {
+  keys: { nonce: -75_008, profile: -75_000, lifecycle: -75_002, implementation: -75_003, components: -75_006 },
+  names: ["PSA_IOT_PROFILE_1", "PSA_IoT_PROFILE_1"],
+};
+/** The claim of the first profile that replaces the components on a device without measured boot. */
+const NO_MEASUREMENTS = -75_007;
+/** Key of the measurement in a software component. */
 const MEASUREMENT = 2;
 /** The high byte of the lifecycle in which all debugging is locked. */
 const SECURED = 0x30;
@@ -55,7 +66,6 @@ const readDigest: Reader<Uint8Array> = (value, field) => {
   throw malformed(field, `must have 32, 48 or 64 bytes, not ${digest.length}`);
 };
 const readComponent: Reader<Uint8Array> = (value, field) => entryOf(value, MEASUREMENT, readDigest, field);
-const readProfile = text(PROFILE, (name) => name === PROFILE);
 
 export const PSA: EvidenceKind = {
   name: "psa",
@@ -80,10 +90,15 @@ export const PSA: EvidenceKind = {
       throw new EvidenceError("evidence-forged", field, "is not signed by the attestation key");
     }
     const claims = decodeCbor(payload, field, LIMITS);
-    const claim = <T>(name: keyof typeof CLAIM, read: Reader<T>): T =>
-      entryOf(claims, CLAIM[name], read, `${field}.${name}`);
-    claim("profile", readProfile);
-    const components = claim("components", list(readComponent, 1, COMPONENT_NAMES.length));
+    const has = (claimKey: number): boolean => claims instanceof Map && claims.has(claimKey);
+    const isFirst = !has(CURRENT.keys.profile) && has(FIRST.keys.nonce);
+    const { keys, names } = isFirst ? FIRST : CURRENT;
+    const claim = <T>(name: keyof typeof keys, read: Reader<T>): T =>
+      entryOf(claims, keys[name], read, `${field}.${name}`);
+    const readProfile = text(names.join(" or "), (name) => names.includes(name));
+    const profile = isFirst && !has(keys.profile) ? undefined : claim("profile", readProfile);
+    const isUnmeasured = isFirst && has(NO_MEASUREMENTS) && !has(keys.components);
+    const components = isUnmeasured ? [] : claim("components", list(readComponent, 1, COMPONENT_NAMES.length));
     return {
       nonce: nonceOf(claim("nonce", readDigest)),
       measurements: new Map([
@@ -96,6 +111,7 @@ export const PSA: EvidenceKind = {
       versions: new Map(),
       status: undefined,
       isDebug: claim("lifecycle", uint(0xffff)) >> 8 !== SECURED,
+      ...(profile !== PROFILE && { revision: 2 }),
     };
   },
 };

@@ -1,26 +1,29 @@
 /**
- * AMD SEV-SNP attestation reports: "SEV Secure Nested Paging Firmware ABI Specification" (56860), table "ATTESTATION_REPORT".
- * The key is certified for a chip and the versions of its firmware (VCEK), or for a cloud provider (VLEK): "Versioned Chip
- * Endorsement Key Certificate and KDS Interface Specification" (57230).
+ * Reports of AMD SEV-SNP. The key is certified for a chip and the versions of its firmware (VCEK), or for a cloud provider (VLEK):
+ * "Versioned Chip Endorsement Key Certificate and KDS Interface Specification" (57230).
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { MAXIMUM_EVIDENCE_LENGTH } from "../../core/attestation-request.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
-import { bytes, extendedTuple, list } from "../../../base/encoding/reader.js";
-import { malformed } from "../../../base/encoding/refusal.js";
-import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
+import { DER, DerReader, derOid, readSequence } from "../../../base/encoding/der.js";
+import { bytes, extendedTuple, list, tuple } from "../../../base/encoding/reader.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths, nonceOf } from "../evidence.js";
-import { isSignedBy } from "../keys.js";
+import {
+  PARAVISOR_MEASUREMENTS,
+  PARAVISOR_NEEDS,
+  type Paravisor,
+  behindParavisor,
+  paravisorItems,
+  readParavisor,
+} from "../paravisor.js";
+import { REPORT_LENGTH, type SnpReport, TCB_LAYOUTS, parseSnpReport } from "../snp-report.js";
 import { MAXIMUM_CHAIN, verifyChain } from "../vendor-certificate.js";
 import { checkAgainst } from "../vendor-crl.js";
 import { type VendorCertificate, keyOfCertificate } from "../vendor-x509.js";
-import { bytesToHex } from "@noble/hashes/utils.js";
-
-export const REPORT_LENGTH = 1_184;
-const SIGNED_LENGTH = 0x2a0;
-/** r and s have 72 bytes each, little-endian, of which P-384 uses 48. */
-const SCALAR = { stored: 72, used: 48 } as const;
-const MAXIMUM_LENGTH = 24_576;
+import { REVOCATION_LISTS } from "../versions.js";
 
 /** The ARK of each generation of processors, as published at https://kdsintf.amd.com/vcek/v1/GENERATION/cert_chain. */
 const AMD_ROOTS: VendorRoots = new Map([
@@ -29,32 +32,19 @@ const AMD_ROOTS: VendorRoots = new Map([
   ["1f084161a44bb6d93778a904877d4819cafa5d05ef4193b2ded9dd9c73dd3f6a", "Turin"],
 ]);
 
-/** Flags of the guest policy, which the host chooses: MIGRATE_MA lets an agent export the memory, DEBUG lets the host read it. */
-const READABLE = (1 << 18) | (1 << 19);
-const ECDSA_P384 = 1;
-const SIGNING_KEYS = ["VCEK", "VLEK"] as const;
-const AMD = "1.3.6.1.4.1.3704.1";
-const CHIP_ID = bytesToHex(derOid(`${AMD}.4`));
-
-/** Position of each component in the 8 bytes of a TCB version, and the extension of the certificate with its value. */
-type TcbLayout = Readonly<Record<string, { readonly byte: number; readonly extension: string }>>;
-const component = (byte: number, number: number): { byte: number; extension: string } => ({
-  byte,
-  extension: bytesToHex(derOid(`${AMD}.3.${number}`)),
-});
-const BEFORE_TURIN: TcbLayout = {
-  bootloader: component(0, 1),
-  tee: component(1, 2),
-  snp: component(6, 3),
-  microcode: component(7, 8),
-};
-const SINCE_TURIN: TcbLayout = {
-  fmc: component(0, 9),
-  bootloader: component(1, 1),
-  tee: component(2, 2),
-  snp: component(3, 3),
-  microcode: component(7, 8),
-};
+const amd = (suffix: string): string => bytesToHex(derOid(`1.3.6.1.4.1.3704.1.${suffix}`));
+const CHIP_ID = amd("4");
+/** Lengths of a chip's identifier since Turin, and before. */
+const CHIP_LENGTHS = [8, 64];
+/** The extension of the certificate with each component of the TCB version. */
+const COMPONENTS = new Map([
+  ["fmc", amd("3.9")],
+  ["bootloader", amd("3.1")],
+  ["tee", amd("3.2")],
+  ["snp", amd("3.3")],
+  ["microcode", amd("3.8")],
+]);
+const FIELD = "evidence.report";
 
 export interface SevSnpEvidence {
   readonly report: Uint8Array;
@@ -62,118 +52,107 @@ export interface SevSnpEvidence {
   readonly certificates: readonly Uint8Array[];
   /** Revocation lists of AMD, DER. */
   readonly lists?: readonly Uint8Array[] | undefined;
+  readonly paravisor?: Paravisor | undefined;
 }
 
-const readEvidence = extendedTuple(
-  { report: bytes(REPORT_LENGTH), certificates: list(bytes(1, 4_096), 1, MAXIMUM_CHAIN) },
-  { lists: list(bytes(1, 8_192), 1, MAXIMUM_CHAIN) },
-);
+const SIGNED = { report: bytes(REPORT_LENGTH), certificates: list(bytes(1, 4_096), 1, MAXIMUM_CHAIN) };
+const readList = bytes(1, 8_192);
+const readDirect = extendedTuple(SIGNED, { lists: list(readList, 1, MAXIMUM_CHAIN) });
+const readOfAzure = tuple({ ...SIGNED, lists: list(readList, 0, MAXIMUM_CHAIN), paravisor: readParavisor });
 
-export function encodeSevSnp({ report, certificates, lists = [] }: SevSnpEvidence): Uint8Array {
-  return encodeCbor([report, certificates, ...(lists.length === 0 ? [] : [lists])]);
+export function encodeSevSnp({ report, certificates, lists = [], paravisor }: SevSnpEvidence): Uint8Array {
+  const isShort = lists.length === 0 && paravisor === undefined;
+  return encodeCbor([report, certificates, ...(isShort ? [] : [lists]), ...paravisorItems(paravisor)]);
 }
 
 /** @throws Refusal `malformed` */
 export function decodeSevSnp(evidence: Uint8Array): SevSnpEvidence {
-  const limits = { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 };
-  return readEvidence(decodeCbor(evidence, "evidence", limits), "evidence");
-}
-
-/** Returns the signature as r | s, big-endian. @throws Refusal `malformed` if its padding is not zero */
-function signatureIn(report: Uint8Array): Uint8Array {
-  const stored = report.subarray(SIGNED_LENGTH);
-  const isPadding = (at: number): boolean => at >= 2 * SCALAR.stored || at % SCALAR.stored >= SCALAR.used;
-  if (stored.some((byte, at) => byte !== 0 && isPadding(at))) {
-    throw malformed("evidence.report", "has data after its signature");
-  }
-  const scalar = (at: number): Uint8Array => stored.slice(at, at + SCALAR.used).toReversed();
-  return concatBytes(scalar(0), scalar(SCALAR.stored));
+  const value = decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_EVIDENCE_LENGTH, maximumDepth: 2 });
+  return (Array.isArray(value) && value.length > 3 ? readOfAzure : readDirect)(value, "evidence");
 }
 
 /** Reads the value of an INTEGER extension. */
-function numberIn({ extensions }: VendorCertificate, identifier: string): number | undefined {
+function numberIn({ extensions }: VendorCertificate, identifier = ""): number | undefined {
   const value = extensions.get(identifier);
   return value === undefined ? undefined : new DerReader(value, "evidence.certificates[0]").integer(1)[0];
 }
 
 /** Reads the identifier of the chip, which AMD stores with or without the header of an OCTET STRING. */
 function chipIn({ extensions }: VendorCertificate): Uint8Array | undefined {
-  const value = extensions.get(CHIP_ID);
-  const hasHeader = value !== undefined && value[0] === DER.octetString && value[1] === value.length - 2;
-  return hasHeader ? value.subarray(2) : value;
+  const value = extensions.get(CHIP_ID) ?? new Uint8Array();
+  const hasHeader = value[0] === DER.octetString && CHIP_LENGTHS.includes(value.length - 2);
+  const chip = hasHeader ? value.subarray(2) : value;
+  return CHIP_LENGTHS.includes(chip.length) ? chip : undefined;
 }
 
 /** Compares the reported versions and chip with those for which AMD certified the key. */
-function expectCertifiedFor(leaf: VendorCertificate, versions: ReadonlyMap<string, number>, tcb: TcbLayout): void {
-  for (const [name, { extension }] of Object.entries(tcb)) {
-    if (numberIn(leaf, extension) === versions.get(name)) continue;
-    throw new EvidenceError(
-      "evidence-forged",
-      "evidence.report",
-      `has a version of ${name} that differs from the certificate`,
-    );
+function expectCertifiedFor(leaf: VendorCertificate, report: SnpReport, generation: string): void {
+  for (const [name, version] of report.versions(generation)) {
+    if (numberIn(leaf, COMPONENTS.get(name)) === version) continue;
+    throw new EvidenceError("evidence-forged", FIELD, `has a version of ${name} that differs from the certificate`);
   }
+  if (report.signer === "VLEK") return;
+  const chip = chipIn(leaf);
+  // The signature shows the chip, also if the host masks its identifier.
+  if (chip !== undefined && equalBytes(chip, report.chip?.subarray(0, chip.length) ?? chip)) return;
+  throw new EvidenceError("evidence-forged", FIELD, "is from a different chip than the certificate");
 }
 
-/** Number of AMD's revocation lists in the evidence. A policy that demands one refuses machines that leave it out. */
-const REVOCATION_LISTS = "revocationLists";
+/** Returns whether a certificate or list has RSASSA-PSS without the trailer, which release 566d5392 refuses. */
+function lacksTrailer(signed: Uint8Array): boolean {
+  const reader = readSequence(signed, "evidence", "signed");
+  reader.any();
+  return /^06092a864886f70d01010a(?!.*a303020101$)/.test(bytesToHex(reader.content(DER.sequence)));
+}
 
 /** @param roots other than AMD's only in tests */
 export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
+  const ofGenerations = Object.entries(TCB_LAYOUTS).flatMap(([generation, layout]) =>
+    Object.keys(layout).map((name) => `${generation.toLowerCase()}.${name}`),
+  );
   return {
     name: "sev-snp",
     number: 2,
-    maximumLength: MAXIMUM_LENGTH,
+    maximumLength: MAXIMUM_EVIDENCE_LENGTH,
     measurements: new Map([
       ...lengths(["launch", "idKey"], 48),
       ...lengths(["hostData"], 32),
       ...lengths(["guestPolicy"], 8),
       ...lengths(["vmpl"], 1),
+      ...lengths(["paravisorKey"], 48),
+      ...PARAVISOR_MEASUREMENTS,
     ]),
-    versions: [...Object.keys(SINCE_TURIN), REVOCATION_LISTS],
+    versions: [...COMPONENTS.keys(), REVOCATION_LISTS, ...ofGenerations],
     currentStatus: undefined,
-    identifying: { names: ["launch", "idKey"], otherwise: "any image" },
+    identifying: { names: ["launch", "idKey", "paravisor", "paravisorKey"], otherwise: "any image" },
+    needs: PARAVISOR_NEEDS,
     verify(evidence, time): Claims {
-      const { report, certificates, lists = [] } = decodeSevSnp(evidence);
-      const field = "evidence.report";
-      const view = new DataView(report.buffer, report.byteOffset, report.length);
-      const version = view.getUint32(0, true);
-      if (version < 2 || version > 5) {
-        throw new EvidenceError("evidence-unsupported", field, `has version ${version} instead of 2 to 5`);
-      }
-      if (view.getUint32(0x34, true) !== ECDSA_P384) throw malformed(field, "is not signed with ECDSA on P-384");
-      const signer = SIGNING_KEYS[(view.getUint32(0x48, true) >> 2) & 7];
-      if (signer === undefined) throw new EvidenceError("evidence-forged", field, "is not signed by the firmware");
-
+      const { report: encoded, certificates, lists = [], paravisor } = decodeSevSnp(evidence);
+      const report = parseSnpReport(encoded);
       const chain = verifyChain(certificates, { roots, time, field: "evidence.certificates" });
       for (const [at, list] of lists.entries()) checkAgainst(list, chain, { time, field: `evidence.lists[${at}]` });
       const { leaf, root } = chain;
-      const key = keyOfCertificate(leaf, "evidence.certificates[0]");
-      if (!isSignedBy(key, { hash: "sha384", form: "raw" }, report.subarray(0, SIGNED_LENGTH), signatureIn(report))) {
-        throw new EvidenceError("evidence-forged", field, `is not signed by the ${signer} in its certificate`);
+      if (!report.isSignedBy(keyOfCertificate(leaf, "evidence.certificates[0]"))) {
+        throw new EvidenceError("evidence-forged", FIELD, `is not signed by the ${report.signer} in its certificate`);
       }
-      const tcb = root === "Turin" ? SINCE_TURIN : BEFORE_TURIN;
-      const versions = new Map(Object.entries(tcb).map(([name, { byte }]) => [name, report[0x180 + byte] as number]));
-      expectCertifiedFor(leaf, versions, tcb);
+      expectCertifiedFor(leaf, report, root);
+      // The guest can ask for reports about any claims too, but only at its own level.
+      if (paravisor !== undefined && report.vmpl !== 0) {
+        throw new EvidenceError("evidence-forged", FIELD, `is from VMPL ${report.vmpl}, not from the paravisor`);
+      }
+      const versions = report.versions(root);
       if (lists.length > 0) versions.set(REVOCATION_LISTS, lists.length);
-      const chip = chipIn(leaf);
-      if (signer === "VCEK" && (chip === undefined || !equalBytes(chip, report.subarray(0x1a0, 0x1a0 + chip.length)))) {
-        throw new EvidenceError("evidence-forged", field, "is from a different chip than the certificate");
-      }
-      return {
-        nonce: nonceOf(report.subarray(0x50, 0x90)),
-        measurements: new Map([
-          ["launch", report.subarray(0x90, 0xc0)],
-          ["hostData", report.subarray(0xc0, 0xe0)],
-          ["idKey", report.subarray(0xe0, 0x110)],
-          ["guestPolicy", report.slice(0x08, 0x10).toReversed()],
-          // Software at a level above 0 is not in the launch measurement if level 0 loads it later.
-          ["vmpl", report.subarray(0x30, 0x31)],
-        ]),
+      const isMasked = report.signer === "VCEK" && report.chip === undefined;
+      const claims: Claims = {
+        nonce: nonceOf(report.reportData),
+        measurements: report.measurements,
         versions,
+        generation: root.toLowerCase(),
         status: undefined,
-        isDebug: (view.getUint32(0x08, true) & READABLE) !== 0,
+        isDebug: report.isDebug,
+        ...((isMasked || [...certificates, ...lists].some(lacksTrailer)) && { revision: 2 }),
       };
+      return behindParavisor(claims, paravisor, time);
     },
   };
 }

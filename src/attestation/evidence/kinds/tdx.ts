@@ -1,6 +1,7 @@
 /** Quotes of Intel TDX virtual machines. */
 import { INTEL_ROOTS, MAXIMUM_DCAP_LENGTH, verifyDcap } from "../dcap.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths, nonceOf } from "../evidence.js";
+import { PARAVISOR_MEASUREMENTS, PARAVISOR_NEEDS, behindParavisor } from "../paravisor.js";
 
 /** TD_ATTRIBUTES: the host chooses them. */
 const ATTRIBUTES = { at: 120, length: 8 } as const;
@@ -16,7 +17,11 @@ const MEASUREMENTS = {
   rtmr1: 376,
   rtmr2: 424,
   rtmr3: 472,
+  // Since TDX 1.5: the machines that serve this one, such as for migration.
+  serviceTd: 600,
 } as const;
+/** Position of TEE_TCB_SVN_2, and the length of a report without it. */
+const CURRENT_VERSIONS = 584;
 
 /** @param roots other than Intel's only in tests */
 export function tdx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
@@ -24,28 +29,43 @@ export function tdx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
     name: "tdx",
     number: 4,
     maximumLength: MAXIMUM_DCAP_LENGTH,
-    measurements: new Map([...lengths(Object.keys(MEASUREMENTS), 48), ...lengths(["attributes"], ATTRIBUTES.length)]),
+    measurements: new Map([
+      ...lengths(Object.keys(MEASUREMENTS), 48),
+      ...lengths(["attributes"], ATTRIBUTES.length),
+      ...PARAVISOR_MEASUREMENTS,
+    ]),
     versions: ["tcbEvaluation"],
     currentStatus: "UpToDate",
-    identifying: { names: ["mrtd"], otherwise: "any image" },
+    identifying: { names: ["mrtd", "paravisor"], otherwise: "any image" },
+    needs: PARAVISOR_NEEDS,
     verify(evidence, time): Claims {
-      const { report, status, evaluation } = verifyDcap(evidence, { tee: "tdx", time, roots }, (signed) => ({
-        versions: [...signed.subarray(0, 16)],
-        signer: signed.subarray(64, 112),
-        attributes: signed.subarray(112, 120),
-      }));
-      const measurements = Object.entries(MEASUREMENTS).map(
-        ([name, at]) => [name, report.subarray(at, at + 48)] as const,
+      const { report, status, evaluation, revision, paravisor } = verifyDcap(
+        evidence,
+        { tee: "tdx", time, roots },
+        (signed) => ({
+          versions: [...signed.subarray(0, 16)],
+          current:
+            signed.length > CURRENT_VERSIONS
+              ? [...signed.subarray(CURRENT_VERSIONS, CURRENT_VERSIONS + 16)]
+              : undefined,
+          signer: signed.subarray(64, 112),
+          attributes: signed.subarray(112, 120),
+        }),
       );
+      const measurements = Object.entries(MEASUREMENTS)
+        .filter(([, at]) => at < report.length)
+        .map(([name, at]) => [name, report.subarray(at, at + 48)] as const);
       const attributes = report.subarray(ATTRIBUTES.at, ATTRIBUTES.at + ATTRIBUTES.length);
-      return {
+      const claims: Claims = {
         nonce: nonceOf(report.subarray(520, 584)),
         measurements: new Map([...measurements, ["attributes", attributes]]),
         versions: new Map([["tcbEvaluation", evaluation]]),
         status,
         // The first byte has only flags of machines under test.
         isDebug: attributes[0] !== 0 || ((attributes[3] as number) & MIGRATABLE) !== 0,
+        ...(revision && { revision }),
       };
+      return behindParavisor(claims, paravisor, time);
     },
   };
 }
