@@ -6,3 +6,4 @@
  */
 export * from "../custody/client/library.js";
 export * from "../custody/ethereum/account-signer.js";
+export { type DigestKey, DigestSigner } from "../base/ledger/digest-signer.js";

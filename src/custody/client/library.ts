@@ -1,11 +1,15 @@
 /** Keys in custody for programs: the operations of the commands `swarmkeep keys`, on the same folder. */
 import type { KeyObject } from "node:crypto";
 
+import type { Provider } from "ethers";
+
+import type { CurveName } from "../../base/crypto/ecdsa/types.js";
+import { type DigestKey, DigestSigner } from "../../base/ledger/digest-signer.js";
 import { authenticationCode, deriveKey } from "../core/derivation.js";
 import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import type { OperationRequest } from "../core/operation-approval.js";
 import { expectKind } from "../core/plan.js";
-import { type KeyRecord, encodeRecord } from "../core/record.js";
+import { type KeyRecord, ecdsaPublicKey, encodeRecord } from "../core/record.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
@@ -121,8 +125,8 @@ export class CustodyKeys {
   }
 
   /**
-   * Deals an existing Ed25519 or X25519 key to custodians, and tries it. Other copies of the key stay as they are.
-   * @param file its content, as OpenSSH, OpenSSL (PKCS#8) or age-keygen wrote it; erase it afterwards
+   * Deals an existing Ed25519, X25519, P-256 or secp256k1 key to custodians, and tries it. Other copies of the key stay as they are.
+   * @param file its content, as OpenSSH, OpenSSL, age-keygen or a wallet of Ethereum wrote it; erase it afterwards
    * @param settings with the kind `x25519`, an Ed25519 key decrypts what age has encrypted to its public key
    * @param passphrase of the file, if it has one
    * @throws SwarmkeepError as `readKeyFile` and `importKey`
@@ -136,9 +140,10 @@ export class CustodyKeys {
     const { folder } = this.#access;
     const secret = await readKeyFile(file, async () => passphrase);
     try {
+      const used = secretAs(secret, settings.kind);
       return await folder.alone(() =>
-        withCustodians(this.#access, name, settings, (key) =>
-          importKey(this.#access, name, key, secretAs(secret, settings.kind)),
+        withCustodians(this.#access, name, { ...settings, kind: used.kind }, (key) =>
+          importKey(this.#access, name, key, used),
         ),
       );
     } finally {
@@ -270,6 +275,21 @@ export class CustodyKeys {
     const record = await this.record(name);
     expectKind(record.plan, "bls");
     return { publicKey: record.keys.bls, sign: (message) => this.#access.custodians.signBls(record, message) };
+  }
+
+  /** A key of the kind `secp256k1` as an ordinary Ethereum account. */
+  async signer(name: string, provider: Provider | null = null): Promise<DigestSigner> {
+    return new DigestSigner(await this.digestKey(name, "secp256k1"), provider);
+  }
+
+  /** An ECDSA key for code that signs digests. @throws SwarmkeepError `custody-kind` if it is of another curve */
+  async digestKey(name: string, curve: CurveName): Promise<DigestKey> {
+    const record = await this.record(name);
+    expectKind(record.plan, curve);
+    return {
+      publicKey: ecdsaPublicKey(record),
+      sign: (digest) => this.#access.custodians.signEcdsa(record, { digest }),
+    };
   }
 
   #whole(name: string): WholeKey {

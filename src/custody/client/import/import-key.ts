@@ -6,8 +6,11 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
+import { Secrets } from "../../../base/crypto/ecdsa/secrets.js";
+import { loadEcdsaEngine } from "../../../base/runtime/ecdsa-engine.js";
 import { x25519PublicKey } from "../../core/age-format.js";
 import { dealImported } from "../../core/dealings.js";
+import { curveOf, isEcdsa } from "../../core/plan.js";
 import { type KeyPolicy, OPERATION } from "../../core/policy.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { expiredSshCertificate, sshLoginMessage, sshSignatureMessage } from "../../core/ssh-format.js";
@@ -24,6 +27,7 @@ import {
 } from "../custody-keys.js";
 import { presentKeys } from "../deleted-keys.js";
 import { deleteGivenUp } from "../given-up.js";
+import { signMessage } from "../signatures.js";
 import { expectSameSettings } from "./same-settings.js";
 import type { SecretKey } from "./secret-key.js";
 
@@ -111,10 +115,12 @@ async function dealOnce(
     if (isSame && (await settledOrGivenUp(access, name)).record !== undefined) return;
     await deleteGivenUp(access.custodians, pending.record, plan, files);
   }
+  const engine = isEcdsa(kind) ? await loadEcdsaEngine() : undefined;
+  const ecdsa = engine && new Secrets(engine, curveOf(plan), random);
   await carryOut(access, name, plan, undefined, {
     files,
-    deal: (receivers) => dealImported(plan, scalar, receivers, random),
-  });
+    deal: (receivers) => dealImported(plan, scalar, receivers, random, ecdsa),
+  }).finally(() => engine?.wipe());
 }
 
 /**
@@ -124,8 +130,8 @@ async function dealOnce(
 async function isUsable({ custodians }: KeyAccess, record: KeyRecord): Promise<boolean> {
   const { kind, policy } = record.plan;
   const content = sha256(concatBytes(PURPOSE, recordDigest(record)));
-  if (kind === "ed25519") {
-    await custodians.sign(record, trialMessage(policy, record.keys.ed25519, content));
+  if (kind !== "x25519") {
+    await signMessage(custodians, record, trialMessage(policy, record.keys.ed25519, content));
     return true;
   }
   const expected = x25519.getSharedSecret(content, x25519PublicKey(record));

@@ -3,7 +3,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 
 /** The file has a key that custodians cannot hold. @param what such as "an RSA key" */
 export function unsupportedKey(what: string): SwarmkeepError {
-  return new SwarmkeepError(`the file has ${what}, and only Ed25519 and X25519 keys can be imported`, {
+  return new SwarmkeepError(`the file has ${what}, and only Ed25519, X25519, P-256 and secp256k1 keys can be imported`, {
     kind: "usage",
     code: "key-unsupported",
     advice:

@@ -1,6 +1,6 @@
 /**
- * Files with the secret key of ordinary software, as people and Windows save them: OpenSSH, PKCS#8 (PEM or DER) and age. Keys that
- * custodians cannot hold are refused by name.
+ * Files with the secret key of ordinary software, as people and Windows save them: OpenSSH, PKCS#8 (PEM or DER), SEC 1, age and
+ * keystores of Ethereum. Keys that custodians cannot hold are refused by name.
  *
  * Buffers are erased. Strings cannot be, so copies of a text file stay in memory until the process ends.
  */
@@ -8,6 +8,7 @@ import { type KeyObject, type PrivateKeyInput, createPrivateKey } from "node:cry
 
 import { hexToBytes } from "@noble/hashes/utils.js";
 import { bech32 } from "@scure/base";
+import { decryptKeystoreJson, isError, isKeystoreJson } from "ethers";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -20,7 +21,7 @@ import {
   wrongKeyPassphrase,
 } from "./key-file-errors.js";
 import { readOpensshKey } from "./openssh-key.js";
-import { type SecretKey, ed25519Secret, x25519Secret } from "./secret-key.js";
+import { type SecretKey, ecdsaSecret, ed25519Secret, x25519Secret } from "./secret-key.js";
 
 /** Larger files are not keys. */
 export const MAXIMUM_KEY_FILE_BYTES = 65_536;
@@ -30,7 +31,6 @@ const SEQUENCE = 0x30;
 /** Labels of formats that PKCS#8 replaced. */
 const OLD_LABELS: Readonly<Record<string, string>> = {
   "RSA PRIVATE KEY": "an RSA key",
-  "EC PRIVATE KEY": "an ECDSA key",
   "DSA PRIVATE KEY": "a DSA key",
 };
 
@@ -47,7 +47,10 @@ const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
   [/^AGE-SECRET-KEY-PQ-/im, () => unsupportedKey("a post-quantum identity of age")],
   [/^AGE-PLUGIN-/im, () => unsupportedKey("an identity that names a key in a plugin of age")],
   [/^-----BEGIN PGP /m, () => unsupportedKey("a PGP key")],
-  [/^\s*\{[^]*"crypto"/i, () => unsupportedKey("a keystore of Ethereum")],
+  [
+    /^Proc-Type: 4,ENCRYPTED/m,
+    () => convertibleKey("a key in the former encryption of OpenSSL", "openssl pkey -in FILE | swarmkeep keys import NAME -"),
+  ],
   [/^(ssh-|ecdsa-|sk-|age1|-----BEGIN (RSA )?PUBLIC KEY|---- BEGIN SSH2 PUBLIC KEY)/m, publicKeyGiven],
 ];
 
@@ -65,7 +68,8 @@ export async function readKeyFile(file: Uint8Array, passphrase: () => Promise<st
     .map((line) => line.trim());
   const text = `${lines.join("\n")}\n`;
   const identities = lines.filter((line) => /^AGE-SECRET-KEY-1/i.test(line));
-  const blocks = lines.filter((line) => line.startsWith("-----BEGIN "));
+  // `openssl ecparam -genkey` writes the curve before the key.
+  const blocks = lines.filter((line) => line.startsWith("-----BEGIN ") && !line.includes("EC PARAMETERS"));
   if (identities.length + blocks.length > 1) throw severalKeys(identities.length + blocks.length);
   const [identity] = identities;
   if (identity !== undefined) return readAgeIdentity(identity);
@@ -75,12 +79,13 @@ export async function readKeyFile(file: Uint8Array, passphrase: () => Promise<st
   if (label !== "") {
     const content = Buffer.from(body, "base64");
     try {
-      if (label !== "OPENSSH PRIVATE KEY") return await readPkcs8(content, passphrase);
-      return erasing(await readOpensshKey(content, passphrase), ed25519Secret);
+      if (label === "EC PRIVATE KEY") return readSec1(content);
+      return await (label === "OPENSSH PRIVATE KEY" ? readOpensshKey : readPkcs8)(content, passphrase);
     } finally {
       content.fill(0);
     }
   }
+  if (/^\s*\{[^]*"crypto"/i.test(text)) return readKeystore(text, passphrase);
   const other = OTHERS.find(([pattern]) => pattern.test(text));
   throw other?.[1]() ?? unreadableKey("the file has no private key of a known format");
 }
@@ -124,6 +129,7 @@ async function readPkcs8(file: Uint8Array, passphrase: () => Promise<string>): P
     input.key.fill(0);
   }
   const type = key.asymmetricKeyType;
+  if (type === "ec") return ecdsaSecretOf(key);
   if (type !== "ed25519" && type !== "x25519") throw unsupportedKey(nameOf(type ?? "unknown"));
   // PKCS#8 ends with the 32 bytes of these keys (RFC 8410, section 7).
   const encoded = key.export({ format: "der", type: "pkcs8" });
@@ -131,6 +137,35 @@ async function readPkcs8(file: Uint8Array, passphrase: () => Promise<string>): P
     const secret = encoded.subarray(-32);
     return type === "ed25519" ? ed25519Secret(secret) : x25519Secret(secret);
   });
+}
+
+/** Reads an ECPrivateKey (RFC 5915). */
+function readSec1(der: Buffer): SecretKey {
+  let key: KeyObject;
+  try {
+    key = createPrivateKey({ key: der, format: "der", type: "sec1" });
+  } catch (cause) {
+    throw unreadableKey("it is not a key in the format of SEC 1", cause);
+  }
+  return ecdsaSecretOf(key);
+}
+
+function ecdsaSecretOf(key: KeyObject): SecretKey {
+  const name = key.asymmetricKeyDetails?.namedCurve ?? "a curve without a name";
+  const kind = name === "prime256v1" ? "p256" : name;
+  if (kind !== "p256" && kind !== "secp256k1") throw unsupportedKey(`an ECDSA key on ${name}`);
+  return erasing(Buffer.from(key.export({ format: "jwk" }).d ?? "", "base64url"), (secret) => ecdsaSecret(kind, secret));
+}
+
+/** Reads a keystore in the format Web3 Secret Storage. */
+async function readKeystore(text: string, passphrase: () => Promise<string>): Promise<SecretKey> {
+  if (!isKeystoreJson(text)) throw unreadableKey("it is not a keystore of Ethereum in version 3");
+  const { privateKey } = await decryptKeystoreJson(text, await passphrase()).catch((cause: unknown) => {
+    const isPassphrase = isError(cause, "INVALID_ARGUMENT") && cause.argument === "password";
+    // Not as the cause: errors of ethers quote their arguments.
+    throw isPassphrase ? wrongKeyPassphrase() : unreadableKey("the keystore of Ethereum is damaged");
+  });
+  return erasing(hexToBytes(privateKey.slice(2)), (secret) => ecdsaSecret("secp256k1", secret));
 }
 
 async function openPkcs8(input: PrivateKeyInput, passphrase: () => Promise<string>): Promise<KeyObject> {
@@ -165,6 +200,6 @@ function withoutPublicKey(file: Uint8Array): Uint8Array | undefined {
 }
 
 function nameOf(type: string): string {
-  const name = { rsa: "an RSA key", "rsa-pss": "an RSA key", ec: "an ECDSA key", dsa: "a DSA key" }[type];
+  const name = { rsa: "an RSA key", "rsa-pss": "an RSA key", dsa: "a DSA key" }[type];
   return name ?? `a key of the type ${type}`;
 }

@@ -7,6 +7,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SSH_ED25519, SshReader } from "../../core/ssh-format.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { unreadableKey, unsupportedKey, wrongKeyPassphrase } from "./key-file-errors.js";
+import { type SecretKey, ecdsaSecret, ed25519Secret } from "./secret-key.js";
 
 const MAGIC = "openssh-key-v1\0";
 /** Ciphers of OpenSSH that Node has under another name. */
@@ -25,11 +26,11 @@ const MAXIMUM_ROUNDS = 4_096;
 const SEED_BYTES = 32;
 
 /**
- * Returns the seed of an Ed25519 key. The caller erases it and the file.
+ * Returns an Ed25519 or P-256 key. The caller erases it and the file.
  * @param file without the lines BEGIN and END, and decoded from base64. @param passphrase requested only if the file has one
  * @throws SwarmkeepError `key-unsupported`, `key-unreadable`, `wrong-key-passphrase`, `key-cipher`, `bcrypt-missing`
  */
-export async function readOpensshKey(file: Uint8Array, passphrase: () => Promise<string>): Promise<Uint8Array> {
+export async function readOpensshKey(file: Uint8Array, passphrase: () => Promise<string>): Promise<SecretKey> {
   const fields = new SshReader(file);
   const { cipher, kdf, options, publicKey, section } = read(() => {
     if (Buffer.from(fields.take(MAGIC.length)).toString("latin1") !== MAGIC) throw new Error("no magic");
@@ -38,7 +39,7 @@ export async function readOpensshKey(file: Uint8Array, passphrase: () => Promise
     return { cipher, kdf, options, publicKey: fields.string(), section: fields.string() };
   });
   const type = read(() => new SshReader(publicKey).text());
-  if (type !== SSH_ED25519) throw unsupportedKey(nameOf(type));
+  if (type !== SSH_ED25519 && type !== "ecdsa-sha2-nistp256") throw unsupportedKey(nameOf(type));
   const plain =
     cipher === "none" ? section : await decryptSection({ cipher, kdf, options, section, tag: fields, passphrase });
   try {
@@ -47,17 +48,29 @@ export async function readOpensshKey(file: Uint8Array, passphrase: () => Promise
     if (one !== other) throw cipher === "none" ? unreadableKey("it is damaged") : wrongKeyPassphrase();
     return read(() => {
       secret.string();
+      if (type !== SSH_ED25519) return readP256(secret);
       const own = secret.string();
       const pair = secret.string();
       const isPair = pair.length === 2 * SEED_BYTES && equalBytes(own, pair.subarray(SEED_BYTES));
       if (!isPair || !equalBytes(own, ed25519.getPublicKey(pair.subarray(0, SEED_BYTES))))
         throw new Error("no key pair");
-      // `slice` of a Buffer would share the bytes that are erased below.
-      return Uint8Array.from(pair.subarray(0, SEED_BYTES));
+      return ed25519Secret(pair.subarray(0, SEED_BYTES));
     });
   } finally {
     plain.fill(0);
   }
+}
+
+/** Reads the curve's name, the public point and the scalar, an `mpint` (RFC 4251, section 5). */
+function readP256(fields: SshReader): SecretKey {
+  fields.string();
+  const [point, number] = [fields.string(), fields.string()];
+  const scalar = new Uint8Array(32);
+  scalar.set(number.subarray(-32), Math.max(0, 32 - number.length));
+  const key = ecdsaSecret("p256", scalar);
+  scalar.fill(0);
+  if (!equalBytes(key.publicKey, point)) throw new Error("no key pair");
+  return key;
 }
 
 function read<T>(work: () => T): T {
@@ -71,7 +84,7 @@ function read<T>(work: () => T): T {
 /** Such as "an RSA key" for `ssh-rsa`. */
 function nameOf(type: string): string {
   if (type.startsWith("sk-")) return "only the handle of a key in a security token";
-  if (type.startsWith("ecdsa-")) return "an ECDSA key";
+  if (type.startsWith("ecdsa-")) return `an ECDSA key on ${JSON.stringify(type.slice("ecdsa-sha2-".length))}`;
   return { "ssh-rsa": "an RSA key", "ssh-dss": "a DSA key" }[type] ?? `a key of the type ${JSON.stringify(type)}`;
 }
 

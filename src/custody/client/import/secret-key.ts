@@ -1,20 +1,24 @@
 /**
  * Secret keys of ordinary software as custody shares them: scalars of edwards25519. A file has a seed (Ed25519, RFC 8032) or random
  * bytes (X25519, RFC 7748), whose scalar is clamped. It is reduced modulo the order of the group, which changes no product with a
- * point of the prime-order subgroup, and custodians accept no other points.
+ * point of the prime-order subgroup, and custodians accept no other points. ECDSA keys are scalars of their own curves.
  */
 import { ed25519, x25519 } from "@noble/curves/ed25519.js";
 
 import { bytesToNumberLE, equalBytes } from "../../../base/crypto/bytes.js";
+import { CURVES } from "../../../base/crypto/ecdsa/curve.js";
+import type { CurveName } from "../../../base/crypto/ecdsa/types.js";
 import { commit, ed, encodeScalar } from "../../../base/crypto/group.js";
 import { montgomeryCoordinate } from "../../core/threshold-x25519.js";
+import { publicEcdsaEngine } from "../../../base/runtime/ecdsa-engine.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { unreadableKey } from "./key-file-errors.js";
 
 export interface SecretKey {
-  readonly kind: "ed25519" | "x25519";
+  readonly kind: "ed25519" | "x25519" | CurveName;
   /** 32 bytes, big-endian. Erased by whoever read the key. */
   readonly scalar: Uint8Array;
-  /** As a point of edwards25519, 32 bytes. */
+  /** As a point of edwards25519, 32 bytes, or of the curve of an ECDSA key, 65 bytes. */
   readonly publicKey: Uint8Array;
 }
 
@@ -30,8 +34,9 @@ export function ed25519Secret(seed: Uint8Array): SecretKey {
  * @throws SwarmkeepError `import-kind`
  */
 export function secretAs(secret: SecretKey, kind: SecretKey["kind"] = secret.kind): SecretKey {
-  if (kind === secret.kind || kind === "x25519") return { ...secret, kind };
-  throw new SwarmkeepError("the file has an X25519 key, which cannot sign", {
+  if (kind === secret.kind || (kind === "x25519" && secret.kind === "ed25519")) return { ...secret, kind };
+  const what = secret.kind === "x25519" ? "an X25519 key, which cannot sign" : `a key of the kind ${secret.kind}, not ${kind}`;
+  throw new SwarmkeepError(`the file has ${what}`, {
     kind: "usage",
     code: "import-kind",
     advice: "Leave out --kind.",
@@ -51,4 +56,10 @@ export function x25519Secret(secret: Uint8Array): SecretKey {
     throw new Error("the public key computed for an X25519 key is wrong");
   }
   return { kind: "x25519", scalar: encodeScalar(scalar), publicKey };
+}
+
+/** @param secret 32 bytes, big-endian. @throws SwarmkeepError `key-unreadable` */
+export function ecdsaSecret(kind: CurveName, secret: Uint8Array): SecretKey {
+  if (!CURVES[kind].ecdsa.utils.isValidSecretKey(secret)) throw unreadableKey(`it is not a scalar of ${kind}`);
+  return { kind, scalar: Uint8Array.from(secret), publicKey: publicEcdsaEngine.multiplyBase(kind, secret) };
 }
