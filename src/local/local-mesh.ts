@@ -326,7 +326,7 @@ async function certify(
   progress: Progress,
 ): Promise<void> {
   await progress.step("certified", async () => {
-    const { certificate, receipt } = await withSender(ledger.endpoint, operator.privateKey, (sender) =>
+    const { certificate, receipt } = await withSender(ledger.endpoint, operator.wallet, (sender) =>
       certifyGroupKeys(ledger, operator.root, sender),
     );
     await validators();

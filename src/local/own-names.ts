@@ -34,9 +34,7 @@ export async function provideOwnNames(
   if (permit.length === 0) return names;
   return progress.step("own names", async () => {
     await patiently(() =>
-      withSender(ledger.endpoint, operator.privateKey, (sender) =>
-        changeOwnNames(ledger, operator, sender, { permit }),
-      ),
+      withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, { permit })),
     );
     for (let first = 0; first < missing.length; first += MAXIMUM_SCOPES) {
       const scopes = missing.slice(first, first + MAXIMUM_SCOPES).map(scopeOfNameSpace);

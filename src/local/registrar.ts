@@ -79,8 +79,6 @@ export async function giveLocalGrant(
   // The committee may change during the request.
   await patiently(async () => {
     const validators = await local.validators();
-    return withSender(ledger.endpoint, operator.privateKey, (sender) =>
-      GRANT.submit(ledger, validators, sender, grant),
-    );
+    return withSender(ledger.endpoint, operator.wallet, (sender) => GRANT.submit(ledger, validators, sender, grant));
   });
 }

@@ -97,7 +97,9 @@ export class DigestSigner extends AbstractSigner implements RemoteAccount {
     types: Record<string, TypedDataField[]>,
     value: Record<string, unknown>,
   ): Promise<string> {
-    const resolved = await TypedDataEncoder.resolveNames(domain, types, value, async (name) => resolveAddress(name, this));
+    const resolved = await TypedDataEncoder.resolveNames(domain, types, value, async (name) =>
+      resolveAddress(name, this),
+    );
     return (await this.signDigest(getBytes(TypedDataEncoder.hash(resolved.domain, types, resolved.value)))).serialized;
   }
 

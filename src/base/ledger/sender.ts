@@ -2,8 +2,9 @@
  * Sends transactions of one account: with consecutive nonces, limited gas and fees, and replacement with a higher fee
  * if they are not mined. Callers decide whether a transaction is still needed, also after a crash.
  */
-import { Transaction, getAddress, type BaseWallet, type TransactionRequest } from "ethers";
+import { Transaction, getAddress, type TransactionRequest } from "ethers";
 
+import type { Account } from "./account.js";
 import { WorkQueue } from "../runtime/work-queue.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError, isPassing } from "./errors.js";
@@ -19,7 +20,7 @@ const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
 
 export interface SenderOptions {
   readonly endpoint: Endpoint;
-  readonly wallet: BaseWallet;
+  readonly wallet: Account;
   /** Maximum fee per gas in wei, default 500 gwei. */
   readonly maximumFeePerGas?: bigint | undefined;
   /** Milliseconds after which a transaction that is not mined is replaced with a higher fee, default 30 000. */
@@ -61,7 +62,7 @@ interface Sent {
 export class TransactionSender {
   readonly address: string;
   readonly #endpoint: Endpoint;
-  readonly #wallet: BaseWallet;
+  readonly #wallet: Account;
   readonly #maximumFee: bigint;
   readonly #replaceAfterMs: number;
   readonly #heads: HeadSignal;

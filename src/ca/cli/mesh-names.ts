@@ -41,7 +41,7 @@ const permittedLine = (permitted: readonly string[]): string => `permitted    ${
 async function change(context: CommandContext, wanted: NameChange): Promise<void> {
   const { permitted, receipt, p256 } = await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
-      withSender(ledger.endpoint, operator.privateKey, (sender) => changeOwnNames(ledger, operator, sender, wanted)),
+      withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, wanted)),
     ),
   );
   const transaction = receipt?.transactionHash;

@@ -1,7 +1,7 @@
 /** Keys in custody for operators' and registrars' commands, which load that part only if their folder uses it. */
 import { resolve } from "node:path";
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Custody, CustodyPlace } from "../../committee/client/custody-link.js";
@@ -16,7 +16,12 @@ export interface CustodyOptions {
 
 export function withCustodyOptions(command: Command): Command {
   return command
-    .option("--custody <folder>", "data folder of `swarmkeep keys` with the keys to use; it has the same passphrase")
+    .addOption(
+      new Option(
+        "--custody <folder>",
+        "data folder of `swarmkeep keys` with the keys to use; it has the same passphrase",
+      ).conflicts("pkcs11"),
+    )
     .option("--account-key <name>", "the account is this secp256k1 key in custody (experimental)");
 }
 

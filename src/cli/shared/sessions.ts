@@ -15,6 +15,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { readAccount } from "../../daemon/settings.js";
 import type { CommandContext } from "./command.js";
+import { withCustody } from "./custody.js";
 
 /**
  * Reads the given mesh file, or else that of the operator's folder.
@@ -47,12 +48,14 @@ export async function withOperator<T>(
   work: (operator: OperatorFolder) => Promise<T>,
 ): Promise<T> {
   const folder = context.dataFolder("operator");
-  const operator = await openOperatorFolder(folder, await context.passphrase(folder));
-  try {
-    return await work(operator);
-  } finally {
-    await operator.close();
-  }
+  return withCustody(context, async (custody) => {
+    const operator = await openOperatorFolder(folder, await context.passphrase(folder), custody);
+    try {
+      return await work(operator);
+    } finally {
+      await operator.close();
+    }
+  });
 }
 
 /** Opens the registrar's folder for a command that changes no batch and creates no master: others may run meanwhile. */
@@ -69,12 +72,14 @@ export async function withRegistrar<T>(
   open: typeof openRegistrarFolder = openRegistrarFolder,
 ): Promise<T> {
   const folder = context.dataFolder("registrar");
-  const registrar = await open(folder, await context.passphrase(folder));
-  try {
-    return await work(registrar);
-  } finally {
-    await registrar.close();
-  }
+  return withCustody(context, async (custody) => {
+    const registrar = await open(folder, await context.passphrase(folder), undefined, custody);
+    try {
+      return await work(registrar);
+    } finally {
+      await registrar.close();
+    }
+  });
 }
 
 export const FORMER = "use the mesh's previous contracts, which still hold earlier stake and rewards";

@@ -1,7 +1,8 @@
 /** Access to a mesh on the ledger from its mesh file, for occasional reads and transactions. */
-import { type BaseWallet, Wallet, toBeHex } from "ethers";
+import { Wallet, toBeHex } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
+import type { Account } from "../../base/ledger/account.js";
 import { expectAnchor } from "../../base/ledger/anchor-check.js";
 import {
   type AcceptingName,
@@ -194,14 +195,14 @@ export async function firstEndpoint(urls: readonly string[], chainId: bigint): P
 
 /** An account that several processes use, with the folder of the lock by which they take turns. */
 export interface SharedAccount {
-  readonly wallet: BaseWallet;
+  readonly wallet: Account;
   readonly turns: string;
 }
 
 /** Runs `work` with a sender for one account, which a string gives by its private key, and closes it afterwards. */
 export async function withSender<T>(
   endpoint: Endpoint,
-  account: string | BaseWallet | SharedAccount,
+  account: string | Account | SharedAccount,
   work: (sender: TransactionSender) => Promise<T>,
 ): Promise<T> {
   const given = typeof account === "string" ? new Wallet(account) : account;

@@ -35,9 +35,14 @@ export function registerImport(group: Command): void {
   withNewKeyOptions(
     group
       .command("import")
-      .description("give custodians an existing Ed25519, X25519, P-256 or secp256k1 key in shares, try it, and list other copies")
+      .description(
+        "give custodians an existing Ed25519, X25519, P-256 or secp256k1 key in shares, try it, and list other copies",
+      )
       .argument("<name>", "name of the key in this folder")
-      .argument("<file>", "private key of OpenSSH or OpenSSL, identity of age, or keystore of Ethereum; - for standard input")
+      .argument(
+        "<file>",
+        "private key of OpenSSH or OpenSSL, identity of age, or keystore of Ethereum; - for standard input",
+      )
       .option("--key-passphrase-file <file>", "file with the passphrase of the key's file")
       .option("--kind <kind>", "x25519 has an Ed25519 key decrypt the files of `age -R` (default: the file's kind)")
       .option("--delete-source", "overwrite and delete the key's file once custodians have replaced all its uses")
@@ -60,7 +65,9 @@ export function registerImport(group: Command): void {
       try {
         const used = secretAs(secret, kind);
         await changing(context, async (access) => {
-          const record = await withCustodians(access, name, { ...settings, kind: used.kind }, (key) => importKey(access, name, key, used));
+          const record = await withCustodians(access, name, { ...settings, kind: used.kind }, (key) =>
+            importKey(access, name, key, used),
+          );
           if (isDeleted) await expectReplaced(access, secret, used.kind, givenUp);
           const copies = file === STANDARD_INPUT ? [] : await copiesOf(file, isDeleted);
           printKey(context, name, record, {

@@ -37,7 +37,7 @@ export async function enableAnonymousCredentials(
     const period = periodSeconds ?? DEFAULT_PERIOD_SECONDS;
     const { data } = await new AnonymousCredentials__factory().getDeployTransaction(mesh.anchor, period);
     const action = "deploy the contract for anonymous credentials";
-    const { created } = await withSender(endpoint, operator.privateKey, (sender) => sender.send({ data, action }));
+    const { created } = await withSender(endpoint, operator.wallet, (sender) => sender.send({ data, action }));
     const address = created as string;
     await writeMeshFile(operator.folder.file("mesh.json"), { ...mesh, anonymousCredentials: address });
     return { address, periodSeconds: period };

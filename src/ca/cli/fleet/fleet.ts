@@ -20,6 +20,8 @@ import { scopeContains } from "../../../base/statements/scope.js";
 import { when } from "../../../base/statements/time.js";
 import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
 import { type CommandContext, LIFETIMES, action, readInput } from "../../../cli/shared/command.js";
+import { type CustodyOptions, custodyPlaces, withCustody, withCustodyOptions } from "../../../cli/shared/custody.js";
+import type { Custody } from "../../../committee/client/custody-link.js";
 import {
   type KeystoreOptions,
   type TokenOptions,
@@ -42,14 +44,18 @@ const KEY_TYPES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
 
 export function register(group: Command): void {
   withTokenOptions(
-    group
-      .command("init")
-      .description("create a registrar's account, which then needs a grant from the mesh's operators")
-      .requiredOption("--mesh <file>", "mesh.json of the mesh"),
+    withCustodyOptions(
+      group
+        .command("init")
+        .description("create a registrar's account, which then needs a grant from the mesh's operators")
+        .requiredOption("--mesh <file>", "mesh.json of the mesh"),
+    ),
     "it contains the mesh",
   )
     .addOption(fastKeystore())
-    .action(action(init));
+    .action(
+      action<InitOptions>((context, options) => withCustody(context, (custody) => init(context, options, custody))),
+    );
   group
     .command("provision")
     .description("create a batch of devices: keys, salts, the manifest, and a delivery for each device")
@@ -143,15 +149,17 @@ async function code(
   );
 }
 
-async function init(
-  context: CommandContext,
-  options: KeystoreOptions & TokenOptions & { readonly mesh: string },
-): Promise<void> {
+type InitOptions = KeystoreOptions & TokenOptions & CustodyOptions & { readonly mesh: string };
+
+async function init(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
   const mesh = await readMeshFile(options.mesh);
   const folder = context.dataFolder("registrar");
   const place = tokenPlace(options, `swarmkeep registrar ${bytesToHex(mesh.meshId).slice(0, 16)}`);
-  const token = place && { place, pin: await readPin(), mayExist: options.keyLabel !== undefined };
-  const registrar = await createRegistrarFolder(folder, await context.passphrase(), mesh, keystoreCost(options), token);
+  const { account } = custodyPlaces(options);
+  const kept = account
+    ? { custody, place: account }
+    : place && { place, pin: await readPin(), mayExist: options.keyLabel !== undefined };
+  const registrar = await createRegistrarFolder(folder, await context.passphrase(), mesh, keystoreCost(options), kept);
   try {
     context.print(
       { folder: registrar.folder.path, account: registrar.address },

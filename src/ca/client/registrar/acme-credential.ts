@@ -2,10 +2,10 @@
 import { randomBytes } from "node:crypto";
 
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import type { BaseWallet } from "ethers";
 
 import type { Randomness } from "../../../base/crypto/bytes.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
+import type { Account } from "../../../base/ledger/account.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
 import { CREDENTIAL_FORM, bind, encapsulate, encodeAcmeKeyId, publicKeyOf } from "../../core/acme/credential.js";
 import { type EnrolmentCode, encodeCodeList, encodeEnrolmentCodes } from "../../core/est/enrolment-codes.js";
@@ -31,7 +31,7 @@ export interface AcmeCredential {
  */
 export async function makeAcmeCredential(
   ledger: MeshLedger,
-  wallet: BaseWallet,
+  wallet: Account,
   batch: BatchFolder,
   order: Pick<CodeOrder, "index" | "scope" | "lifetimeSeconds">,
 ): Promise<AcmeCredential> {
@@ -51,7 +51,7 @@ export async function makeAcmeCredential(
   const code = { codeHash: publicKeyOf(secret), keyHash: new Uint8Array(32) };
   const codes: readonly EnrolmentCode[] = [{ index: order.index, ...code, deviceClass: CREDENTIAL_FORM.bound, scope }];
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
-  const signature = signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
+  const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const credential = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
   const keyId = encodeAcmeKeyId({ credential, capsule, signature: bind(secret, { capsule }) });
   return { keyId: base64url(keyId), hmacKey: base64url(secret), scope, expiry };

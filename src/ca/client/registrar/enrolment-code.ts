@@ -5,10 +5,10 @@
 import { randomBytes } from "node:crypto";
 
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import type { BaseWallet } from "ethers";
 
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
+import type { Account } from "../../../base/ledger/account.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   type EnrolmentCode,
@@ -101,7 +101,7 @@ export async function expectX509Device(
 export async function giveCode(
   ledger: MeshLedger,
   validators: Validators,
-  wallet: BaseWallet,
+  wallet: Account,
   batch: BatchFolder,
   order: CodeOrder,
 ): Promise<GivenCode> {
@@ -118,7 +118,7 @@ export async function giveCode(
     { index, codeHash: hashOfCode(code), keyHash: hashOfKey(key), deviceClass, scope },
   ];
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
-  const signature = signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
+  const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
   const given = await deliver(validators, CA_PATH.enrolmentCodes, body, "code");
   return { index, code, expiry, validators: given };

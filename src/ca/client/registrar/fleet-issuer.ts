@@ -1,7 +1,8 @@
 /** A fleet's choice of issuer (docs/protocol.md, section 27.6), signed by the registrar. Validators apply the newest. */
-import { type BaseWallet, recoverAddress } from "ethers";
+import { recoverAddress } from "ethers";
 
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { type Account, signAsAccount } from "../../../base/ledger/account.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
@@ -25,7 +26,7 @@ import { policyOf } from "./fleet-policy.js";
 export async function fleetIssuerOf(
   ledger: MeshLedger,
   validators: Validators,
-  { address }: Pick<BaseWallet, "address">,
+  { address }: Pick<Account, "address">,
   fleetId: number,
 ): Promise<FleetIssuer | undefined> {
   await policyOf(ledger, fleetId);
@@ -53,7 +54,7 @@ export async function fleetIssuerOf(
 export async function giveFleetIssuer(
   ledger: MeshLedger,
   validators: Validators,
-  wallet: BaseWallet,
+  wallet: Account,
   fleetId: number,
   changes: Partial<IssuerChoice>,
 ): Promise<{ readonly choice: FleetIssuer; readonly validators: readonly Delivery[] }> {
@@ -72,7 +73,7 @@ export async function giveFleetIssuer(
   const issued = Math.max(Math.floor(Date.now() / 1000), (former?.issued ?? 0) + 1);
   const fields = { fleetId, issued, issuer, uriName };
   const digest = fleetIssuerDigest(ledger.separator("fleets"), fields);
-  const choice = { ...fields, signature: fromHex0x(wallet.signingKey.sign(digest).serialized) };
+  const choice = { ...fields, signature: await signAsAccount(wallet, digest) };
   const body = encodeFleetIssuer(choice);
   const given = await deliver(validators, FLEET_ISSUER_PATH.choices, body, "choice of issuer");
   await deliverToCandidates(ledger, given, FLEET_ISSUER_PATH.choices, body);

@@ -2,9 +2,10 @@
  * A fleet's rule on host names (docs/protocol.md, section 14.5), signed by the registrar. Validators apply the newest.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { type BaseWallet, recoverAddress } from "ethers";
+import { recoverAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
+import type { Account } from "../../../base/ledger/account.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   type HostNameRule,
@@ -32,13 +33,13 @@ export interface GivenHostNames {
 export async function giveHostNames(
   ledger: MeshLedger,
   validators: Validators,
-  wallet: BaseWallet,
+  wallet: Account,
   fleetId: number,
   hostNames: HostNames,
 ): Promise<GivenHostNames> {
   const issued = Math.floor(Date.now() / 1000);
   const values = { fleetId, ruleHash: keccak_256(encodeHostNames(hostNames)), issued };
-  const signature = signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
+  const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
   const rule = { ...hostNames, fleetId, issued, signature };
   const body = encodeHostNameRule(rule);
   const given = await deliver(validators, CA_PATH.hostNames, body, "rule on host names");
@@ -53,7 +54,7 @@ export async function giveHostNames(
 export async function hostNamesOf(
   ledger: MeshLedger,
   validators: Validators,
-  { address }: Pick<BaseWallet, "address">,
+  { address }: Pick<Account, "address">,
   fleetId: number,
 ): Promise<HostNames & { readonly issued: number | undefined }> {
   const answers = await Promise.allSettled(

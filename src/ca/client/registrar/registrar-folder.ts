@@ -5,6 +5,7 @@
  * mesh.json        the mesh in which it registers devices
  * account.json     its account, a Web3 keystore, to which grants are given
  * token.json       or: the PKCS#11 token with the account's key, and its address (token-file.ts)
+ * custody.json     or: the place of that key in custody (custody-link.ts)
  * seal.json        salt of the sealing key
  * batches/NAME/    a batch of devices (batch-folder.ts)
  * shards/          the generator of shards (../shards/shard-folder.ts)
@@ -14,8 +15,10 @@
  * The folder's lock covers batches and the master. The shards of each fleet have a lock of their own, and the other
  * files never change, so commands that need no more than these run beside all others.
  */
-import { type BaseWallet, Wallet } from "ethers";
+import { Wallet } from "ethers";
 
+import type { Account } from "../../../base/ledger/account.js";
+import { DigestSigner } from "../../../base/ledger/digest-signer.js";
 import { readAccountKeystore, writeAccountKeystore } from "../../../base/runtime/account-keystore.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../../../base/runtime/data-folder.js";
@@ -24,19 +27,31 @@ import { type MeshFile, readMeshFile, writeMeshFile } from "../../../base/runtim
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { type TokenPlace, createTokenSigner } from "../../../base/runtime/pkcs11.js";
 import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
-import { type TokenAccount, openTokenAccount } from "../../../base/runtime/token-account.js";
+import { openTokenAccount } from "../../../base/runtime/token-account.js";
+import {
+  type Custody,
+  type CustodyPlace,
+  linkToCustody,
+  readCustodyLink,
+} from "../../../committee/client/custody-link.js";
 import { type TokenFile, formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";
 import { removeUnfinishedBatches } from "./batch-folder.js";
 
 export const REGISTRAR_ROLE = "registrar";
-const FILE = { seal: "seal.json", account: "account.json", token: "token.json", mesh: "mesh.json" } as const;
+const FILE = {
+  seal: "seal.json",
+  account: "account.json",
+  token: "token.json",
+  custody: "custody.json",
+  mesh: "mesh.json",
+} as const;
 
 export interface RegistrarFolder {
   readonly folder: DataFolder;
   readonly mesh: MeshFile;
   readonly address: string;
   /** Signs for the account. */
-  readonly wallet: BaseWallet;
+  readonly wallet: Account;
   /** Folder of the lock by which processes take turns with the account. */
   readonly turns: string;
   readonly sealer: Sealer;
@@ -56,8 +71,14 @@ export interface AccountToken {
   readonly mayExist: boolean;
 }
 
+/** An existing key in custody. */
+export interface AccountInCustody {
+  readonly custody: Custody;
+  readonly place: CustodyPlace;
+}
+
 /**
- * Creates the folder and an account, in a keystore or in the given token. @throws SwarmkeepError `registrar-exists`,
+ * Creates the folder and an account, in a keystore or in the given place. @throws SwarmkeepError `registrar-exists`,
  * `token-key-exists`, and those of data folders and tokens
  */
 export async function createRegistrarFolder(
@@ -65,7 +86,7 @@ export async function createRegistrarFolder(
   passphrase: string,
   mesh: MeshFile,
   cost: KdfCost = STRONG_KDF,
-  token?: AccountToken,
+  kept?: AccountToken | AccountInCustody,
 ): Promise<RegistrarFolder> {
   const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
   try {
@@ -77,13 +98,16 @@ export async function createRegistrarFolder(
         details: { path: folder.path },
       });
     }
+    const [token, linked] = kept && "custody" in kept ? [undefined, kept] : [kept, undefined];
     const made = token && (await madeInToken(token));
+    const key = await linked?.custody(linked.place, "secp256k1");
     const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
     await writeMeshFile(folder.file(FILE.mesh), mesh);
-    if (made === undefined) {
+    if (linked && key) await linkToCustody(folder.file(FILE.custody), linked.place, key);
+    else if (made === undefined) {
       await writeAccountKeystore(folder.file(FILE.account), passphrase, Wallet.createRandom(), cost);
     } else await writeAtomically(folder.file(FILE.token), formatTokenFile(made));
-    return await opened(folder, passphrase, sealer, async () => token?.pin ?? readPin());
+    return await opened(folder, passphrase, sealer, async () => token?.pin ?? readPin(), linked?.custody);
   } catch (error) {
     await folder.close();
     throw error;
@@ -98,13 +122,14 @@ export async function openRegistrarFolder(
   path: string,
   passphrase: string,
   pin: () => Promise<string> = readPin,
+  custody?: Custody,
 ): Promise<RegistrarFolder> {
   if (!(await hasDataFolder(path))) throw noRegistrar(path);
   const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
   try {
     if (!(await hasAccount(folder))) throw noRegistrar(path);
     await removeUnfinishedBatches(batchesFolder({ folder }));
-    return await opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin);
+    return await opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin, custody);
   } catch (error) {
     await folder.close();
     throw error;
@@ -119,11 +144,12 @@ export async function openSharedRegistrar(
   path: string,
   passphrase: string,
   pin: () => Promise<string> = readPin,
+  custody?: Custody,
 ): Promise<RegistrarFolder> {
   if (!(await hasDataFolder(path))) throw noRegistrar(path);
   const folder = await openSharedFolder(path, REGISTRAR_ROLE);
   if (!(await hasAccount(folder))) throw noRegistrar(path);
-  return opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin);
+  return opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), pin, custody);
 }
 
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
@@ -138,7 +164,7 @@ export function fleetOfFile(name: string): number | undefined {
 }
 
 async function hasAccount(folder: DataFolder): Promise<boolean> {
-  const files = [FILE.account, FILE.token].map((name) => readIfPresent(folder.file(name)));
+  const files = [FILE.account, FILE.token, FILE.custody].map((name) => readIfPresent(folder.file(name)));
   return (await Promise.all(files)).some((content) => content !== undefined);
 }
 
@@ -156,7 +182,14 @@ async function madeInToken({ place, pin, mayExist }: AccountToken): Promise<Toke
   return { place, name: wallet.address };
 }
 
-async function openAccount(folder: DataFolder, passphrase: string, pin: () => Promise<string>): Promise<TokenAccount> {
+async function openAccount(
+  folder: DataFolder,
+  passphrase: string,
+  pin: () => Promise<string>,
+  custody: Custody | undefined,
+): Promise<{ readonly wallet: Account; close(): void }> {
+  const inCustody = await readCustodyLink(folder.file(FILE.custody), "secp256k1", custody);
+  if (inCustody !== undefined) return { wallet: new DigestSigner(inCustody), close: () => undefined };
   const path = folder.file(FILE.token);
   const content = await readIfPresent(path, 16_384);
   if (content === undefined) {
@@ -183,9 +216,10 @@ async function opened(
   passphrase: string,
   sealer: Sealer,
   pin: () => Promise<string>,
+  custody: Custody | undefined,
 ): Promise<RegistrarFolder> {
   const mesh = await readMeshFile(folder.file(FILE.mesh));
-  const { wallet, close } = await openAccount(folder, passphrase, pin).catch((error: unknown) => {
+  const { wallet, close } = await openAccount(folder, passphrase, pin, custody).catch((error: unknown) => {
     sealer.wipe();
     throw error;
   });

@@ -3,9 +3,9 @@
  * keys.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import type { BaseWallet } from "ethers";
 
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { type Account, signAsAccount } from "../../../base/ledger/account.js";
 import type { CommitteeMember } from "../../core/committee-list.js";
 import { nameSpaceOfScope } from "../../core/names/name-grants.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
@@ -193,13 +193,13 @@ export async function grantOf(
 /** Signs an EIP-712 statement with the registrar's account: r | s | v, 65 bytes. */
 export function signByAccount(
   ledger: MeshLedger,
-  wallet: BaseWallet,
+  wallet: Account,
   contract: ContractName,
   name: StatementName,
   values: StatementValues,
-): Uint8Array {
+): Promise<Uint8Array> {
   const digest = statementDigest(ledger.separator(contract), name, values);
-  return fromHex0x(wallet.signingKey.sign(digest).serialized);
+  return signAsAccount(wallet, digest);
 }
 
 export interface Upload {
@@ -213,7 +213,7 @@ export interface Upload {
 export async function uploadChannelKeys(
   ledger: MeshLedger,
   validators: Validators,
-  registrar: { readonly wallet: BaseWallet; readonly sealer: Sealer },
+  registrar: { readonly wallet: Account; readonly sealer: Sealer },
   { batch, fleetId }: Registered,
 ): Promise<readonly Upload[]> {
   const upload = async (member: CommitteeMember): Promise<Upload> => {
@@ -224,7 +224,7 @@ export async function uploadChannelKeys(
       for (let at = 0; at < list.length; at += KEYS_AT_ONCE) {
         const part = list.slice(at, at + KEYS_AT_ONCE);
         const expiry = Math.floor(Date.now() / 1000) + KEYS_LIFETIME_SECONDS;
-        const signature = signByAccount(ledger, registrar.wallet, "fleets", "PreSharedKeys", {
+        const signature = await signByAccount(ledger, registrar.wallet, "fleets", "PreSharedKeys", {
           fleetId,
           keysHash: keccak_256(encodeKeyList(part)),
           expiry,

@@ -2,9 +2,10 @@
  * Revokes a registrar's devices permanently, by the swarm's signature, or holds and releases them with its own
  * transactions.
  */
-import { type BaseWallet, solidityPackedKeccak256, toBigInt } from "ethers";
+import { solidityPackedKeccak256, toBigInt } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import type { Account } from "../../../base/ledger/account.js";
 import { MAXIMUM_REVOKED_AT_ONCE, encodeRevokeRequest } from "../../core/messages.js";
 import { decodePartialAnswer } from "../../../committee/core/api.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -54,7 +55,7 @@ export async function revokeDevices(
   ledger: MeshLedger,
   validators: Validators,
   sender: TransactionSender,
-  wallet: BaseWallet,
+  wallet: Account,
   request: { readonly indexes: readonly number[]; readonly reason: number },
 ): Promise<Revoked> {
   const begun = performance.now();
@@ -68,7 +69,7 @@ export async function revokeDevices(
     reason,
     expiry,
   };
-  const signature = signByAccount(ledger, wallet, "revocations", "RevocationRequest", values);
+  const signature = await signByAccount(ledger, wallet, "revocations", "RevocationRequest", values);
   const body = encodeRevokeRequest({ by: "registrar", indexes, reason, expiry, signature });
   const entries = revocationEntries(indexes);
   const digest = revocationDigest(ledger.separator("revocations"), entries, reason, expiry);

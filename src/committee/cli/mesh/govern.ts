@@ -41,9 +41,7 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
         return propose(context, kind, await kind.propose(ledger, options, read), options.out);
       }
       const { receipt, outcome } = await withValidators(ledger, (validators) =>
-        withSender(ledger.endpoint, operator.privateKey, (sender) =>
-          kind.submit(ledger, validators, sender, statement),
-        ),
+        withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, statement)),
       );
       const transaction = receipt.transactionHash;
       const { grantId } = outcome;

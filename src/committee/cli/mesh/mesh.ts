@@ -10,6 +10,7 @@ import { foundMesh } from "../../client/mesh/founding.js";
 import { parseMember, parseRegistrar } from "../../client/mesh/genesis.js";
 import { addCompanion } from "../../client/mesh/companions.js";
 import { confirmHolders, keyHolders } from "../../client/mesh/key-holders.js";
+import type { Custody } from "../../client/custody-link.js";
 import { withSender, withLedger } from "../../client/ledger.js";
 import { describeStatus, meshStatus } from "../../client/mesh/mesh-status.js";
 import { createOperatorFolder, parametersPath } from "../../client/mesh/operator-folder.js";
@@ -17,6 +18,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { fingerprintOf } from "../../../base/runtime/mesh-file.js";
 import { parseCount } from "../../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
+import { type CustodyOptions, custodyPlaces, withCustody, withCustodyOptions } from "../../../cli/shared/custody.js";
 import { type KeystoreOptions, checkedRpc, choose, fastKeystore, keystoreCost } from "../../../cli/shared/options.js";
 import { meshFileOf, text, withOperator } from "../../../cli/shared/sessions.js";
 import { registerAnonymousCredentials } from "../../../attestation/cli/anonymous-credentials.js";
@@ -30,18 +32,26 @@ const ROLE = "operator";
 const CHAIN_NAMES = Object.keys(CHAIN_PARAMETERS);
 
 export function register(group: Command): void {
-  group
-    .command("init")
-    .description("create a root CA, the operator's account and the parameters of a new mesh")
-    .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
-    .option("--external-root <file>", "root certificate (PEM) whose key is elsewhere, such as in an HSM")
+  withCustodyOptions(
+    group
+      .command("init")
+      .description("create a root CA, the operator's account and the parameters of a new mesh")
+      .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
+      .option("--external-root <file>", "root certificate (PEM) whose key is elsewhere, such as in an HSM")
+      .option(
+        "--chain <name>",
+        `the chain that the parameters' durations suit: ${CHAIN_NAMES.join(", ")} (default: ${DEFAULT_CHAIN}, which also works on faster chains)`,
+      )
+      .option("--local", "same as --chain local: parameters for a chain on this machine"),
+  )
     .option(
-      "--chain <name>",
-      `the chain that the parameters' durations suit: ${CHAIN_NAMES.join(", ")} (default: ${DEFAULT_CHAIN}, which also works on faster chains)`,
+      "--root-key <name>",
+      "the root CA's key is this p256 key in custody (experimental), also with --external-root",
     )
-    .option("--local", "same as --chain local: parameters for a chain on this machine")
     .addOption(fastKeystore())
-    .action(action(init));
+    .action(
+      action<InitOptions>((context, options) => withCustody(context, (custody) => init(context, options, custody))),
+    );
   group
     .command("deploy")
     .description("deploy the contracts and start the mesh; repeat the command after a failure")
@@ -89,7 +99,7 @@ export function register(group: Command): void {
   registerMigrate(group);
 }
 
-interface InitOptions extends KeystoreOptions {
+interface InitOptions extends KeystoreOptions, CustodyOptions {
   readonly name: string;
   readonly externalRoot?: string;
   readonly chain?: string;
@@ -108,7 +118,7 @@ function chainNamed({ chain, local = false }: InitOptions): keyof typeof CHAIN_P
   });
 }
 
-async function init(context: CommandContext, options: InitOptions): Promise<void> {
+async function init(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
   const chain = chainNamed(options);
   const externalRoot =
     options.externalRoot === undefined ? undefined : text(await readInput(options.externalRoot, 16_384));
@@ -119,6 +129,7 @@ async function init(context: CommandContext, options: InitOptions): Promise<void
     parameters: CHAIN_PARAMETERS[chain],
     now: Math.floor(Date.now() / 1000),
     cost: keystoreCost(options),
+    inCustody: { custody, ...custodyPlaces(options) },
   });
   try {
     const fingerprint = fingerprintOf(operator.root.certificate);
@@ -226,7 +237,7 @@ async function certify(context: CommandContext, options: CertifyCommand): Promis
   const { crlUrl, again, yes = false } = options;
   await withOperator(context, async (operator) => {
     const { facts, certificate, receipt } = await withLedger(await operator.meshFile(), (ledger) =>
-      withSender(ledger.endpoint, operator.privateKey, (sender) =>
+      withSender(ledger.endpoint, operator.wallet, (sender) =>
         certifyGroupKeys(ledger, operator.root, sender, {
           crlUrl,
           again,

@@ -33,7 +33,7 @@ async function recover(context: CommandContext, { member: paths, compromised }: 
   const members = await Promise.all((paths ?? []).map(async (path) => parseMember(await read(path), path)));
   await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
-      withSender(ledger.endpoint, operator.privateKey, async (sender) => {
+      withSender(ledger.endpoint, operator.wallet, async (sender) => {
         if (members.length === 0) {
           const step = await continueRecovery(ledger, sender);
           const next =

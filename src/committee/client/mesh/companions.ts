@@ -37,7 +37,7 @@ export async function addCompanion(operator: OperatorFolder, name: CompanionName
   const existing = mesh[name];
   if (existing !== undefined) return existing;
   const address = await withLedger(mesh, ({ endpoint }) =>
-    withSender(endpoint, operator.privateKey, (sender) => deploy(sender, mesh.anchor, name)),
+    withSender(endpoint, operator.wallet, (sender) => deploy(sender, mesh.anchor, name)),
   );
   await writeMeshFile(operator.folder.file("mesh.json"), { ...mesh, [name]: address });
   return address;

@@ -6,9 +6,10 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Artifact, DeploymentResult, EIP1193Provider } from "@nomicfoundation/ignition-core";
-import { Wallet, type TransactionRequest } from "ethers";
+import { type TransactionRequest } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
+import type { Account } from "../../../base/ledger/account.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../../../base/ledger/contracts.js";
 import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -18,8 +19,8 @@ import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
 export interface DeploymentRequest {
   readonly rpc: string;
   readonly chainId: bigint;
-  /** Key of the account that pays: `0x` and 64 digits. */
-  readonly privateKey: string;
+  /** The account that pays. */
+  readonly wallet: Account;
   /** Affine coordinates of the root CA's key, 32 bytes each. */
   readonly root: { readonly x: Uint8Array; readonly y: Uint8Array };
   /** 32 random bytes, the same when a deployment is resumed. */
@@ -36,11 +37,10 @@ export interface DeploymentRequest {
 
 /** @throws SwarmkeepError `deployment-failed` */
 export async function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
-  const { chainId, rpc: url, confirmations = 5, onWait = () => undefined } = request;
+  const { chainId, wallet, rpc: url, confirmations = 5, onWait = () => undefined } = request;
   // Loaded on demand: it is as large as the rest of the program.
   const { deploy, module } = await import("./ignition.js");
   const endpoint = new Endpoint({ url, chainId });
-  const wallet = new Wallet(request.privateKey);
   try {
     // A chain that produces blocks on demand adds none after that of the transaction.
     const required = (await minesOnDemand(endpoint)) ? 1 : confirmations;
@@ -92,7 +92,7 @@ async function loadArtifact(name: string): Promise<Artifact> {
 }
 
 /** Signs transactions with the wallet, since the engine leaves that to the node. */
-function signingProvider(endpoint: Endpoint, wallet: Wallet, watch: ConfirmationWatch): EIP1193Provider {
+function signingProvider(endpoint: Endpoint, wallet: Account, watch: ConfirmationWatch): EIP1193Provider {
   return {
     async request({ method, params = [] }) {
       if (method !== "eth_sendTransaction") {

@@ -80,7 +80,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     const addresses = await deployContracts({
       rpc: options.rpc[0] as string,
       chainId: options.chainId,
-      privateKey: operator.privateKey,
+      wallet: operator.wallet,
       root: { x, y },
       nonce: state.nonce,
       journalFolder: operator.folder.file("ignition"),
@@ -96,7 +96,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     const { members, registrars } = options;
     const document = { meshId, contracts, parameters, members, registrars };
     const genesis = await genesisCall(operator, endpoint, addresses, document);
-    const companions = await withSender(endpoint, operator.privateKey, async (sender) => {
+    const companions = await withSender(endpoint, operator.wallet, async (sender) => {
       const [created] = await Promise.all([
         isFounded ? operator.meshFile().then(companionsOf) : deployCompanions(sender, addresses.anchor, COMPANIONS),
         genesis && sender.send(genesis),

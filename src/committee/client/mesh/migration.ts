@@ -69,9 +69,7 @@ const WAITING: ReadonlySet<unknown> = new Set(["PredecessorBusy", "TooFewStaked"
 export async function migrateMesh(operator: OperatorFolder, options: MigrationOptions): Promise<Migrated> {
   const ledger = await openMeshLedger(await operator.meshFile());
   try {
-    return await withSender(ledger.endpoint, operator.privateKey, (sender) =>
-      migrate(operator, ledger, sender, options),
-    );
+    return await withSender(ledger.endpoint, operator.wallet, (sender) => migrate(operator, ledger, sender, options));
   } finally {
     ledger.close();
   }

@@ -67,7 +67,7 @@ export async function preparePlace(
     const name = `genesis-${addresses.anchor.slice(2, 10).toLowerCase()}`;
     const genesis = await genesisCall(operator, endpoint, addresses, document, name);
     if (genesis !== undefined) {
-      await withSender(endpoint, operator.privateKey, (sender) => sender.send(genesis));
+      await withSender(endpoint, operator.wallet, (sender) => sender.send(genesis));
     }
     options.say("genesis      signed by the root CA and accepted by the new trust anchor");
   }
@@ -123,7 +123,7 @@ async function deploy(
   const addresses = await deployContracts({
     rpc: mesh.rpc[0] as string,
     chainId: mesh.chainId,
-    privateKey: operator.privateKey,
+    wallet: operator.wallet,
     root: rootCoordinates(operator),
     nonce: fromHex0x(await ledger.contracts.anchor.nonce()),
     predecessor: state.from,

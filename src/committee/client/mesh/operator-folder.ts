@@ -4,12 +4,14 @@
  * ```
  * root.pem, root-key.sealed   the root CA (root-ca.ts); without the key if that is elsewhere
  * root-token.json             the place of its key in a PKCS#11 token
+ * root-custody.json           or in custody (custody-link.ts)
  * p256/                       the P-256 root, with the same files
  * issuer-chain.cbor           the newest issuer chain
  * root-crl.der                the newest CRL of the root CA
  * drafts/                     times of documents that wait for a root's signature
  * to-sign/                    requests for a root whose key is elsewhere
  * account.json                the account for transactions, a Web3 keystore
+ * account-custody.json        or: the place of its key in custody
  * mesh-parameters.json        parameters of the genesis, which can be edited before the deployment
  * deployment.json             the mesh's nonce, and the state before its deployment
  * ignition/                   the deployment's journal
@@ -22,6 +24,8 @@ import { chmod } from "node:fs/promises";
 
 import { Wallet } from "ethers";
 
+import type { Account } from "../../../base/ledger/account.js";
+import { DigestSigner } from "../../../base/ledger/digest-signer.js";
 import { readAccountKeystore, writeAccountKeystore } from "../../../base/runtime/account-keystore.js";
 import { readIfPresent, readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder } from "../../../base/runtime/data-folder.js";
@@ -29,13 +33,15 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../../base/runtime/mesh-file.js";
 import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
 import { decodeText } from "../../../base/statements/text.js";
+import { type Custody, type CustodyPlace, linkToCustody, readCustodyLink } from "../custody-link.js";
 import { type MeshParameters, formatParameters, parseParameters } from "./parameters.js";
-import { type RootAuthority, adoptRoot, createRoot, openRoot, requestFolder } from "./root-ca.js";
+import { type RootAuthority, adoptRoot, createRoot, createRootInCustody, openRoot, requestFolder } from "./root-ca.js";
 
 export const OPERATOR_ROLE = "operator";
 const FILE = {
   seal: "seal.json",
   account: "account.json",
+  accountInCustody: "account-custody.json",
   parameters: "mesh-parameters.json",
   mesh: "mesh.json",
 } as const;
@@ -45,8 +51,8 @@ export interface OperatorFolder {
   readonly root: RootAuthority;
   /** Seals keys in this folder, until it is closed. */
   readonly sealer: Sealer;
-  /** Key of the account for transactions: `0x` and 64 digits. */
-  readonly privateKey: string;
+  /** The account for transactions. */
+  readonly wallet: Account;
   readonly address: string;
   parameters(): Promise<MeshParameters>;
   /** @throws SwarmkeepError `no-mesh-file` before the deployment is complete */
@@ -63,6 +69,12 @@ export interface OperatorOptions {
   /** Seconds since 1970. */
   readonly now: number;
   readonly cost?: KdfCost;
+  /** Keys in custody that take the place of new ones. */
+  readonly inCustody?: {
+    readonly custody: Custody;
+    readonly root: CustodyPlace | undefined;
+    readonly account: CustodyPlace | undefined;
+  };
 }
 
 /** Returns the path of the genesis parameters, for messages. */
@@ -76,10 +88,10 @@ export async function createOperatorFolder(
   passphrase: string,
   options: OperatorOptions,
 ): Promise<OperatorFolder> {
-  const { cost = STRONG_KDF, now, parameters, rootName, externalRoot } = options;
+  const { cost = STRONG_KDF, now, parameters, rootName, externalRoot, inCustody } = options;
   const folder = await openDataFolder(path, OPERATOR_ROLE);
   try {
-    if ((await readIfPresent(folder.file(FILE.account))) !== undefined) {
+    if (await hasAccount(folder)) {
       throw new SwarmkeepError(`${folder.path} already contains a root CA and an account`, {
         kind: "usage",
         code: "operator-exists",
@@ -88,7 +100,11 @@ export async function createOperatorFolder(
       });
     }
     const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
-    if (externalRoot === undefined) await createRoot(folder.path, sealer, rootName, now);
+    const account = inCustody?.account && (await inCustody.custody(inCustody.account, "secp256k1"));
+    if (inCustody?.root !== undefined) {
+      const root = { name: rootName, now, external: externalRoot };
+      await createRootInCustody(folder.path, { custody: inCustody.custody, place: inCustody.root }, root);
+    } else if (externalRoot === undefined) await createRoot(folder.path, sealer, rootName, now);
     else {
       await adoptRoot(folder.path, externalRoot);
       // The files may be transported to the key by another user.
@@ -96,8 +112,10 @@ export async function createOperatorFolder(
       await chmod(requestFolder(folder.path), 0o755);
     }
     await writeAtomically(folder.file(FILE.parameters), formatParameters(parameters));
-    await writeAccountKeystore(folder.file(FILE.account), passphrase, Wallet.createRandom(), cost);
-    return await opened(folder, passphrase, sealer);
+    if (inCustody?.account && account)
+      await linkToCustody(folder.file(FILE.accountInCustody), inCustody.account, account);
+    else await writeAccountKeystore(folder.file(FILE.account), passphrase, Wallet.createRandom(), cost);
+    return await opened(folder, passphrase, sealer, inCustody?.custody);
   } catch (error) {
     await folder.close();
     throw error;
@@ -105,16 +123,21 @@ export async function createOperatorFolder(
 }
 
 /** @throws SwarmkeepError `no-operator`, `wrong-passphrase`, `folder-locked`, and those of data folders. */
-export async function openOperatorFolder(path: string, passphrase: string): Promise<OperatorFolder> {
+export async function openOperatorFolder(path: string, passphrase: string, custody?: Custody): Promise<OperatorFolder> {
   if (!(await hasDataFolder(path))) throw noOperator(path);
   const folder = await openDataFolder(path, OPERATOR_ROLE);
   try {
-    if ((await readIfPresent(folder.file(FILE.account))) === undefined) throw noOperator(path);
-    return await opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase));
+    if (!(await hasAccount(folder))) throw noOperator(path);
+    return await opened(folder, passphrase, await openSealer(folder.file(FILE.seal), passphrase), custody);
   } catch (error) {
     await folder.close();
     throw error;
   }
+}
+
+async function hasAccount(folder: DataFolder): Promise<boolean> {
+  const files = [FILE.account, FILE.accountInCustody].map((name) => readIfPresent(folder.file(name)));
+  return (await Promise.all(files)).some((content) => content !== undefined);
 }
 
 function noOperator(path: string): SwarmkeepError {
@@ -126,15 +149,23 @@ function noOperator(path: string): SwarmkeepError {
   });
 }
 
-async function opened(folder: DataFolder, passphrase: string, sealer: Sealer): Promise<OperatorFolder> {
-  const root = await openRoot(folder.path, sealer);
-  const { address, privateKey } = await readAccountKeystore(folder.file(FILE.account), passphrase);
+async function opened(
+  folder: DataFolder,
+  passphrase: string,
+  sealer: Sealer,
+  custody: Custody | undefined,
+): Promise<OperatorFolder> {
+  const root = await openRoot(folder.path, sealer, custody);
+  const inCustody = await readCustodyLink(folder.file(FILE.accountInCustody), "secp256k1", custody);
+  const wallet = inCustody
+    ? new DigestSigner(inCustody)
+    : new Wallet((await readAccountKeystore(folder.file(FILE.account), passphrase)).privateKey);
   return {
     folder,
     root,
     sealer,
-    address,
-    privateKey,
+    address: wallet.address,
+    wallet,
     async parameters() {
       const path = folder.file(FILE.parameters);
       return parseParameters(decodeText(await readLimited(path, 65_536)), path);

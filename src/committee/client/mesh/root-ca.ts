@@ -1,9 +1,12 @@
 /**
  * A root CA of a mesh, which signs only a few times. Its key is sealed in the operator's data folder, or in a PKCS#11
- * token, or elsewhere (an HSM, a machine without a network) and signs files that are transferred to it.
+ * token, or in custody, or elsewhere (an HSM, a machine without a network) and signs files that are transferred to it.
  */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
 import { join } from "node:path";
+
+import { p256 } from "@noble/curves/nist.js";
+import { sha256 } from "@noble/hashes/sha2.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { DER, DerReader } from "../../../base/encoding/der.js";
@@ -13,14 +16,17 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import { createRootCertificate, verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js";
 import { expectUsableRoot } from "../../../base/encoding/x509/x509-root-use.js";
 import { deviceKeyOf } from "../../../ca/client/device/identity.js";
+import type { DigestKey } from "../../../base/ledger/digest-signer.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { TokenPlace } from "../../../base/runtime/pkcs11.js";
 import type { Signer } from "../../../base/encoding/cose.js";
+import { type Custody, type CustodyPlace, linkToCustody, otherCustodyKey, readCustodyLink } from "../custody-link.js";
 import { openTokenRoot, otherKey, readTokenRoot, rememberTokenRoot } from "./root-token.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { decodeText } from "../../../base/statements/text.js";
 import { expectDeviceKey } from "../../../base/encoding/certified-key.js";
 
@@ -29,7 +35,7 @@ export interface RootAuthority {
   readonly certificate: Uint8Array;
   /** P-256. */
   readonly key: DeviceKey;
-  readonly keptIn: "file" | "token" | "elsewhere";
+  readonly keptIn: "file" | "token" | "custody" | "elsewhere";
   /**
    * Signs `message` with ECDSA and SHA-256: r | s, 64 bytes, s in the lower half, as the ledger requires.
    * @param name of the message, for files and errors: lower-case letters, digits, hyphens
@@ -40,6 +46,7 @@ export interface RootAuthority {
 
 const CERTIFICATE_FILE = "root.pem";
 const KEY_FILE = "root-key.sealed";
+const CUSTODY_FILE = "root-custody.json";
 const KEY_PURPOSE = "root CA key";
 const REQUESTS = "to-sign";
 const YEAR = 365.25 * 86_400;
@@ -79,6 +86,27 @@ export async function linkRootToToken(folder: string, root: RootAuthority, place
   return { ...root, keptIn: "token", sign: async (_, message) => inToken.sign(message) };
 }
 
+/**
+ * Has a P-256 key in custody sign for the root. It certifies itself unless `external`, a certificate of it in PEM, is given.
+ * @throws SwarmkeepError `custody-key-differs`, `bad-root`, and those of custody
+ */
+export async function createRootInCustody(
+  folder: string,
+  { custody, place }: { readonly custody: Custody; readonly place: CustodyPlace },
+  { name, now, external }: { readonly name: string; readonly now: number; readonly external?: string | undefined },
+): Promise<void> {
+  const inCustody = await custody(place, "p256");
+  const key: DeviceKey = { type: KEY_TYPE.p256, bytes: p256.Point.fromBytes(inCustody.publicKey).toBytes(true) };
+  if (external === undefined) await certifyRoot(folder, name, now, key, custodySigner(inCustody));
+  else if (equalBytes(rootKey(certificateOf(external)).bytes, key.bytes)) await adoptRoot(folder, external);
+  else throw otherCustodyKey(place, "the root certificate");
+  await linkToCustody(join(folder, CUSTODY_FILE), place, inCustody);
+}
+
+function custodySigner(key: DigestKey): (message: Uint8Array) => Promise<Uint8Array> {
+  return async (message) => (await key.sign(sha256(message))).signature;
+}
+
 async function certifyRoot(folder: string, name: string, now: number, key: DeviceKey, signer: Signer): Promise<void> {
   const serial = randomBytes(16);
   serial[0] = (serial[0] as number) & 0x7f;
@@ -104,7 +132,7 @@ export async function adoptRoot(folder: string, text: string, now = Math.floor(D
 }
 
 /** @throws SwarmkeepError `no-root`, `bad-root`, and those of files. */
-export async function openRoot(folder: string, sealer: Sealer): Promise<RootAuthority> {
+export async function openRoot(folder: string, sealer: Sealer, custody?: Custody): Promise<RootAuthority> {
   const content = await readIfPresent(join(folder, CERTIFICATE_FILE), 16_384);
   if (content === undefined) {
     throw new SwarmkeepError(`${folder} contains no root CA`, {
@@ -116,6 +144,11 @@ export async function openRoot(folder: string, sealer: Sealer): Promise<RootAuth
   }
   const certificate = certificateOf(decodeText(content));
   const key = rootKey(certificate);
+  const inCustody = await readCustodyLink(join(folder, CUSTODY_FILE), "p256", custody);
+  // A failed `mesh init` may have left the file beside the root of a later one.
+  if (inCustody !== undefined && equalBytes(p256.Point.fromBytes(key.bytes).toBytes(false), inCustody.publicKey)) {
+    return { certificate, key, keptIn: "custody", sign: (_, message) => custodySigner(inCustody)(message) };
+  }
   const pkcs8 = await sealer.readIfPresent(join(folder, KEY_FILE), KEY_PURPOSE);
   if (pkcs8 === undefined) {
     const inToken = await readTokenRoot(folder, key);

@@ -3,12 +3,15 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 
 /** The file has a key that custodians cannot hold. @param what such as "an RSA key" */
 export function unsupportedKey(what: string): SwarmkeepError {
-  return new SwarmkeepError(`the file has ${what}, and only Ed25519, X25519, P-256 and secp256k1 keys can be imported`, {
-    kind: "usage",
-    code: "key-unsupported",
-    advice:
-      "Create a new key with `swarmkeep keys create`, have its public key accepted wherever the old one is, and then remove the old one.",
-  });
+  return new SwarmkeepError(
+    `the file has ${what}, and only Ed25519, X25519, P-256 and secp256k1 keys can be imported`,
+    {
+      kind: "usage",
+      code: "key-unsupported",
+      advice:
+        "Create a new key with `swarmkeep keys create`, have its public key accepted wherever the old one is, and then remove the old one.",
+    },
+  );
 }
 
 /** The file may have a key that can be imported, in another format. @param command that converts it */

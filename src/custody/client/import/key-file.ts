@@ -49,7 +49,11 @@ const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
   [/^-----BEGIN PGP /m, () => unsupportedKey("a PGP key")],
   [
     /^Proc-Type: 4,ENCRYPTED/m,
-    () => convertibleKey("a key in the former encryption of OpenSSL", "openssl pkey -in FILE | swarmkeep keys import NAME -"),
+    () =>
+      convertibleKey(
+        "a key in the former encryption of OpenSSL",
+        "openssl pkey -in FILE | swarmkeep keys import NAME -",
+      ),
   ],
   [/^(ssh-|ecdsa-|sk-|age1|-----BEGIN (RSA )?PUBLIC KEY|---- BEGIN SSH2 PUBLIC KEY)/m, publicKeyGiven],
 ];
@@ -154,7 +158,9 @@ function ecdsaSecretOf(key: KeyObject): SecretKey {
   const name = key.asymmetricKeyDetails?.namedCurve ?? "a curve without a name";
   const kind = name === "prime256v1" ? "p256" : name;
   if (kind !== "p256" && kind !== "secp256k1") throw unsupportedKey(`an ECDSA key on ${name}`);
-  return erasing(Buffer.from(key.export({ format: "jwk" }).d ?? "", "base64url"), (secret) => ecdsaSecret(kind, secret));
+  return erasing(Buffer.from(key.export({ format: "jwk" }).d ?? "", "base64url"), (secret) =>
+    ecdsaSecret(kind, secret),
+  );
 }
 
 /** Reads a keystore in the format Web3 Secret Storage. */

@@ -35,7 +35,8 @@ export function ed25519Secret(seed: Uint8Array): SecretKey {
  */
 export function secretAs(secret: SecretKey, kind: SecretKey["kind"] = secret.kind): SecretKey {
   if (kind === secret.kind || (kind === "x25519" && secret.kind === "ed25519")) return { ...secret, kind };
-  const what = secret.kind === "x25519" ? "an X25519 key, which cannot sign" : `a key of the kind ${secret.kind}, not ${kind}`;
+  const what =
+    secret.kind === "x25519" ? "an X25519 key, which cannot sign" : `a key of the kind ${secret.kind}, not ${kind}`;
   throw new SwarmkeepError(`the file has ${what}`, {
     kind: "usage",
     code: "import-kind",

@@ -1,7 +1,7 @@
 /** Access of the shard generator to holders: reads them from the ledger, delivers shards and requests samples. */
-import type { BaseWallet } from "ethers";
 
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { type Account, signAsAccount } from "../../../base/ledger/account.js";
 import { type Holder, decodeHolders, encodeHolders } from "../../core/shard-map.js";
 import { type Client, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
@@ -45,7 +45,7 @@ export type ShardRow = ShardDelivery["shards"][number];
 /** The ledger, and the registrar's account that signs requests. */
 export interface HolderAccess {
   readonly ledger: MeshLedger;
-  readonly wallet: BaseWallet;
+  readonly wallet: Account;
   readonly nowSeconds: () => number;
 }
 
@@ -103,16 +103,16 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
     clients.set(name, client);
     return client;
   };
-  const sign = (fleetId: number, content: Uint8Array): Uint8Array => {
+  const sign = async (fleetId: number, content: Uint8Array): Promise<Uint8Array> => {
     const expiry = nowSeconds() + LIFETIME_SECONDS;
     const values = { fleetId, contentHash: contentHash(content), expiry };
     const digest = statementDigest(ledger.separator("shards"), "ShardDelivery", values);
-    const signature = fromHex0x(wallet.signingKey.sign(digest).serialized);
+    const signature = await signAsAccount(wallet, digest);
     return encodeSignedContent({ content, expiry, signature });
   };
   const deliverTo: OpenHolders["deliverTo"] = async (holder, { fleetId, subject, version }, rows) => {
     for (const shards of portions(rows)) {
-      const body = sign(fleetId, deliveryContent({ fleetId, subject, version, shards }));
+      const body = await sign(fleetId, deliveryContent({ fleetId, subject, version, shards }));
       try {
         await patiently(() => openClient(holder).request({ method: "POST", path: SHARD_PATH.delivery, body }));
       } catch (cause) {
@@ -131,7 +131,7 @@ export function openHolders(access: HolderAccess, list: readonly Holder[]): Open
       await Promise.all([...byHolder].map(([holder, own]) => deliverTo(holder, name, own)));
     },
     async sample(holder, { fleetId, subject, version }, ids) {
-      const body = sign(fleetId, sampleContent({ fleetId, subject, version, ids }));
+      const body = await sign(fleetId, sampleContent({ fleetId, subject, version, ids }));
       const timeoutMilliseconds = CHALLENGE_MILLISECONDS;
       const request = { method: "POST", path: SHARD_PATH.sample, body, timeoutMilliseconds } as const;
       const answer = await patiently(() => openClient(holder).request(request));

@@ -57,7 +57,7 @@ async function takeOver(): Promise<void> {
 
 /** Runs the command as the account that deployed the next contracts; their naming needs no validators any more. */
 function migrate(): ReturnType<typeof migrateMesh> {
-  const operator = { privateKey: walletOf(0).privateKey, meshFile: async () => moving.file } as OperatorFolder;
+  const operator = { wallet: walletOf(0), meshFile: async () => moving.file } as unknown as OperatorFolder;
   return migrateMesh(operator, { proposalPath: "", waitSeconds: 1, say: adoption.say });
 }
 

@@ -24,10 +24,10 @@ const ROOT = {
 
 describe("deployment of the compiled contracts", () => {
   let node: LocalNode;
-  const { privateKey } = HDNodeWallet.fromPhrase(LOCAL_MNEMONIC);
+  const wallet = HDNodeWallet.fromPhrase(LOCAL_MNEMONIC);
   const nonce = new Uint8Array(randomBytes(32));
   const request = (journalFolder: string, rpc = node.url) =>
-    ({ rpc, chainId: LOCAL_CHAIN_ID, privateKey, root: ROOT, nonce, journalFolder, confirmations: 1 }) as const;
+    ({ rpc, chainId: LOCAL_CHAIN_ID, wallet, root: ROOT, nonce, journalFolder, confirmations: 1 }) as const;
 
   before(async () => {
     node = await startLocalNode({});

@@ -91,13 +91,23 @@ describe("files of keys to import", function () {
     it("of other kinds are refused by name, without their passphrase", async () => {
       for (const [type, name] of [
         ["rsa", "an RSA key"],
-        ["ecdsa", "an ECDSA key"],
+        ["ecdsa", 'an ECDSA key on "nistp384"'],
       ] as const) {
-        const { text } = await generate(type, "-t", type, "-N", "secret", "-a", "1");
+        const { text } = await generate(
+          type,
+          "-t",
+          type,
+          "-b",
+          type === "rsa" ? "2048" : "384",
+          "-N",
+          "secret",
+          "-a",
+          "1",
+        );
         const error = (await read(text).catch((reason: unknown) => reason)) as Error & { code: string };
         expect([error.code, error.message]).to.deep.equal([
           "key-unsupported",
-          `the file has ${name}, and only Ed25519 and X25519 keys can be imported`,
+          `the file has ${name}, and only Ed25519, X25519, P-256 and secp256k1 keys can be imported`,
         ]);
       }
     });
@@ -143,19 +153,18 @@ describe("files of keys to import", function () {
 
   it("of any other kind are refused by name, with what to do", async () => {
     const pem = (label: string): string => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`;
-    const ec = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey;
+    const ec = generateKeyPairSync("ec", { namedCurve: "P-384" }).privateKey;
     const refused: Record<string, string | Uint8Array> = {
       "an RSA key": pem("RSA PRIVATE KEY"),
-      "an ECDSA key": ec.export({ format: "pem", type: "pkcs8" }),
+      "an ECDSA key on secp384r1": ec.export({ format: "pem", type: "pkcs8" }),
       "a key of the type ed448": generateKeyPairSync("ed448").privateKey.export({ format: "der", type: "pkcs8" }),
-      "a keystore of Ethereum": '{ "version": 3, "crypto": {} }',
       "a PGP key": pem("PGP PRIVATE KEY BLOCK"),
     };
     for (const [name, file] of Object.entries(refused)) {
       const error = (await read(file).catch((reason: unknown) => reason)) as Error & { code: string };
       expect([error.code, error.message]).to.deep.equal([
         "key-unsupported",
-        `the file has ${name}, and only Ed25519 and X25519 keys can be imported`,
+        `the file has ${name}, and only Ed25519, X25519, P-256 and secp256k1 keys can be imported`,
       ]);
     }
     expect(await codeOf(read("PuTTY-User-Key-File-3: ssh-ed25519\nEncryption: none\n"))).to.equal("key-format");
