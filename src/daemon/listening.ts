@@ -109,7 +109,7 @@ export class Listening {
     ): Promise<RunningServer> => {
       const { host } = parseListen(settings.endpoint);
       const base = (): string => `https://${formatEndpoint({ host, port: server()?.port ?? 0 })}`;
-      const more = [...acme.routes(base, explained, twins), ...issuer.openRoutes];
+      const more = [...acme.routes(base, twins), ...issuer.openRoutes];
       return this.#est.listen({ ...shared, listen, limits, routes: more, twins });
     };
     if (settings.estListen !== undefined) {

@@ -54,6 +54,8 @@ export interface Peer {
 export interface Exchange {
   /** Empty for a GET. */
   readonly body: Uint8Array;
+  /** Whether a GET route is asked with HEAD. */
+  readonly isHead?: boolean;
   /** Parameters of the route's path: `/v1/drl/proof/:index` has `index`. */
   readonly parameters: Readonly<Record<string, string>>;
   /** Query parameters; the last one if a name is repeated. */
@@ -96,6 +98,8 @@ export interface Route {
    * Errors it throws are sent to the client: an `HttpError` with its status, a `SwarmkeepError` with that of its kind.
    */
   handle(exchange: Exchange): Promise<Answer> | Answer;
+  /** Replaces `ServerOptions.errors` for all paths with the same first segment, also for those that do not exist. */
+  readonly answerError?: (error: SwarmkeepError) => Answer;
 }
 
 export interface ServerLimits {
@@ -260,6 +264,13 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     const { type, encode } = options.errors ?? CBOR_ERRORS;
     if (error instanceof HttpError && error.challenge !== undefined) reply.header("www-authenticate", error.challenge);
     if (error instanceof HttpError && error.allow !== undefined) reply.header("allow", error.allow);
+    const segment = (path: string): string | undefined => path.split("/", 2)[1];
+    const own = options.routes.find(
+      (one) => one.answerError !== undefined && segment(one.path) === segment(request.url),
+    );
+    const answer = own?.answerError?.(error);
+    if (answer !== undefined)
+      return send(reply.headers(answer.headers ?? {}).code(answer.status ?? status), answer.body, answer.type);
     return send(reply.code(status), encode(error), type);
   });
   app.addHook("onResponse", (request, reply, done) => {
@@ -330,6 +341,7 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
           ifModifiedSince: request.headers["if-modified-since"],
         },
         body: request.body instanceof Uint8Array ? request.body : new Uint8Array(),
+        isHead: request.method === "HEAD",
         parameters: request.params as Record<string, string>,
         query: new Map(Object.entries(request.query as Record<string, string>)),
         peer: peerOf(request.raw.socket as TLSSocket),

@@ -20,6 +20,8 @@ export const CA_PATH = {
   /** `acme/acme.ts`. */
   acmeChallenge: "/v1/acme/challenge",
   acmeOpening: "/v1/acme/opening",
+  acmeRecord: "/v1/acme/record",
+  acmeRecords: "/v1/acme/records",
   acmePlace: "/v1/acme/place",
   /** For TLS software: files in DER. */
   authority: "/x509/mesh.crt",

@@ -2,9 +2,15 @@
 import { FROST_KIND } from "../../committee/core/member-messages.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { AcmeService } from "./acme/service.js";
+import { AcmeRecords } from "./acme/records/index.js";
 import type { AcmeSettings } from "./acme/settings.js";
 import type { Inheritance } from "./issuing/inheritance.js";
-import type { DaemonHost, InOfficeParts, ValidatorModule } from "../../committee/node/published.js";
+import {
+  type DaemonHost,
+  type InOfficeParts,
+  type ValidatorModule,
+  registeredPeers,
+} from "../../committee/node/published.js";
 import { EstService } from "./est/service.js";
 import { FleetIssuers } from "./issuer/fleet-issuers.js";
 import type { Stores } from "./stores.js";
@@ -39,7 +45,17 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const est = await EstService.open({ ...issuing, folder, files, rootCertificate, office });
   atEnd(() => est.close());
   const revoking = { context, signingStatus, checks: issuing.checks, bls, sender, submitted: new Map(), nowSeconds };
-  const acme = new AcmeService({ ...issuing, revoking, channel, settings, office, clock });
+  const records = await AcmeRecords.open({
+    ...issuing,
+    folder: await folder.folder("acme"),
+    account: member.account,
+    connect: (accounts, seat) => registeredPeers(projection, accounts, seat, channel),
+    signatures: issuing.checks.device,
+    clock,
+    log: host.log,
+  });
+  atEnd(() => records.close());
+  const acme = new AcmeService({ ...issuing, records, revoking, channel, settings, office, clock });
   atEnd(() => acme.close());
   const fleetIssuers = await FleetIssuers.open({
     path: folder.file("fleet-issuers.cbor"),
@@ -62,10 +78,17 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     acme,
     fleetIssuers,
     takeSignature: inTerm.takeSignature,
-    termHooks: inTerm.hooks,
+    termHooks: {
+      ...inTerm.hooks,
+      async prepare(takeover) {
+        await inTerm.hooks.prepare?.(takeover);
+        await records.begin(takeover);
+      },
+    },
     routes: member.withCaller([
       ...deviceRoutes(member, { ...stores, revoking, est, acme, fleetIssuers, identity, rootCertificate }),
       ...inTerm.routes,
+      ...records.routes,
       ...fleetIssuers.routes(member.limited),
     ]),
     async onFinalised(finalised) {

@@ -1,5 +1,6 @@
 import * as ahead from "../../../src/ca/core/ahead.js";
 import * as acmeCredential from "../../../src/ca/core/acme/credential.js";
+import * as acmeRecords from "../../../src/ca/core/acme/records.js";
 import * as acme from "../../../src/ca/core/acme/acme.js";
 import * as attestation from "../../../src/attestation/core/attestation-batches.js";
 import * as caMessages from "../../../src/ca/core/messages.js";
@@ -277,9 +278,40 @@ export const protocolTargets: readonly FuzzTarget[] = [
   ),
   target<acme.AcmeOrder>(
     "decodeAcmeOrder",
-    [{ period: 1, k: 0, notBefore: 9, account: word, request: word }],
+    [{ period: 1, k: 0, notBefore: 9, account: word, request: word, expires: 99 }],
     acme.encodeAcmeOrder,
     acme.decodeAcmeOrder,
+  ),
+  target<acmeRecords.AccountRecord>(
+    "decodeAccountRecord",
+    [{ account: word, contact: ["mailto:a@b.example"], requests: [{ position: 0, request: word, proof: null }] }],
+    acmeRecords.encodeAccountRecord,
+    acmeRecords.decodeAccountRecord,
+  ),
+  target<acmeRecords.CertificateRecord>(
+    "decodeCertificateRecord",
+    [{ fleetId: 1, certificate: word, order: word }],
+    acmeRecords.encodeCertificateRecord,
+    acmeRecords.decodeCertificateRecord,
+  ),
+  target<acmeRecords.RecordExchange>(
+    "decodeRecordExchange",
+    [{ kind: 1, epoch: 9, name: word, records: [word] }],
+    acmeRecords.encodeRecordExchange,
+    acmeRecords.decodeRecordExchange,
+  ),
+  target<Uint8Array[]>("decodeRecordList", [[word]], acmeRecords.encodeRecordList, acmeRecords.decodeRecordList),
+  target<acmeRecords.HandoverRequest>(
+    "decodeHandoverRequest",
+    [{ kind: 2, ceremony: 9, digests: new Uint8Array(4_096), after: word }],
+    acmeRecords.encodeHandoverRequest,
+    acmeRecords.decodeHandoverRequest,
+  ),
+  target<acmeRecords.HandoverPage>(
+    "decodeHandoverPage",
+    [{ records: [word], next: word, known: 3 }],
+    acmeRecords.encodeHandoverPage,
+    acmeRecords.decodeHandoverPage,
   ),
   target<member.Vote>(
     "decodeVote",

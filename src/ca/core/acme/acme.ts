@@ -3,7 +3,7 @@
  * an account. Each member verifies accounts, challenges and orders itself.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import { bytes, entry, extendedTuple, map, oneOf, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { bytes, entry, extendedTuple, map, oneOf, optional, text, tuple, uint } from "../../../base/encoding/reader.js";
 
 /** Bytes of a client's signed request, which has a certificate or its request in base64url twice. */
 export const MAXIMUM_ACME_REQUEST = 24_000;
@@ -11,7 +11,7 @@ const LIMITS: CborLimits = { maximumLength: 28_672, maximumDepth: 3 };
 const U32 = 0xffff_ffff;
 const length = (what: string, maximum: number) => text(what, (value) => value.length >= 1 && value.length <= maximum);
 
-/** An account contains all data that validators need to verify it, so none of them stores it. */
+/** An account as it was created, and as its URL contains it. Later changes are in its record (records.ts). */
 export interface AcmeAccount {
   /** `EnrolmentCodes` with one entry, whose keyHash is zero: signed by the fleet's registrar. */
   readonly credential: Uint8Array;
@@ -74,6 +74,8 @@ export interface AcmeOrder {
   readonly account: Uint8Array;
   /** The flattened JWS (RFC 7515) with the certificate request, as the client sent it. */
   readonly request: Uint8Array;
+  /** If the client has asked for less than the fleet's lifetime. */
+  readonly expires?: number | undefined;
 }
 
 const readOrder = map({
@@ -82,9 +84,10 @@ const readOrder = map({
   notBefore: entry(3, uint()),
   account: entry(4, bytes(1, 2_048)),
   request: entry(5, bytes(1, MAXIMUM_ACME_REQUEST)),
+  expires: optional(6, uint()),
 });
 
-export function encodeAcmeOrder({ period, k, notBefore, account, request }: AcmeOrder): Uint8Array {
+export function encodeAcmeOrder({ period, k, notBefore, account, request, expires }: AcmeOrder): Uint8Array {
   return encodeCbor(
     new Map<number, number | Uint8Array>([
       [1, period],
@@ -92,6 +95,7 @@ export function encodeAcmeOrder({ period, k, notBefore, account, request }: Acme
       [3, notBefore],
       [4, account],
       [5, request],
+      ...(expires === undefined ? [] : [[6, expires] as const]),
     ]),
   );
 }

@@ -3,7 +3,7 @@ import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { assembleSignature, verifyPartial } from "../../../base/crypto/threshold-bls.js";
-import { encodeAcmeAccount } from "../../core/acme/acme.js";
+import type { AcmeAccount } from "../../core/acme/acme.js";
 import {
   bind,
   capsuleIdentity,
@@ -20,15 +20,15 @@ import { CA_PATH } from "../../core/paths.js";
 import { gather } from "../../../committee/core/gather.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { InOfficeParts } from "../../../committee/node/published.js";
+import { type Grant, type GrantChecks, expectCredential, expectUnexpired, keyIdOf } from "./grants.js";
 import { canonicalKey, isSignedWith, parseJson, parseJws } from "./jws.js";
 import { tooFew } from "./problems.js";
-import { type SubscriberChecks, expectCredential } from "./subscriber.js";
 
 /** Secrets that stay in memory, so that guesses at a MAC and many servers with one credential cost the members nothing. */
 const KEPT_SECRETS = 1_024;
 
 export interface BindingOptions {
-  readonly checks: () => SubscriberChecks;
+  readonly checks: () => GrantChecks;
   readonly office: () => InOfficeParts;
   readonly bls: Bls;
   /** Aborted when the validator stops. */
@@ -45,11 +45,11 @@ export class Bindings {
   }
 
   /**
-   * Returns the encoded account that a binding permits for a key.
+   * Returns the credential of a binding, with the proof that it is for a key.
    * @param address at which the client creates it
-   * @throws SwarmkeepError `binding-needed`, `no-credential`, `credential-outdated`, `too-few-validators`, and those of `expectCredential`
+   * @throws SwarmkeepError `binding-needed`, `no-credential`, `credential-outdated`, `too-few-validators`, and those of `expectCredential` and `expectUnexpired`
    */
-  async accountOf(binding: unknown, key: string, address: string): Promise<Uint8Array> {
+  async accountOf(binding: unknown, key: string, address: string): Promise<AcmeAccount> {
     if (binding === undefined) {
       throw refused(
         "binding-needed",
@@ -58,19 +58,24 @@ export class Bindings {
       );
     }
     const jws = parseJws(binding);
-    const { kid, url, nonce } = jws.header;
+    const { url, nonce } = jws.header;
     const isForKey = canonicalKey(parseJson(jws.payload.toString("utf8"), "payload of the binding")) === key;
     if (url !== address || nonce !== undefined || !isForKey) throw wrongBinding();
-    const keyId = new Uint8Array(Buffer.from(typeof kid === "string" ? kid : "", "base64url"));
+    const keyId = keyIdOf(jws);
     const checks = this.#options.checks();
+    const bindingKeyOf = (credential: Uint8Array): Grant["bindingKey"] => {
+      const grant = expectCredential(credential, checks);
+      expectUnexpired(grant, checks.now);
+      return grant.bindingKey;
+    };
     if (!isAcmeKeyId(keyId)) {
       if (!isSignedWith(derivedSecret(keyId), jws)) throw wrongBinding();
       // Anybody can take a bound credential from the URL of an account.
-      if (expectCredential(keyId, checks).bindingKey !== undefined) throw wrongBinding();
-      return encodeAcmeAccount({ credential: keyId, key });
+      if (bindingKeyOf(keyId) !== undefined) throw wrongBinding();
+      return { credential: keyId, key };
     }
     const { credential, capsule, signature } = decodeAcmeKeyId(keyId);
-    const { bindingKey } = expectCredential(credential, checks);
+    const bindingKey = bindingKeyOf(credential);
     if (bindingKey === undefined || !isBound(bindingKey, { capsule }, signature, checks.signatures))
       throw wrongBinding();
     const secret = await this.#secretOf(capsule);
@@ -82,7 +87,7 @@ export class Bindings {
       );
     }
     if (!isSignedWith(secret, jws)) throw wrongBinding();
-    return encodeAcmeAccount({ credential, key, proof: bind(secret, { key }) });
+    return { credential, key, proof: bind(secret, { key }) };
   }
 
   #secretOf(capsule: Uint8Array): Promise<Uint8Array> {

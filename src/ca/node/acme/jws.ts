@@ -17,9 +17,13 @@ const MEMBERS: Readonly<Record<string, readonly string[]>> = {
   OKP: ["crv", "kty", "x"],
   RSA: ["e", "kty", "n"],
 };
+export const ALGORITHM_NAMES: readonly string[] = Object.values(ALGORITHMS).map(({ name }) => name);
+const MAC = /^HS(256|384|512)$/;
 const BASE64URL = /^[A-Za-z0-9_-]*$/;
 /** Length of an RSA modulus in base64url: 2,048 to 4,096 bits. */
 const MODULUS = { minimum: 342, maximum: 684 } as const;
+/** Of an RSA exponent in base64url: the time of a verification grows with it. */
+const EXPONENT_LENGTH = 11;
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -61,9 +65,9 @@ export function parseJson(text: string, what: string): JsonObject {
 
 /** Decodes a signature without verifying it. @throws HttpError `bad-jws` */
 export function parseJws(value: unknown): Jws {
-  const { protected: head, payload, signature, header } = (value ?? {}) as Record<string, unknown>;
+  const { protected: head, payload, signature, header, signatures } = (value ?? {}) as Record<string, unknown>;
   const isText = (part: unknown): part is string => typeof part === "string" && BASE64URL.test(part);
-  if (!isText(head) || !isText(payload) || !isText(signature) || header !== undefined) {
+  if (!isText(head) || !isText(payload) || !isText(signature) || header !== undefined || signatures !== undefined) {
     throw badRequest("it is not a flattened JWS with protected header, payload and signature");
   }
   const parsed = parseJson(Buffer.from(head, "base64url").toString("utf8"), "protected header");
@@ -77,24 +81,44 @@ export function parseJws(value: unknown): Jws {
   };
 }
 
+/** Decodes the body of a request without verifying it. @throws HttpError `bad-jws` */
+export function jwsIn(body: Uint8Array): Jws {
+  return parseJws(parseJson(Buffer.from(body).toString("utf8"), "body"));
+}
+
+/** @throws HttpError `bad-jws` */
+export function payloadOf({ payload }: Jws): JsonObject {
+  return parseJson(payload.toString("utf8"), "payload");
+}
+
 /** Returns the canonical JSON of a public key (RFC 7638). @throws HttpError `bad-key` */
 export function canonicalKey(jwk: unknown): string {
   const key = (jwk ?? {}) as Record<string, unknown>;
-  const members = typeof key["kty"] === "string" ? MEMBERS[key["kty"]] : undefined;
+  const members =
+    typeof key["kty"] === "string" && Object.hasOwn(MEMBERS, key["kty"]) ? MEMBERS[key["kty"]] : undefined;
   const values = members?.map((name) => [name, key[name]] as const) ?? [];
   const isComplete = values.length > 0 && values.every(([, text]) => typeof text === "string" && text.length <= 1_024);
   if (!isComplete || algorithmOf(key) === undefined) {
     throw badKey();
   }
   const { length } = String(key["n"] ?? "");
-  if (key["kty"] === "RSA" && (length < MODULUS.minimum || length > MODULUS.maximum)) {
+  if (
+    key["kty"] === "RSA" &&
+    (length < MODULUS.minimum || length > MODULUS.maximum || String(key["e"]).length > EXPONENT_LENGTH)
+  ) {
     throw badKey();
   }
   return JSON.stringify(Object.fromEntries(values));
 }
 
+/** Returns the canonical JSON of a SubjectPublicKeyInfo, also for a key that no account could have. */
+export function canonicalKeyOf(spki: Uint8Array): string {
+  const jwk = createPublicKey({ key: Buffer.from(spki), format: "der", type: "spki" }).export({ format: "jwk" });
+  return JSON.stringify(jwk, [...(MEMBERS[jwk.kty ?? ""] ?? [])]);
+}
+
 function algorithmOf({ kty, crv }: Record<string, unknown>) {
-  return ALGORITHMS[crv === undefined ? String(kty) : `${String(kty)} ${String(crv)}`];
+  return ALGORITHMS[kty === "RSA" ? kty : `${String(kty)} ${String(crv)}`];
 }
 
 /** SHA-256 of the canonical key in base64url (RFC 7638). */
@@ -117,10 +141,29 @@ export function isSignedBy(key: string, { header, signedText, signature }: Jws):
   }
 }
 
-/** Returns whether a signature is an HMAC-SHA256 under a secret, for external account bindings. */
+/** @throws HttpError `bad-algorithm` */
+export function expectAlgorithm({ header: { alg } }: Jws): void {
+  if (ALGORITHM_NAMES.some((name) => name === alg)) return;
+  throw new HttpError(`the signature algorithm ${JSON.stringify(alg ?? null).slice(0, 40)} is not supported`, {
+    status: 400,
+    kind: "usage",
+    code: "bad-algorithm",
+    advice: `Use one of ${ALGORITHM_NAMES.join(", ")}.`,
+  });
+}
+
+/** @throws HttpError `bad-algorithm`, `bad-jws` */
+export function expectSignedBy(key: string, jws: Jws): void {
+  expectAlgorithm(jws);
+  if (!isSignedBy(key, jws)) throw badRequest("it is not signed by the account's key");
+}
+
+/** Returns whether a signature is an HMAC under a secret, for external account bindings. */
 export function isSignedWith(secret: Uint8Array, { header, signedText, signature }: Jws): boolean {
-  const expected = createHmac("sha256", secret).update(signedText).digest();
-  return header["alg"] === "HS256" && signature.length === expected.length && timingSafeEqual(signature, expected);
+  const bits = typeof header["alg"] === "string" ? MAC.exec(header["alg"])?.[1] : undefined;
+  if (bits === undefined) return false;
+  const expected = createHmac(`sha${bits}`, secret).update(signedText).digest();
+  return signature.length === expected.length && timingSafeEqual(signature, expected);
 }
 
 /** Returns the encoded account in its address; the host is that of the validator at which it was created. */
@@ -130,8 +173,8 @@ export function accountIn(kid: unknown): Uint8Array {
   return new Uint8Array(Buffer.from(id, "base64url"));
 }
 
-export function unknownAccount(): HttpError {
-  return new HttpError("there is no account for this request", {
+export function unknownAccount(problem = "there is no account for this request"): HttpError {
+  return new HttpError(problem, {
     status: 400,
     kind: "refused",
     code: "account-unknown",

@@ -1,9 +1,10 @@
 /** Has names verified and certificates signed by the committee, for ACME clients of this validator. */
+import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { overloaded, typed } from "../../../base/net/server-errors.js";
 import { encodeAcmeChallenge, encodeAcmeOrder } from "../../core/acme/acme.js";
 import { CA_PATH } from "../../core/paths.js";
-import { checkPolicy, expectDevice } from "../../core/issuance-rules.js";
+import { type FleetPolicy, checkPolicy, expectDevice } from "../../core/issuance-rules.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
@@ -79,6 +80,17 @@ export class Ordering {
   /** Checks the names of an order, before its client answers challenges. @throws Refusal `name-not-allowed` */
   expectNames(subscriber: Subscriber, names: readonly string[]): void {
     this.#options.proofs.namesEnd(subscriber, names);
+  }
+
+  /** Returns the end of a certificate that begins now. @throws as `expectNames` and `expectDevice` */
+  latestEnd(subscriber: Subscriber, names: readonly string[]): number {
+    const { proofs, nowSeconds } = this.#options;
+    return Math.min(nowSeconds() + this.#policyOf(subscriber).maximumLifetime, proofs.namesEnd(subscriber, names));
+  }
+
+  #policyOf({ index }: Subscriber): FleetPolicy {
+    const { projection, finalised } = this.#options.signingStatus.inOffice();
+    return expectDevice(issuanceLedger(projection, finalised), index).policy;
   }
 
   /** Returns the next serial of a device and the current time. */
@@ -175,7 +187,14 @@ export class Ordering {
     const csr = this.#options.proofs.requestOf(request, subscriber);
     const names = namesInRequest(csr);
     if (names.join() !== order.names.join()) throw otherNames(order.names);
+    // Clients that renew at each start get new certificates only from the first half of the quota.
+    const existing = order.existing?.(subjectPublicKeyInfo(csr.key));
+    if (existing !== undefined && 2 * this.#nextTerms(subscriber.index).k >= this.#policyOf(subscriber).quota) {
+      order.certificate = existing;
+      return;
+    }
     const needs = [...abilitiesFor(csr), ...abilitiesForNames(names)];
+    if (order.notAfter !== undefined) needs.push("not-after");
     let isAwaited = !this.#signatures.isBusy;
     order.isWorking = true;
     const work = this.#signatures
@@ -197,7 +216,7 @@ export class Ordering {
 
   /** Repeats the same request while members are busy, which uses no further serial. */
   async #sign(
-    { account }: Order,
+    { account, notBefore: start, notAfter }: Order,
     { index }: Subscriber,
     request: Uint8Array,
     needs: readonly Ability[],
@@ -205,7 +224,9 @@ export class Ordering {
   ): Promise<Uint8Array> {
     const { office, clock, collect = collectCertificate } = this.#options;
     const { period, k: first, notBefore, ends } = this.#nextTerms(index);
-    const encode = (k: number): Uint8Array => encodeAcmeOrder({ period, k, notBefore, account, request });
+    const expires = notAfter === undefined ? undefined : notAfter + 1;
+    const encode = (k: number): Uint8Array =>
+      encodeAcmeOrder({ period, k, notBefore: start ?? notBefore, account, request, expires });
     const begun = clock.now();
     for (;;) {
       stop.throwIfAborted();

@@ -7,18 +7,22 @@ import { randomBytes } from "node:crypto";
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { AcmeChallengeType } from "../../core/acme/acme.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { Subscriber } from "./subscriber.js";
+import type { Validity } from "./validity.js";
 
 /** Maximum number of orders, in total and of one account; the oldest is dropped first. */
 const MAXIMUM_ORDERS = { total: 4_096, account: 32 } as const;
 const ORDER_SECONDS = 3_600;
+const COLLECTING_SECONDS = 600;
 
 export interface Authorization {
   readonly id: string;
   readonly name: string;
   readonly token: string;
   status: "pending" | "valid" | "invalid";
+  isDeactivated?: boolean;
   /** The challenge that the client has chosen. */
   chosen?: AcmeChallengeType;
   error?: SwarmkeepError;
@@ -26,14 +30,16 @@ export interface Authorization {
   validated?: number;
 }
 
-export interface Order {
+export interface Order extends Validity {
   readonly id: string;
-  readonly thumbprint: string;
+  readonly owner: string;
   /** The encoded account. */
   readonly account: Uint8Array;
   readonly names: readonly string[];
-  /** Identifier of the certificate that it replaces, as the client named it (RFC 9773, section 5). */
-  readonly replaces: string | undefined;
+  /** The certificate that it replaces, as the client named it (RFC 9773, section 5), and the signed request that did. */
+  readonly replaces?: { readonly identifier: string; readonly request: Uint8Array } | undefined;
+  /** Returns a certificate that would do in the place of a new one. @param key SubjectPublicKeyInfo */
+  readonly existing?: (key: Uint8Array) => Uint8Array | undefined;
   /** Seconds since 1970. */
   readonly expires: number;
   readonly authorizations: readonly Authorization[];
@@ -50,7 +56,8 @@ export type OrderStatus = "pending" | "ready" | "processing" | "valid" | "invali
 export function statusOfOrder({ certificate, isWorking, error, authorizations }: Order): OrderStatus {
   if (certificate !== undefined) return "valid";
   if (isWorking) return "processing";
-  if (error !== undefined || authorizations.some(({ status }) => status === "invalid")) return "invalid";
+  const isLost = ({ status, isDeactivated }: Authorization): boolean => status === "invalid" || isDeactivated === true;
+  if (error !== undefined || authorizations.some(isLost)) return "invalid";
   return authorizations.every(({ status }) => status === "valid") ? "ready" : "pending";
 }
 
@@ -60,47 +67,58 @@ const makeId = (): string => randomBytes(16).toString("base64url");
 export class Orders {
   /** By id, the oldest first. */
   readonly #orders = new BoundedMap<string, Order>(MAXIMUM_ORDERS.total);
+  readonly #nowSeconds: () => number;
 
-  create(
-    { thumbprint }: Subscriber,
-    { account, names, replaces }: Pick<Order, "account" | "names" | "replaces">,
-    now: number,
-  ): Order {
-    for (const [id, { expires }] of this.#orders) if (expires <= now) this.#orders.delete(id);
-    const own = [...this.#orders.values()].filter((one) => one.thumbprint === thumbprint);
+  constructor(nowSeconds: () => number) {
+    this.#nowSeconds = nowSeconds;
+  }
+
+  create(subscriber: Subscriber, wanted: Pick<Order, "names" | "replaces" | "existing" | keyof Validity>): Order {
+    const { names, notBefore = Infinity, notAfter = Infinity } = wanted;
+    for (const order of this.#orders.values()) if (this.#isOver(order)) this.#orders.delete(order.id);
+    const own = this.of(subscriber);
     if (own.length >= MAXIMUM_ORDERS.account) this.#orders.delete((own[0] as Order).id);
+    const id = makeId();
     const order: Order = {
-      id: makeId(),
-      thumbprint,
-      account,
-      names,
-      replaces,
-      expires: now + ORDER_SECONDS,
-      authorizations: names.map((name) => ({ id: makeId(), name, token: makeId(), status: "pending" })),
+      ...wanted,
+      id,
+      owner: subscriber.owner,
+      account: subscriber.account,
+      expires: Math.min(this.#nowSeconds() + ORDER_SECONDS, notBefore + CLOCK_SKEW_SECONDS, notAfter),
+      authorizations: names.map((name, i) => ({ id: `${id}.${i}`, name, token: makeId(), status: "pending" })),
       isWorking: false,
     };
-    this.#orders.set(order.id, order);
+    this.#orders.set(id, order);
     return order;
   }
 
+  /** Returns the orders of an account, the oldest first. */
+  of({ owner }: Subscriber): Order[] {
+    return [...this.#orders.values()].filter((order) => order.owner === owner && !this.#isOver(order));
+  }
+
   /** Returns an order of an account. @throws HttpError `order-unknown` (404) */
-  find(id: string | undefined, { thumbprint }: Subscriber): Order {
+  find(id: string | undefined, { owner }: Subscriber, what = "order"): Order {
     const order = this.#orders.get(id ?? "");
-    if (order?.thumbprint === thumbprint) return order;
-    throw unknown("order");
+    if (order?.owner === owner && !this.#isOver(order)) return order;
+    throw unknown(what);
   }
 
   /** Returns an authorization of an account, with its order. @throws HttpError `order-unknown` (404) */
-  authorization(id: string | undefined, { thumbprint }: Subscriber): { order: Order; authorization: Authorization } {
-    for (const order of this.#orders.values()) {
-      const authorization = order.authorizations.find((one) => one.id === id);
-      if (authorization !== undefined && order.thumbprint === thumbprint) return { order, authorization };
-    }
-    throw unknown("authorization");
+  authorization(id: string | undefined, subscriber: Subscriber): { order: Order; authorization: Authorization } {
+    const order = this.find(id?.split(".")[0], subscriber, "authorization");
+    const authorization = order.authorizations.find((one) => one.id === id);
+    if (authorization === undefined) throw unknown("authorization");
+    return { order, authorization };
+  }
+
+  /** An order that is finalized in its last moment can still be collected. */
+  #isOver({ expires, isWorking, certificate }: Order): boolean {
+    return expires + (isWorking || certificate !== undefined ? COLLECTING_SECONDS : 0) <= this.#nowSeconds();
   }
 }
 
-function unknown(what: string): HttpError {
+export function unknown(what: string): HttpError {
   return new HttpError(`this account has no such ${what} at this validator`, {
     status: 404,
     kind: "refused",

@@ -1,13 +1,17 @@
 /** Errors in the form that ACME clients read (RFC 7807; types of RFC 8555, section 6.7). */
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { retryAfterOf, statusOf } from "../../../base/net/error-body.js";
-import { typed } from "../../../base/net/server-errors.js";
 import type { Answer } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { ALGORITHM_NAMES } from "./jws.js";
 
 const TYPES: Readonly<Record<string, string>> = {
   "bad-nonce": "badNonce",
   "bad-jws": "malformed",
+  "bad-algorithm": "badSignatureAlgorithm",
+  "bad-contact": "invalidContact",
+  "unsupported-contact": "unsupportedContact",
+  "already-replaced": "alreadyReplaced",
   "bad-key": "badPublicKey",
   "account-unknown": "accountDoesNotExist",
   "binding-needed": "externalAccountRequired",
@@ -20,35 +24,38 @@ const TYPES: Readonly<Record<string, string>> = {
   "bad-csr": "badCSR",
   "bad-reason": "badRevocationReason",
   "already-revoked": "alreadyRevoked",
+  "too-many-revocations": "rateLimited",
   "quota-exceeded": "rateLimited",
-  "too-many-requests": "rateLimited",
   "challenge-dns": "dns",
   "challenge-address": "connection",
   "challenge-unreachable": "connection",
   "challenge-failed": "incorrectResponse",
 };
+const BY_STATUS: Readonly<Record<number, string>> = { 401: "unauthorized", 403: "unauthorized", 429: "rateLimited" };
 
 export interface Problem {
   readonly type: string;
   readonly title: string;
   readonly detail: string;
   readonly status: number;
+  /** RFC 8555, section 6.2. */
+  readonly algorithms?: readonly string[];
 }
 
 export function problemOf(error: SwarmkeepError): Problem {
   const status = error instanceof Refusal && error.code === "malformed" ? 400 : statusOf(error);
-  const other = status >= 500 ? "serverInternal" : status === 400 ? "malformed" : "unauthorized";
+  const other = status >= 500 ? "serverInternal" : (BY_STATUS[status] ?? "malformed");
   return {
     type: `urn:ietf:params:acme:error:${TYPES[error.code] ?? other}`,
     title: error.code,
     detail: `${error.message}. ${error.advice}`,
     status,
+    ...(error.code === "bad-algorithm" && { algorithms: ALGORITHM_NAMES }),
   };
 }
 
 /** Answers with the problem instead of the port's usual form of errors. */
-export function problemAnswer(raised: unknown, explain?: (error: unknown) => SwarmkeepError | undefined): Answer {
-  const error = typed(raised, explain);
+export function problemAnswer(error: SwarmkeepError): Answer {
   const problem = problemOf(error);
   const retryAfter = retryAfterOf(error);
   return {

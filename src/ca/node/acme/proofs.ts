@@ -9,11 +9,12 @@ import { expectServerNames } from "../../core/names/server-names.js";
 import { meshAuthority } from "../../core/x509/x509-authority.js";
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
-import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder, encodeAcmeAccount } from "../../core/acme/acme.js";
+import { type AcmeOrder, decodeAcmeChallenge, decodeAcmeOrder } from "../../core/acme/acme.js";
 import { checkPolicy, expectDevice, issuanceContext } from "../../core/issuance-rules.js";
 import { refused } from "../../../base/statements/errors.js";
 import { MAXIMUM_SERVER_LENGTH } from "../../../base/statements/x509.js";
@@ -23,7 +24,8 @@ import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/publi
 import { claimCertificate } from "../issuing/issued-book.js";
 import type { ChallengeVerifier } from "./challenges.js";
 import { namesInRequest } from "./identifiers.js";
-import { accountIn, badRequest, isSignedBy, parseJson, parseJws } from "./jws.js";
+import { accountIn, badRequest, canonicalKeyOf, isSignedBy, parseJson, parseJws } from "./jws.js";
+import type { AcmeRecords } from "./records/index.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
 
 /** Seconds for which a proof counts, from the challenge on. */
@@ -36,6 +38,7 @@ const VERIFYING = { perSecond: 1, burst: 200 } as const;
 
 export interface ProofOptions extends IssuingOptions {
   readonly verifier: ChallengeVerifier;
+  readonly records: Pick<AcmeRecords, "checks" | "subscriberOf">;
 }
 
 export class Proofs {
@@ -49,8 +52,7 @@ export class Proofs {
   }
 
   get checks(): SubscriberChecks {
-    const { context, signingStatus, checks, nowSeconds } = this.#options;
-    return { context, projection: signingStatus.projection, signatures: checks.device, now: nowSeconds() };
+    return this.#options.records.checks;
   }
 
   /**
@@ -60,7 +62,7 @@ export class Proofs {
   async prove(encoded: Uint8Array): Promise<void> {
     const { signingStatus, verifier } = this.#options;
     const { account, name, type, token } = decodeAcmeChallenge(encoded);
-    const subscriber = expectSubscriber(account, this.checks);
+    const subscriber = await this.#options.records.subscriberOf(account);
     const { projection, finalised } = signingStatus.inOffice();
     expectDevice(issuanceLedger(projection, finalised), subscriber.index);
     this.namesEnd(subscriber, [name]);
@@ -139,8 +141,9 @@ export class Proofs {
     const { crlUrl } = neededAuthority(projection, committee.generation).facts;
     const authority = meshAuthority({ meshId, keys: committee.keys, crlUrl });
     const { generation } = committee;
-    const account = new Uint8Array(Buffer.from(subscriber.thumbprint, "base64url"));
-    const expires = Math.min(issuance.request.expires, this.namesEnd(subscriber, names));
+    const account = new Uint8Array(Buffer.from(subscriber.owner, "base64url"));
+    const expires = Math.min(issuance.request.expires, this.namesEnd(subscriber, names), order.expires ?? Infinity);
+    if (expires <= notBefore) throw badRequest("the certificate would end before it begins");
     const message = serverCertificateToSign(
       { ...issuance.request, expires, serial, generation, account },
       names,
@@ -154,16 +157,19 @@ export class Proofs {
     const jws = parseJws(parseJson(Buffer.from(body).toString("utf8"), "body"));
     if (!isSignedBy(subscriber.key, jws)) throw badRequest("it is not signed by the account's key");
     // Prevents: a validator that forwards the request with the credential of another device.
-    if (!equalBytes(accountIn(jws.header["kid"]), encodeAcmeAccount(subscriber)))
+    if (!equalBytes(accountIn(jws.header["kid"]), subscriber.account))
       throw badRequest("it is signed for another account than that of the order");
     const { csr } = parseJson(jws.payload.toString("utf8"), "payload");
     if (typeof csr !== "string") throw badRequest("the payload has no certificate request");
     try {
-      return verifyCertificateRequest(
-        new Uint8Array(Buffer.from(csr, "base64url")),
-        this.#options.checks.device,
-        MAXIMUM_SERVER_LENGTH,
-      );
+      const encoded = new Uint8Array(Buffer.from(csr, "base64url"));
+      const request = verifyCertificateRequest(encoded, this.#options.checks.device, MAXIMUM_SERVER_LENGTH);
+      // RFC 8555, section 11.1: a TLS server signs what its clients choose.
+      const key = canonicalKeyOf(subjectPublicKeyInfo(request.key));
+      if (key !== subscriber.key && this.checks.accounts().withKey(key).length === 0) return request;
+      throw new Refusal("wrong-kind", "the key to certify is that of an ACME account", {
+        advice: "Generate a key for the server.",
+      });
     } catch (cause) {
       if (!(cause instanceof Refusal)) throw cause;
       throw new HttpError(cause.message, { status: 400, kind: "usage", code: "bad-csr", advice: cause.advice, cause });
@@ -171,4 +177,4 @@ export class Proofs {
   }
 }
 
-const keyOf = ({ thumbprint }: Subscriber, name: string): string => `${thumbprint} ${name}`;
+const keyOf = ({ owner }: Subscriber, name: string): string => `${owner} ${name}`;

@@ -1,17 +1,15 @@
-/**
- * Renewal information (RFC 9773): when clients should renew. Times are known for the certificates that this validator
- * issued since it started; a certificate of earlier group keys should be renewed now, whoever issued it.
- */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
-import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+/** Renewal information (RFC 9773), and certificates that can be given out again (docs/protocol.md, section 23.4). */
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { HttpError } from "../../../base/net/error-body.js";
-
-const MAXIMUM_CERTIFICATES = 16_384;
-const IDENTIFIER = /^([A-Za-z0-9_-]{27})\.([A-Za-z0-9_-]{1,28})$/;
-
-export const isCertificateIdentifier = (text: string): boolean => IDENTIFIER.test(text);
+import { refused } from "../../../base/statements/errors.js";
+import { decodeServerCertificate } from "../../core/acme/server-certificate.js";
+import { encodeCertificateRecord } from "../../core/acme/records.js";
+import { badRequest } from "./jws.js";
+import { tooFew } from "./problems.js";
+import { type Issued, certificateNamed, seriesOf } from "./records/certificate-book.js";
+import type { AcmeRecords } from "./records/index.js";
+import type { Subscriber } from "./subscriber.js";
 
 export interface RenewalWindow {
   /** Seconds since 1970. */
@@ -19,37 +17,115 @@ export interface RenewalWindow {
   readonly end: number;
 }
 
-export class Renewals {
-  /** By serial, hexadecimal without leading zeros; the oldest first. */
-  readonly #windows = new BoundedMap<string, RenewalWindow>(MAXIMUM_CERTIFICATES);
+export interface RenewalOptions {
+  readonly records: AcmeRecords;
+  /** Whether one certificate is revoked, apart from its device. */
+  readonly isRevoked: (serial: Uint8Array) => boolean;
+  /** Of the group keys in office. */
+  readonly generation: () => number | undefined;
+}
 
-  /** @param certificate DER */
-  remember(certificate: Uint8Array): void {
-    const { serial, notBefore, notAfter } = decodeX509Certificate(certificate, "certificate");
-    const lifetime = notAfter - notBefore;
-    // The last third is for clients that were not available.
-    const window = { start: notBefore + Math.floor(lifetime / 2), end: notBefore + Math.floor((2 * lifetime) / 3) };
-    this.#windows.set(nameOf(serial), window);
+export class Renewals {
+  readonly #options: RenewalOptions;
+
+  constructor(options: RenewalOptions) {
+    this.#options = options;
+  }
+
+  /** Gives the members a new certificate, DER. @param order the client's signed order, if it names a predecessor */
+  async announce(certificate: Uint8Array, order: Uint8Array | null): Promise<void> {
+    const { certificates, sharing, checks } = this.#options.records;
+    const fleetId = Number(checks.projection.batchOf(BigInt(decodeServerCertificate(certificate).index))?.fleetId);
+    const issued = certificates.verified(encodeCertificateRecord({ fleetId, certificate, order }));
+    if (issued === undefined) return;
+    certificates.add(issued);
+    await sharing.share(certificates, issued.id);
   }
 
   /**
    * @param identifier key identifier of the authority and serial, in base64url
-   * @param keyId that of the group keys in office @param now seconds since 1970
-   * @throws HttpError `certificate-unknown` (404)
+   * @param keyId that of the issuer in office
+   * @throws HttpError `bad-jws`, `certificate-unknown` (404); SwarmkeepError `too-few-validators`
    */
-  find(identifier: string, keyId: Uint8Array, now: number): RenewalWindow {
-    const [, authority = "", serial = ""] = IDENTIFIER.exec(identifier) ?? [];
-    if (authority !== "" && authority !== Buffer.from(keyId).toString("base64url"))
-      return { start: now - 60, end: now };
-    const window = this.#windows.get(nameOf(Buffer.from(serial, "base64url")));
-    if (window !== undefined) return window;
-    throw new HttpError("this validator has not issued such a certificate since it started", {
+  async windowOf(identifier: string, keyId: Uint8Array): Promise<RenewalWindow> {
+    const { certificates, sharing, checks } = this.#options.records;
+    const { authority, id } = certificateNamed(identifier);
+    const due = { start: checks.now - 60, end: checks.now };
+    if (authority !== Buffer.from(keyId).toString("base64url")) return due;
+    const isComplete =
+      certificates.get(id) !== undefined || (await sharing.lookUp(certificates, id, "stranger"))?.isComplete;
+    const issued = certificates.get(id);
+    if (issued !== undefined) return this.#isWithdrawn(issued) ? due : windowOf(issued);
+    if (isComplete !== true) throw tooFew(undefined);
+    throw new HttpError("validators know no valid certificate with this serial", {
       status: 404,
       kind: "usage",
       code: "certificate-unknown",
       advice: "Renew it after half of its lifetime.",
     });
   }
+
+  /**
+   * Checks the certificate that an order replaces (RFC 9773, section 5). One that validators do not know, as after its expiry, passes.
+   * @param isOrdered whether another order at this validator replaces it
+   * @throws HttpError `bad-jws`, `already-replaced` (409); SwarmkeepError `not-its-certificate`
+   */
+  async expectReplaceable(
+    identifier: unknown,
+    { owner }: Subscriber,
+    names: readonly string[],
+    isOrdered: () => boolean,
+  ): Promise<void> {
+    const { certificates, sharing } = this.#options.records;
+    const { id } = certificateNamed(identifier);
+    await sharing.lookUp(certificates, id, "account");
+    const issued = certificates.get(id);
+    if (issued === undefined) return;
+    if (issued.owner !== owner) {
+      throw refused(
+        "not-its-certificate",
+        "another account has ordered the certificate to replace",
+        "Order without `replaces`.",
+      );
+    }
+    if (!issued.identifiers.some((name) => names.includes(name)))
+      throw badRequest("the certificate to replace has none of the names");
+    if (!isOrdered() && !certificates.named(id).some((one) => one.replaces === id && one.owner === owner)) return;
+    throw new HttpError("another order replaces this certificate", {
+      status: 409,
+      kind: "usage",
+      code: "already-replaced",
+      advice: "Use the certificate of that order, or order without `replaces`.",
+    });
+  }
+
+  /** Returns the certificates of an account for exactly these names that are not due for renewal, the newest first. */
+  current({ owner, index }: Subscriber, names: readonly string[]): Issued[] {
+    const { certificates, checks } = this.#options.records;
+    return certificates
+      .named(seriesOf(owner, names))
+      .filter((one) => one.index === index && !this.#isWithdrawn(one) && checks.now < windowOf(one).start)
+      .sort((a, b) => b.x509.notAfter - a.x509.notAfter);
+  }
+
+  /** Returns one of the `current` certificates for a key, DER. @param key SubjectPublicKeyInfo */
+  currentFor(subscriber: Subscriber, names: readonly string[], key: Uint8Array): Uint8Array | undefined {
+    return this.current(subscriber, names).find(({ x509 }) => equalBytes(subjectPublicKeyInfo(x509.key), key))?.x509
+      .encoded;
+  }
+
+  #isWithdrawn({ x509, index, generation }: Issued): boolean {
+    const { records, isRevoked } = this.#options;
+    return (
+      generation !== this.#options.generation() ||
+      records.checks.projection.bitmap.lists(index) ||
+      isRevoked(x509.serial)
+    );
+  }
 }
 
-const nameOf = (serial: Uint8Array): string => bytesToHex(serial).replace(/^0+/, "");
+/** The last third of the lifetime is for clients that were not available. */
+function windowOf({ x509: { notBefore, notAfter } }: Issued): RenewalWindow {
+  const lifetime = notAfter - notBefore;
+  return { start: notBefore + Math.floor(lifetime / 2), end: notBefore + Math.floor((2 * lifetime) / 3) };
+}

@@ -9,7 +9,6 @@ import { capsuleIdentity, decodeAcmeOpening } from "../../core/acme/credential.j
 import type { PartialAnswer } from "../../../committee/core/api.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
-import type { SwarmkeepError } from "../../../base/statements/errors.js";
 import {
   type Caller,
   type InOfficeParts,
@@ -25,11 +24,14 @@ import { TWIN_PATH } from "../../core/issuer/twin-api.js";
 import { asX509Issuer } from "../../core/issuer/twin-frame.js";
 import { CA_PATH } from "../../core/paths.js";
 import { type TwinSource, patientTwinOf } from "../issuer/twins/twin-source.js";
+import { Accounts } from "./accounts.js";
 import { Bindings } from "./bindings.js";
 import { OrderingPlace } from "./place.js";
 import { ChallengeVerifier } from "./challenges.js";
 import { Ordering } from "./ordering.js";
 import { Proofs } from "./proofs.js";
+import type { AcmeRecords } from "./records/index.js";
+import { Renewals } from "./renewals.js";
 import { revokeServer } from "./revoking.js";
 import { type AcmeIssuer, type AcmeOptions, acmeRoutes } from "./routes.js";
 import { type AcmeSettings, parseAcmeSettings } from "./settings.js";
@@ -40,6 +42,7 @@ export interface AcmeServiceOptions extends IssuingOptions {
   readonly office: () => InOfficeParts;
   readonly clock: Clock;
   readonly channel: MemberChannel;
+  readonly records: AcmeRecords;
 }
 
 export class AcmeService {
@@ -48,7 +51,7 @@ export class AcmeService {
   readonly #stop = new AbortController();
   readonly #bases = new Map<IssuerName, () => string>();
   /** Shared by the directories of both issuers, with their limits. */
-  #shared: Pick<AcmeOptions, "bindings" | "ordering"> | undefined;
+  #shared: Pick<AcmeOptions, "accounts" | "ordering" | "renewals"> | undefined;
 
   constructor(options: AcmeServiceOptions) {
     const verifier = new ChallengeVerifier(parseAcmeSettings(options.settings));
@@ -82,8 +85,8 @@ export class AcmeService {
   }
 
   /** @param base `https://host:port` of the port with these routes @param twins for the directory of the P-256 issuer */
-  routes(base: () => string, explain: (error: unknown) => SwarmkeepError | undefined, twins?: TwinSource): Route[] {
-    const { signingStatus, channel, nowSeconds, office, revoking } = this.#options;
+  routes(base: () => string, twins?: TwinSource): Route[] {
+    const { signingStatus, channel, nowSeconds, office, revoking, records } = this.#options;
     const checks = () => this.proofs.checks;
     const place = new OrderingPlace({
       path: (twins === undefined ? CA_PATH : TWIN_PATH).acmePlace,
@@ -94,17 +97,21 @@ export class AcmeService {
     });
     this.#bases.set(twins === undefined ? "ed25519" : "p256", base);
     this.#shared ??= {
-      bindings: new Bindings({ checks, office, bls: revoking.bls, signal: this.#stop.signal }),
+      accounts: new Accounts(records, new Bindings({ checks, office, bls: revoking.bls, signal: this.#stop.signal })),
+      renewals: new Renewals({
+        records,
+        isRevoked: () => false,
+        generation: () => signingStatus.committee?.generation,
+      }),
       ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
     };
     return acmeRoutes({
       base,
       orderingAt: () => place.find(base()),
-      checks,
+      nowSeconds,
       ...this.#shared,
       issuer: twins === undefined ? this.#groupIssuer : twinIssuer(twins),
       revoke: (request, signal) => revokeServer(this.#options.revoking, this.#options.office(), request, signal),
-      explain,
       signal: this.#stop.signal,
     });
   }
@@ -112,7 +119,10 @@ export class AcmeService {
   get #groupIssuer(): AcmeIssuer {
     const { signingStatus } = this.#options;
     return {
-      keyId: () => keyIdentifier({ type: KEY_TYPE.ed25519, bytes: signingStatus.inOffice().committee.keys.ed25519 }),
+      keyId() {
+        const { keys } = signingStatus.committee ?? signingStatus.inOffice().committee;
+        return keyIdentifier({ type: KEY_TYPE.ed25519, bytes: keys.ed25519 });
+      },
       chainOf(certificate) {
         const { committee, projection } = signingStatus.inOffice();
         return [certificate, neededAuthority(projection, committee.generation).crossCertificate];

@@ -1,84 +1,72 @@
 /**
- * Accounts of ACME clients (docs/protocol.md, section 23.1): an account is its registrar's credential and its key, which
- * each validator verifies against the ledger with each request. So no validator stores accounts, and all know them.
+ * The account behind a URL (docs/protocol.md, section 23.1). The URL contains its first credential and key, which suffice until the
+ * credential expires; all that has changed since is in the account's record.
  */
-import { keccak_256 } from "@noble/hashes/sha3.js";
-
-import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
-import type { Projection } from "../../../base/ledger/projection.js";
-import { type AcmeAccount, decodeAcmeAccount } from "../../core/acme/acme.js";
-import { CREDENTIAL_FORM, isBound } from "../../core/acme/credential.js";
-import { decodeEnrolmentCodes, encodeCodeList } from "../../core/est/enrolment-codes.js";
-import { statementDigest } from "../../../base/statements/eip712.js";
-import { refused } from "../../../base/statements/errors.js";
+import { HttpError } from "../../../base/net/error-body.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshContext, expectOfRegistrar } from "../../../committee/node/published.js";
-import { canonicalKey, parseJson, thumbprintOf, unknownAccount } from "./jws.js";
+import { decodeAcmeAccount } from "../../core/acme/acme.js";
+import { type Grant, type GrantChecks, expectGrant } from "./grants.js";
+import { thumbprintOf, unknownAccount } from "./jws.js";
+import type { AccountBook } from "./records/account-book.js";
 
 /** A verified account, and what it may do. */
-export interface Subscriber extends AcmeAccount {
-  /** The device whose quota and revocation apply to its certificates. */
-  readonly index: number;
-  /** Its names are below the domain of this scope. */
-  readonly scope: string;
+export interface Subscriber extends Pick<Grant, "index" | "scope"> {
+  /** As in its URL. */
+  readonly account: Uint8Array;
+  /** The current key, and its thumbprint. */
+  readonly key: string;
   readonly thumbprint: string;
+  /** Thumbprint of the first key, by which orders, proofs and certificates name the account. */
+  readonly owner: string;
 }
 
-export interface SubscriberChecks {
-  readonly context: MeshContext;
-  readonly projection: Projection;
-  readonly signatures: DeviceSignatures;
-  /** Seconds since 1970. */
-  readonly now: number;
+export interface SubscriberChecks extends GrantChecks {
+  /** @throws SwarmkeepError `accounts-pending` */
+  readonly accounts: () => Pick<AccountBook, "at" | "withKey">;
 }
 
-/**
- * @returns also the public key of the credential's secret, unless its MAC key is derived
- * @throws Refusal `malformed`; SwarmkeepError `no-credential`, `credential-expired` and those of `expectOfRegistrar`
- */
-export function expectCredential(
-  credential: Uint8Array,
-  { context, projection, now }: SubscriberChecks,
-): Pick<Subscriber, "index" | "scope"> & { readonly bindingKey?: Uint8Array } {
-  const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
-  const [code] = codes;
-  const isKnown = Object.values(CREDENTIAL_FORM).some((form) => form === code?.deviceClass);
-  if (code === undefined || !isKnown || codes.length > 1 || code.keyHash.some((byte) => byte !== 0)) {
-    throw refused(
-      "no-credential",
-      "the key identifier is not a credential for ACME",
-      "Request one from the registrar.",
+/** @throws the errors of `expectGrant` and `expectInUse`; HttpError `account-unknown` */
+export function expectSubscriber(account: Uint8Array, checks: SubscriberChecks): Subscriber {
+  const first = decodeAcmeAccount(account);
+  const history = checks.accounts().at(account);
+  const grant = history?.grant ?? expectGrant(first, checks);
+  // Anybody with the MAC key can compute a URL, so only a record shows that the account was created in time.
+  if (history === undefined && grant.expiry <= checks.now) {
+    throw unknownAccount(
+      `validators have no record of the account, and its credential expired at ${when(grant.expiry)}`,
     );
   }
-  if (expiry <= now) {
-    throw refused(
-      "credential-expired",
-      `the credential of this account expired at ${when(expiry)}`,
-      "Request a new one from the fleet's registrar, and register the client again.",
-    );
-  }
-  const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
-  const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", values);
-  expectOfRegistrar(projection, { fleetId, digest, signature, devices: codes }, "credential");
+  const { key } = history ?? first;
+  expectInUse(key, checks);
   return {
-    index: code.index,
-    scope: code.scope,
-    ...(code.deviceClass === CREDENTIAL_FORM.bound && { bindingKey: code.codeHash }),
+    account,
+    key,
+    thumbprint: thumbprintOf(key),
+    owner: thumbprintOf(first.key),
+    index: grant.index,
+    scope: grant.scope,
   };
 }
 
-/** Verifies an encoded account. @throws the errors of `expectCredential`; HttpError `account-unknown`, `bad-key`, `bad-jws` */
-export function expectSubscriber(encoded: Uint8Array, checks: SubscriberChecks): Subscriber {
-  const account = decodeAcmeAccount(encoded);
-  // The client could have encoded it itself, with a key that no validator would accept for a new one.
-  if (canonicalKey(parseJson(account.key, "key of the account")) !== account.key) throw unknownAccount();
-  const { key, proof } = account;
-  const { bindingKey, ...granted } = expectCredential(account.credential, checks);
-  // Prevents: an account of somebody who has seen the credential in the URL of another one, or in an order.
-  const isPermitted =
-    bindingKey === undefined || proof === undefined
-      ? bindingKey === proof
-      : isBound(bindingKey, { key }, proof, checks.signatures);
-  if (!isPermitted) throw unknownAccount();
-  return { ...account, ...granted, thumbprint: thumbprintOf(key) };
+/**
+ * Refuses a key that any account has given up. Prevents: a stolen old key with the URL of another credential.
+ * @throws HttpError `account-closed` (401)
+ */
+export function expectInUse(key: string, checks: SubscriberChecks): void {
+  const closed = checks
+    .accounts()
+    .withKey(key)
+    .find((one) => one.status !== "valid" || one.key !== key);
+  if (closed === undefined) return;
+  const reasons = {
+    valid: "the account has replaced this key",
+    deactivated: "the account of this key is deactivated",
+    revoked: "the account is revoked, since one of its keys has signed two different successors",
+  };
+  throw new HttpError(reasons[closed.status], {
+    status: 401,
+    kind: "refused",
+    code: "account-closed",
+    advice: "Use the current key of a valid account, or register a new key.",
+  });
 }

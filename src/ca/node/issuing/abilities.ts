@@ -15,6 +15,7 @@ import type { CertificateRequest } from "../../core/x509/pkcs10.js";
 /** By their name between members, with the words for errors. */
 const ABILITIES = {
   "key-types": "requests with RSA, P-384 or another hash than SHA-256",
+  "not-after": "orders with notAfter",
   "own-names": "names outside swarm.internal, or more than 8 names",
 } as const;
 

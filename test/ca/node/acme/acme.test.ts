@@ -48,6 +48,7 @@ import { codeOf } from "../../../errors.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld, registrar } from "../est/est-world.js";
 import { AcmeClient } from "./acme-client.js";
+import { loneRecords } from "./acme-mesh.js";
 
 const holders = [p256Holder("acme 1"), p256Holder("acme 2")];
 const DOMAIN = scopeDomain(meshLabel(meshId), SCOPE);
@@ -168,6 +169,7 @@ describe("ACME", () => {
     const signing = { signer, committee: { ...committee, blsKey: swarm.bls } };
     service = new AcmeService({
       ...world.issuing,
+      records: await loneRecords(world),
       revoking: {
         ...world.issuing,
         bls: blstBls,
@@ -189,10 +191,7 @@ describe("ACME", () => {
       log: silentLogger,
       metrics: createMetrics(false),
       explain: () => undefined,
-      routes: service.routes(
-        () => `https://127.0.0.1:${server.port}`,
-        () => undefined,
-      ),
+      routes: service.routes(() => `https://127.0.0.1:${server.port}`),
     });
     server = world.service.server as RunningServer;
     await send("nonce");
@@ -250,9 +249,6 @@ describe("ACME", () => {
       const reply = await send("new-account", client.jws(header(), { externalAccountBinding }));
       expect([reply.status, reply.type]).to.deep.equal([403, "unauthorized"]);
     }
-    expect((await send("new-account", client.jws(header(), { onlyReturnExisting: true }))).type).to.equal(
-      "accountDoesNotExist",
-    );
   });
 
   describe("with a credential that has a secret", () => {
@@ -303,7 +299,7 @@ describe("ACME", () => {
       const { keyId, secret } = boundCredential();
       members.away.push(2, 3);
       expect((await account(keyId, client, secret)).title).to.equal("too-few-validators");
-      expect((await account(credential())).status).to.equal(201);
+      expect((await account(credential(), new AcmeClient())).status).to.equal(201);
       members.away.pop();
       expect((await account(keyId, client, secret)).status).to.equal(201);
     });
@@ -355,11 +351,12 @@ describe("ACME", () => {
     expect((await send("new-order", used)).status).to.equal(201);
     expect((await send("new-order", used)).type).to.equal("badNonce");
     expect((await send("new-order", client.jws({ kid: location, nonce, url: url("nonce") }, payload))).type).to.equal(
-      "malformed",
+      "unauthorized",
     );
     const none = client.jws({ alg: "none", kid: location, nonce, url: url("new-order") }, payload);
+    expect((await send("new-order", none)).type).to.equal("badSignatureAlgorithm");
     const critical = client.jws({ crit: ["exp"], kid: location, nonce, url: url("new-order") }, payload);
-    for (const body of [none, critical, Buffer.from("{"), Buffer.from("[]"), Buffer.from('{"payload":1}')]) {
+    for (const body of [critical, Buffer.from("{"), Buffer.from("[]"), Buffer.from('{"payload":1}')]) {
       expect((await send("new-order", body)).type).to.equal("malformed");
     }
     expect((await send("new-order", used, "application/json")).status).to.equal(415);

@@ -41,9 +41,9 @@ describe("ACME orders at a busy committee", () => {
     ordering = new Ordering({ ...parts, clock, nowSeconds, collect: (_signing, { k, encode }) => collect(encode(k)) });
   });
 
-  const subscriber = { index: 1, thumbprint: "t" } as Subscriber;
+  const subscriber = { index: 1, owner: "t", account: Uint8Array.of(1) } as Subscriber;
   function newOrder(status: Authorization["status"]): { order: Order; authorization: Authorization } {
-    const order = new Orders().create(subscriber, { account: Uint8Array.of(1), names: [NAME], replaces: undefined }, 0);
+    const order = new Orders(() => 0).create(subscriber, { names: [NAME] });
     return {
       order,
       authorization: Object.assign(order.authorizations[0] as Authorization, { chosen: "dns-01", status }),

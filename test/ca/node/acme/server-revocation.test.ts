@@ -1,4 +1,4 @@
-/** Requests of ACME clients to revoke a server's certificate, and when clients should renew one. */
+/** Requests of ACME clients to revoke a server's certificate. */
 import { createHash, createPublicKey } from "node:crypto";
 
 import { expect } from "chai";
@@ -6,11 +6,9 @@ import { expect } from "chai";
 import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
 import { deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
-import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { meshLabel, scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
 import { encodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
-import { Renewals } from "../../../../src/ca/node/acme/renewals.js";
 import { expectServerRevocation } from "../../../../src/ca/node/acme/server-revocation.js";
 import {
   NOW,
@@ -84,25 +82,5 @@ describe("certificates of ACME clients", () => {
       ["account-unknown", () => revoke(signed({ kid: "https://other/7" }))],
     ];
     for (const [code, ask] of refusals) expect(ask, code).to.throw().with.property("code", code);
-  });
-
-  it("should be renewed after half of their lifetime, and now if the group keys were replaced", () => {
-    const renewals = new Renewals();
-    renewals.remember(certificate);
-    const { serial } = decodeX509Certificate(certificate, "certificate");
-    const keyId = seed("key").slice(0, 20);
-    // Clients send the serial's DER, whose first byte may be a zero.
-    for (const encoded of [serial, Uint8Array.of(0, ...serial)]) {
-      const { start, end } = renewals.find(`${base64url(keyId)}.${base64url(encoded)}`, keyId, NOW);
-      expect(start).to.be.within(NOW + 1_700, NOW + 1_900);
-      expect(end).to.be.within(NOW + 2_300, NOW + 2_500);
-    }
-    const former = `${base64url(seed("other").slice(0, 20))}.${base64url(serial)}`;
-    expect(renewals.find(former, keyId, NOW).end).to.equal(NOW);
-    for (const unknown of [`${base64url(keyId)}.AAEC`, "", "x.y.z"]) {
-      expect(() => renewals.find(unknown, keyId, NOW))
-        .to.throw()
-        .with.property("code", "certificate-unknown");
-    }
   });
 });

@@ -1,0 +1,98 @@
+/** Credentials of registrars, and the keys that are bound to them (docs/protocol.md, section 23.1). The ledger suffices to verify both. */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { refused } from "../../../base/statements/errors.js";
+import { when } from "../../../base/statements/time.js";
+import { type MeshContext, expectOfRegistrar } from "../../../committee/node/published.js";
+import type { AcmeAccount } from "../../core/acme/acme.js";
+import { CREDENTIAL_FORM, decodeAcmeKeyId, isAcmeKeyId, isBound } from "../../core/acme/credential.js";
+import { decodeEnrolmentCodes, encodeCodeList } from "../../core/est/enrolment-codes.js";
+import { type Jws, canonicalKey, parseJson, unknownAccount } from "./jws.js";
+
+/** The content of a credential. */
+export interface Grant {
+  /** Its signature, hexadecimal. */
+  readonly name: string;
+  readonly fleetId: number;
+  /** The device whose quota and revocation apply to the certificates. */
+  readonly index: number;
+  readonly scope: string;
+  /** From then on it admits no further account; seconds since 1970. */
+  readonly expiry: number;
+  /** The public key of its secret, unless its MAC key is derived. */
+  readonly bindingKey?: Uint8Array;
+}
+
+export interface GrantChecks {
+  readonly context: MeshContext;
+  readonly projection: Projection;
+  readonly signatures: DeviceSignatures;
+  /** Seconds since 1970. */
+  readonly now: number;
+}
+
+/** Decodes a credential without verifying it. @throws Refusal `malformed`; SwarmkeepError `no-credential` */
+export function grantOf(credential: Uint8Array): Grant {
+  const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
+  const [code] = codes;
+  const isKnown = Object.values(CREDENTIAL_FORM).some((form) => form === code?.deviceClass);
+  if (code === undefined || !isKnown || codes.length > 1 || code.keyHash.some((byte) => byte !== 0)) {
+    throw refused(
+      "no-credential",
+      "the key identifier is not a credential for ACME",
+      "Request one from the registrar.",
+    );
+  }
+  const bound = code.deviceClass === CREDENTIAL_FORM.bound && { bindingKey: code.codeHash };
+  return { name: bytesToHex(signature), fleetId, index: code.index, scope: code.scope, expiry, ...bound };
+}
+
+/** Verifies a credential, also an expired one. @throws the errors of `grantOf` and `expectOfRegistrar` */
+export function expectCredential(credential: Uint8Array, { context, projection }: GrantChecks): Grant {
+  const grant = grantOf(credential);
+  const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
+  const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
+  const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", values);
+  expectOfRegistrar(projection, { fleetId, digest, signature, devices: codes }, "credential");
+  return grant;
+}
+
+/** Verifies that a credential is for a key. @throws the errors of `expectCredential`; HttpError `account-unknown`, `bad-key`, `bad-jws` */
+export function expectGrant({ credential, key, proof }: AcmeAccount, checks: GrantChecks): Grant {
+  // The client could have encoded it itself, with a key that no validator would accept for a new account.
+  if (canonicalKey(parseJson(key, "key of the account")) !== key) throw unknownAccount();
+  const grant = expectCredential(credential, checks);
+  const { bindingKey } = grant;
+  // Prevents: an account of somebody who has seen the credential in the URL of another one, or in an order.
+  const isPermitted =
+    bindingKey === undefined || proof === undefined
+      ? bindingKey === proof
+      : isBound(bindingKey, { key }, proof, checks.signatures);
+  if (!isPermitted) throw unknownAccount();
+  return grant;
+}
+
+/** @throws SwarmkeepError `credential-expired` */
+export function expectUnexpired({ expiry }: Grant, now: number): void {
+  if (expiry > now) return;
+  throw refused(
+    "credential-expired",
+    `the credential expired at ${when(expiry)}, and admits no further account`,
+    "Request a new one from the fleet's registrar, and register the client with it.",
+  );
+}
+
+/** Returns the credential that an external account binding names, without verifying anything. @throws Refusal `malformed` */
+export function credentialIn(binding: Jws): Uint8Array {
+  const keyId = keyIdOf(binding);
+  return isAcmeKeyId(keyId) ? decodeAcmeKeyId(keyId).credential : keyId;
+}
+
+/** Returns the key identifier in an external account binding. */
+export function keyIdOf({ header: { kid } }: Jws): Uint8Array {
+  return new Uint8Array(Buffer.from(typeof kid === "string" ? kid : "", "base64url"));
+}

@@ -1,0 +1,94 @@
+/** The accounts that this validator knows, by their URL and by each key that they have had. */
+import { HttpError } from "../../../../base/net/error-body.js";
+import type { Quorum } from "../../../../base/statements/quorum.js";
+import { RECORD_KIND, RECORD_LIMITS } from "../../../core/acme/records.js";
+import type { GrantChecks } from "../grants.js";
+import { type History, grantsOf, readHistory } from "./account-history.js";
+import { mergeHistories } from "./account-merging.js";
+import { type Room, Shelf, digestOf } from "./shelf.js";
+
+/** Of an account that is in use. The rest of a record is reserved for its deactivation. */
+const OPEN = { bytes: 65_536, requests: RECORD_LIMITS.requests - 2 } as const;
+/** No time frees room, but clients that get no Retry-After repeat at once. */
+const RETRY_SECONDS = 3_600;
+
+export class AccountBook extends Shelf<History> {
+  readonly kind = RECORD_KIND.account;
+  readonly #checks: () => GrantChecks;
+
+  constructor(folder: string, checks: () => GrantChecks, room?: Room) {
+    super(folder, room);
+    this.#checks = checks;
+  }
+
+  /** @param account as in its URL */
+  at(account: Uint8Array): History | undefined {
+    return this.get(digestOf(account));
+  }
+
+  /** Returns the accounts that have or had a key, the oldest first. Releases made one for each credential. */
+  withKey(key: string): History[] {
+    return this.named(digestOf(key)).sort((a, b) => (a.changes[0]?.time ?? 0) - (b.changes[0]?.time ?? 0));
+  }
+
+  /** Holds a history that a client has just changed. @throws HttpError `too-many-accounts`, `account-full` (429) */
+  add(history: History): void {
+    const refusal = this.#refusal(history, false);
+    if (refusal !== undefined) throw refusal;
+    this.put(history);
+  }
+
+  hasRoomFor(history: History): boolean {
+    return this.#refusal(history, false) === undefined;
+  }
+
+  protected read(encoded: Uint8Array, isOwn: boolean): History {
+    return readHistory(encoded, isOwn ? undefined : this.#checks());
+  }
+
+  protected settle(own: History | undefined, reports: readonly History[], quorum: Quorum): void {
+    const merged = mergeHistories(own, reports, quorum, this.#checks().now);
+    if (merged === undefined || (own === undefined && this.#isOver(merged))) return;
+    // Prevents: a member that binds the key of another account to a credential of its own.
+    const isUnproven = own === undefined && merged.changes.length === 0 && reports.length <= quorum.f;
+    if (isUnproven && this.withKey(merged.key).length > 0) return;
+    // A lack of room must not bring back a key that others know to be replaced.
+    const isOwed = reports.filter(({ key }) => key === merged.key).length > quorum.f && merged.key !== own?.key;
+    if (this.#refusal(merged, isOwed) === undefined) this.put(merged);
+  }
+
+  /** Whether no request of the account can have an effect any more, so that its keys need not be remembered. */
+  #isOver(history: History): boolean {
+    const { bitmap } = this.#checks().projection;
+    return grantsOf(history).every(({ index }) => bitmap.isRevoked(index));
+  }
+
+  /** @param isOwed lifts the limit on bytes, as a deactivation does */
+  #refusal(history: History, isOwed: boolean): HttpError | undefined {
+    const { id, status, encoded, changes, keys, fleetId, index } = history;
+    const most = status === "valid" ? OPEN : RECORD_LIMITS;
+    const isCrowded = (key: string): boolean =>
+      this.withKey(key).filter((one) => one.id !== id).length >= RECORD_LIMITS.named;
+    if (encoded.length > most.bytes || changes.length > most.requests || keys.some(isCrowded)) {
+      return full(
+        "account-full",
+        `an account can have ${OPEN.bytes} bytes of key changes and credentials, and a key ${RECORD_LIMITS.named} accounts`,
+        "Deactivate the account, and register a new key.",
+      );
+    }
+    if (this.excess(history) === undefined) return undefined;
+    for (const one of this.ofFleet(fleetId)) if (this.#isOver(one)) this.remove(one.id);
+    const excess = this.excess(history);
+    if (excess === undefined || (excess.unit === "bytes" && (isOwed || status !== "valid"))) return undefined;
+    const whose = excess.whose === "fleet" ? `fleet ${fleetId}` : `device ${index}`;
+    return full(
+      "too-many-accounts",
+      `validators store ${excess.limit} ${excess.unit} of ACME accounts for ${whose}, and that limit is reached`,
+      "Let clients keep their account. The registrar can give a credential for another device, and frees room by revoking a device.",
+    );
+  }
+}
+
+function full(code: string, message: string, advice: string): HttpError {
+  return new HttpError(message, { status: 429, kind: "refused", code, advice, retryAfter: RETRY_SECONDS });
+}

@@ -1,0 +1,164 @@
+/**
+ * The state of an account, as it follows from the requests that its client has signed (docs/protocol.md, section 23.5). No validator can add
+ * one, so none can give an account another key or credential.
+ */
+import { equalBytes } from "../../../../base/crypto/bytes.js";
+import { CLOCK_SKEW_SECONDS } from "../../../../base/statements/cose.js";
+import { decodeAcmeAccount } from "../../../core/acme/acme.js";
+import {
+  type AccountRecord,
+  type AccountRequest,
+  decodeAccountRecord,
+  encodeAccountRecord,
+} from "../../../core/acme/records.js";
+import { contactsOf } from "../contacts.js";
+import { type Grant, type GrantChecks, credentialIn, expectGrant, grantOf } from "../grants.js";
+import { type Jws, accountIn, badRequest, canonicalKey, expectSignedBy, jwsIn, parseJws, payloadOf } from "../jws.js";
+import { timeOfNonce } from "../nonces.js";
+import { type Held, digestOf } from "./shelf.js";
+
+/** The successor of the key that deactivates its account. */
+export const NO_KEY = "";
+
+/** A request of the account, and its effect. One without an effect shows that the key's holder uses the account. */
+export interface Change extends AccountRequest {
+  /** In its nonce. */
+  readonly time: number;
+  /** The key after the one that signed, or `NO_KEY`. */
+  readonly next?: string;
+  readonly grant?: Grant;
+  readonly contact?: readonly string[];
+}
+
+export type Creation = Omit<AccountRecord, "requests">;
+
+export interface History extends Held {
+  readonly creation: Creation;
+  /** The credential in its URL. */
+  readonly origin: Grant;
+  /** By key, then by time. */
+  readonly changes: readonly Change[];
+  /** All that it has had, the current one last. */
+  readonly keys: readonly string[];
+  readonly key: string;
+  /** `revoked` if its last key has signed two different successors, and the members cannot tell which one counts. */
+  readonly status: "valid" | "deactivated" | "revoked";
+  /** The credential that applies now. */
+  readonly grant: Grant;
+  readonly contact: readonly string[];
+}
+
+/** @param checks undefined to trust the signatures @throws SwarmkeepError for a record with any invalid part */
+export function readHistory(encoded: Uint8Array, checks: GrantChecks | undefined): History {
+  const { account, contact, requests } = decodeAccountRecord(encoded);
+  contactsOf({ contact });
+  const first = decodeAcmeAccount(account);
+  if (checks !== undefined) expectGrant(first, checks);
+  const keys = [first.key];
+  const changes = requests.map((one) => {
+    const key = keys[one.position];
+    if (key === undefined || key === NO_KEY) throw badRequest("it is signed by a key that the account never had");
+    const change = readChange(account, key, one, checks);
+    if (change.next !== undefined && keys.includes(change.next))
+      throw badRequest("the account has had this key before");
+    if (change.next !== undefined && one.position === keys.length - 1) keys.push(change.next);
+    return change;
+  });
+  return historyOf({ account, contact }, changes);
+}
+
+/** Verifies a request against the key that the account had then. @throws HttpError of jws.ts and `contactsOf`; those of `expectGrant` */
+export function readChange(account: Uint8Array, key: string, given: AccountRequest, checks?: GrantChecks): Change {
+  const jws = jwsIn(given.request);
+  const { url, kid, nonce } = jws.header;
+  if (checks !== undefined) expectSignedBy(key, jws);
+  const time = timeOfNonce(nonce);
+  // Prevents: a validator that issues a nonce from the future, whose request no later one could replace.
+  if (checks !== undefined && time > (checks.now + 2 * CLOCK_SKEW_SECONDS) * 1e6)
+    throw badRequest("its nonce is from the future");
+  const [payload, change] = [payloadOf(jws), { ...given, time }];
+  const path = /\/acme\/(new-account$|key-change$|account\?)/.exec(String(url))?.[1];
+  if (path === "new-account") {
+    if (payload["onlyReturnExisting"] === true) throw badRequest("it only looks for an account");
+    const credential = credentialIn(parseJws(payload["externalAccountBinding"]));
+    const bound = { credential, key, ...(given.proof !== null && { proof: given.proof }) };
+    return { ...change, grant: checks === undefined ? grantOf(credential) : expectGrant(bound, checks) };
+  }
+  if (!equalBytes(accountIn(kid), account)) throw badRequest("it is signed for another account");
+  if (path === "key-change") return { ...change, next: newKeyIn(jws, key) };
+  if (path === undefined) return change;
+  if (payload["status"] === "deactivated") return { ...change, next: NO_KEY };
+  const contact = contactsOf(payload);
+  return contact === undefined ? change : { ...change, contact };
+}
+
+/** Returns the new key in a request to change `key` (RFC 8555, section 7.3.5, steps 2 to 8). @throws HttpError of jws.ts */
+export function newKeyIn(outer: Jws, key: string): string {
+  const inner = parseJws(payloadOf(outer));
+  const { jwk, kid, url } = inner.header;
+  if (jwk === undefined || kid !== undefined) {
+    throw badRequest("the inner JWS needs the new key as jwk, and no kid");
+  }
+  const next = canonicalKey(jwk);
+  expectSignedBy(next, inner);
+  const { account, oldKey } = payloadOf(inner);
+  if (url !== outer.header["url"]) throw badRequest("the inner JWS is signed for another address");
+  if (account !== outer.header["kid"]) throw badRequest("the inner JWS names another account");
+  if (oldKey === undefined || canonicalKey(oldKey) !== key) throw badRequest("oldKey is not the key of the account");
+  return next;
+}
+
+/** Returns the state after verified changes, and keeps only those that still count. Their order has no effect. */
+export function historyOf(creation: Creation, given: readonly Change[]): History {
+  const { account } = creation;
+  const first = decodeAcmeAccount(account);
+  const origin = grantOf(first.credential);
+  const sorted = given.toSorted(
+    (a, b) => a.position - b.position || a.time - b.time || Buffer.compare(a.request, b.request),
+  );
+  const keys = [first.key];
+  const steps: Change[] = [];
+  let status: History["status"] = "valid";
+  while (status === "valid") {
+    const [step, rival] = stepsAt(sorted, keys.length - 1);
+    if (step === undefined) break;
+    steps.push(step, ...(rival === undefined ? [] : [rival]));
+    if (rival !== undefined) status = "revoked";
+    else if (step.next === NO_KEY) status = "deactivated";
+    else keys.push(step.next as string);
+  }
+  const others = sorted.filter(({ position, next }) => position < keys.length && next === undefined);
+  const bindings = new Map(others.flatMap((one) => (one.grant === undefined ? [] : [[one.grant.name, one] as const])));
+  const [oldest, update] = [others[0], others.findLast(({ contact }) => contact !== undefined)];
+  const kept = new Set([oldest, update, ...steps, ...bindings.values()]);
+  const changes = sorted.filter((one) => kept.delete(one));
+  const grant = changes.findLast((one) => one.grant !== undefined)?.grant ?? origin;
+  const encoded = encodeAccountRecord({ ...creation, requests: changes });
+  return {
+    id: digestOf(account),
+    names: keys.map(digestOf),
+    fleetId: grant.fleetId,
+    index: grant.index,
+    encoded,
+    digest: digestOf(encoded),
+    creation,
+    origin,
+    changes,
+    keys,
+    key: keys.at(-1) as string,
+    status,
+    grant,
+    contact: update?.contact ?? creation.contact,
+  };
+}
+
+/** Returns one request for each successor that a key has signed. */
+export function stepsAt(changes: readonly Change[], position: number): Change[] {
+  const steps = changes.filter((one) => one.position === position && one.next !== undefined);
+  return steps.filter((one, i) => steps.findIndex(({ next }) => next === one.next) === i);
+}
+
+/** Returns all credentials that an account has had. */
+export function grantsOf({ origin, changes }: History): Grant[] {
+  return [origin, ...changes.flatMap(({ grant }) => grant ?? [])];
+}

@@ -1,0 +1,245 @@
+/**
+ * Passes all records from one committee to the next, and to a member that was stopped (docs/protocol.md, section 23.5). A member serves no
+ * account until it has read n - f members of the previous committee, among whom an honest one has each change that t of them stored.
+ */
+import { ZeroAddress } from "ethers";
+
+import { malformed } from "../../../../base/encoding/refusal.js";
+import type { Office } from "../../../../base/ledger/projection.js";
+import { readIfPresent, writeAtomically } from "../../../../base/runtime/atomic-file.js";
+import { type Clock, pause } from "../../../../base/runtime/clock.js";
+import type { Logger } from "../../../../base/runtime/log.js";
+import { retry } from "../../../../base/runtime/retry.js";
+import { SwarmkeepError, refused } from "../../../../base/statements/errors.js";
+import { quorumOf } from "../../../../base/statements/quorum.js";
+import { pollMembers, seatOf } from "../../../../committee/node/published.js";
+import {
+  type HandoverRequest,
+  RECORD_LIMITS,
+  decodeHandoverPage,
+  encodeHandoverPage,
+  encodeHandoverRequest,
+} from "../../../core/acme/records.js";
+import { CA_PATH } from "../../../core/paths.js";
+import { isRefusal } from "../../issuing/collecting.js";
+import type { SharingOptions } from "./sharing.js";
+import { type Held, ROOM, type Shelf } from "./shelf.js";
+
+const MILLISECONDS = {
+  /** For the remaining members, once n - f have answered. */
+  grace: 1_000,
+  /** For the previous committee, from the handover on. Afterwards its members may be gone for good. */
+  previous: 3_600_000,
+  /** For any other committee. */
+  other: 10_000,
+  /** For which a request waits for the handover; less than members wait for one another. */
+  request: 4_000,
+  /** Before another attempt, after the disk has failed. */
+  again: 10_000,
+} as const;
+/** Committees that are read, if too few members of the later ones had taken over their predecessors' records. */
+const COMMITTEES = 3;
+/** Of one member. Honest ones have few: those that depend on a block that only they have read, or on replaced group keys. */
+const INVALID_RECORDS = 256;
+
+export interface HandoverOptions extends Pick<SharingOptions, "signingStatus" | "connect"> {
+  /** Accounts first: the records of certificates refer to them. */
+  readonly shelves: readonly Shelf[];
+  /** Of this validator. */
+  readonly account: string;
+  /** File with the number of the last term for which this validator has taken over all earlier records. */
+  readonly path: string;
+  readonly clock: Clock;
+  readonly nowSeconds: () => number;
+  readonly log: Logger;
+}
+
+export interface Term {
+  readonly office: Office;
+  /** At which it began, in seconds. */
+  readonly time: number;
+  readonly holdsSeat: boolean;
+}
+
+interface Report {
+  readonly items: readonly (readonly Held[])[];
+  readonly known: number | null;
+}
+
+export class Handover {
+  readonly #options: HandoverOptions;
+  #known: number | null = null;
+  #stop = new AbortController();
+  /** Aborted when the records of earlier committees have been read; undefined from then on. */
+  #pending: AbortController | undefined;
+  #work: Promise<void> = Promise.resolve();
+
+  constructor(options: HandoverOptions) {
+    this.#options = options;
+  }
+
+  /** Called when a committee takes office, and at each start. Returns before the records are read. */
+  async begin(term: Term): Promise<void> {
+    const { path, clock, log } = this.#options;
+    await this.close();
+    const stored = await readIfPresent(path, 64);
+    this.#known = stored === undefined ? null : Number.parseInt(Buffer.from(stored).toString(), 10) || null;
+    const isKnown = this.#known === this.#numberOf(term.office);
+    if (term.holdsSeat && !isKnown) this.#pending ??= new AbortController();
+    else this.#release();
+    if (!term.holdsSeat) return;
+    const { signal } = (this.#stop = new AbortController());
+    const attempt = (): Promise<void> =>
+      this.#takeOver(term, signal).catch((error: unknown) => {
+        if (!signal.aborted) log.error({ error }, "records of ACME were not taken over");
+        throw error;
+      });
+    this.#work = retry(attempt, { signal, clock, delayAfter: () => MILLISECONDS.again }).catch(() => undefined);
+  }
+
+  /** @throws SwarmkeepError `accounts-pending` */
+  expectReady(): void {
+    if (this.#pending === undefined) return;
+    throw new SwarmkeepError("this validator has not read the ACME accounts of the previous committee yet", {
+      kind: "network",
+      code: "accounts-pending",
+      advice: "Try again in a few seconds.",
+    });
+  }
+
+  /** Waits a moment, since few clients repeat a request. @throws as `expectReady` */
+  async ready(): Promise<void> {
+    if (this.#pending !== undefined) await pause(MILLISECONDS.request, this.#pending.signal, this.#options.clock);
+    this.expectReady();
+  }
+
+  /** Answers a member in office. @param reader its account @throws SwarmkeepError `statement-unknown`, `not-a-member` */
+  async answer(shelf: Shelf, { ceremony, digests, after }: HandoverRequest, reader: string): Promise<Uint8Array> {
+    const { office, committee } = this.#options.signingStatus;
+    // Until then this validator could store changes that the reader would miss.
+    if (office?.ceremony !== BigInt(ceremony) || committee === undefined) {
+      throw refused(
+        "statement-unknown",
+        `ceremony ${ceremony} has not put a committee into office, according to the blocks that this validator has read`,
+        "Try again when this member has read further blocks.",
+      );
+    }
+    if (seatOf(committee.accounts, reader) === undefined) {
+      throw refused(
+        "not-a-member",
+        `validator ${reader} is not in office`,
+        "Send the request as a member of the committee.",
+      );
+    }
+    const page = shelf.page(digests, after);
+    await shelf.flush();
+    return encodeHandoverPage({ ...page, known: this.#known });
+  }
+
+  /** Resolves when nothing more is written. */
+  close(): Promise<void> {
+    this.#stop.abort(new Error("another committee took office, or the validator stops"));
+    return this.#work;
+  }
+
+  /** Counts terms, since a committee that returns to office has its earlier ceremony and epoch. */
+  #numberOf(office: Office): number {
+    return this.#options.signingStatus.projection.offices().lastIndexOf(office) + 1;
+  }
+
+  #release(): void {
+    this.#pending?.abort();
+    this.#pending = undefined;
+  }
+
+  async #takeOver({ office, time }: Term, signal: AbortSignal): Promise<void> {
+    const { signingStatus, nowSeconds, path } = this.#options;
+    const read = (from: Office, patience = 0): Promise<boolean> =>
+      this.#read(from, office, Math.max(patience, MILLISECONDS.other), signal);
+    const left = MILLISECONDS.previous - 1000 * (nowSeconds() - time);
+    if (this.#pending !== undefined) {
+      let from = signingStatus.projection.takeoverOf(office)?.before;
+      for (let count = 0; from !== undefined && count < COMMITTEES; count++) {
+        if (await read(from, count === 0 ? left : 0)) break;
+        from = signingStatus.projection.takeoverOf(from)?.before;
+      }
+      // A member that comes late may have found nobody of the previous committee.
+      if (left <= 0) await read(office);
+      await writeAtomically(path, `${this.#numberOf(office)}\n`);
+      this.#known = this.#numberOf(office);
+      signal.throwIfAborted();
+      this.#release();
+    }
+    await read(office);
+  }
+
+  /** Takes the records of a committee. @returns whether an honest member among those that answered had all earlier ones */
+  async #read(from: Office, office: Office, patience: number, signal: AbortSignal): Promise<boolean> {
+    const { shelves, account, connect, clock } = this.#options;
+    const accounts = new Map(from.committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const])));
+    const [own, quorum] = [seatOf(accounts, account), quorumOf(from.committee.length)];
+    const peers = connect(accounts, own);
+    const digests = shelves.map((shelf) => shelf.digests());
+    const ask = async (seat: number, stop: AbortSignal): Promise<Report> => {
+      const items: Held[][] = [];
+      let known: number | null = null;
+      for (const [i, shelf] of shelves.entries()) {
+        const request = { kind: shelf.kind, ceremony: Number(office.ceremony), digests: digests[i] as Uint8Array };
+        try {
+          const report = await this.#pages(shelf, request, (body) =>
+            peers.post(seat, CA_PATH.acmeRecords, body, stop, { maximumAnswerBytes: RECORD_LIMITS.messageBytes }),
+          );
+          items.push(report.items);
+          known = report.known;
+        } catch (error) {
+          // A member of release 566d5392 stores nothing.
+          if (isRefusal(error, "not-found")) return { items, known: Infinity };
+          throw error;
+        }
+      }
+      return { items, known };
+    };
+    const reports = await pollMembers({
+      seats: peers.seats,
+      ask,
+      needed: quorum.a - (own === undefined ? 0 : 1),
+      graceMilliseconds: MILLISECONDS.grace,
+      patienceMilliseconds: patience,
+      clock,
+      signal,
+    }).finally(() => peers.close());
+    for (const [i, shelf] of shelves.entries()) {
+      shelf.take(
+        reports.map(({ items }) => items[i] ?? []),
+        quorum,
+      );
+      await shelf.flush();
+    }
+    const known = [...reports.map((report) => report.known), ...(own === undefined ? [] : [this.#known])];
+    return known.filter((number) => number !== null && number >= this.#numberOf(from)).length > quorum.f;
+  }
+
+  /** Reads a member's records of one kind, up to twice the room of all fleets. */
+  async #pages(
+    shelf: Shelf,
+    request: Omit<HandoverRequest, "after">,
+    post: (body: Uint8Array) => Promise<Uint8Array>,
+  ): Promise<{ items: Held[]; known: number | null }> {
+    const most = 2 * this.#options.signingStatus.projection.fleets.size * ROOM.fleet.bytes;
+    const items: Held[] = [];
+    for (let [after, size, invalid]: [Uint8Array | null, number, number] = [null, 0, 0]; ;) {
+      const { records, next, known } = decodeHandoverPage(await post(encodeHandoverRequest({ ...request, after })));
+      for (const record of records) {
+        const item = shelf.verified(record);
+        if (item === undefined) invalid++;
+        else items.push(item);
+        size += record.length;
+      }
+      if (invalid > INVALID_RECORDS || size > most || (next !== null && records.length === 0)) {
+        throw malformed("handoverPage.records", `have ${size} bytes by now, and ${invalid} are invalid`);
+      }
+      if (next === null) return { items, known };
+      after = next;
+    }
+  }
+}

@@ -1,0 +1,114 @@
+/** The records of ACME in a validator (docs/protocol.md, section 23.5): its folder `acme`, and the routes for other validators. */
+import { join } from "node:path";
+
+import { makeFolder } from "../../../../base/runtime/atomic-file.js";
+import { type CalledRoute, type Caller, expectValidator } from "../../../../committee/node/published.js";
+import {
+  RECORD_KIND,
+  RECORD_LIMITS,
+  type RecordKind,
+  decodeHandoverRequest,
+  decodeRecordExchange,
+} from "../../../core/acme/records.js";
+import { decodeAcmeAccount } from "../../../core/acme/acme.js";
+import { CA_PATH } from "../../../core/paths.js";
+import { isRefusal } from "../../issuing/collecting.js";
+import type { GrantChecks } from "../grants.js";
+import { type Subscriber, type SubscriberChecks, expectSubscriber } from "../subscriber.js";
+import { AccountBook } from "./account-book.js";
+import { CertificateBook } from "./certificate-book.js";
+import { Handover, type HandoverOptions, type Term } from "./handover.js";
+import { Sharing } from "./sharing.js";
+import { type Room, type Shelf, digestOf } from "./shelf.js";
+
+export interface RecordsOptions
+  extends Omit<HandoverOptions, "shelves" | "path">, Pick<GrantChecks, "context" | "signatures"> {
+  readonly folder: string;
+  readonly room?: Room;
+}
+
+export class AcmeRecords {
+  readonly accounts: AccountBook;
+  readonly certificates: CertificateBook;
+  readonly sharing: Sharing;
+  readonly handover: Handover;
+  readonly #options: RecordsOptions;
+
+  private constructor(options: RecordsOptions) {
+    const { folder, room, signingStatus } = options;
+    this.#options = options;
+    this.accounts = new AccountBook(join(folder, "accounts"), () => this.checks, room);
+    this.certificates = new CertificateBook(
+      join(folder, "certificates"),
+      () => ({ ...this.checks, groupKey: signingStatus.committee?.keys.ed25519, book: this.accounts }),
+      room,
+    );
+    const shelves = [this.accounts, this.certificates];
+    this.handover = new Handover({ ...options, shelves, path: join(folder, "taken-over") });
+    this.sharing = new Sharing({ ...options, ready: () => this.handover.ready() });
+  }
+
+  /** @throws SwarmkeepError `record-damaged` */
+  static async open(options: RecordsOptions): Promise<AcmeRecords> {
+    for (const name of ["accounts", "certificates"]) await makeFolder(join(options.folder, name));
+    const records = new AcmeRecords(options);
+    await Promise.all([records.accounts.load(), records.certificates.load()]);
+    return records;
+  }
+
+  get checks(): SubscriberChecks {
+    const { context, signingStatus, signatures, nowSeconds } = this.#options;
+    const accounts = (): AccountBook => (this.handover.expectReady(), this.accounts);
+    return { context, projection: signingStatus.projection, signatures, now: nowSeconds(), accounts };
+  }
+
+  /** Verifies an account, and asks the members for one that this validator has missed. @throws as `expectSubscriber` */
+  async subscriberOf(account: Uint8Array): Promise<Subscriber> {
+    await this.handover.ready();
+    try {
+      return expectSubscriber(account, this.checks);
+    } catch (error) {
+      if (!isRefusal(error, "account-unknown")) throw error;
+      await this.sharing.lookUp(this.accounts, digestOf(decodeAcmeAccount(account).key), "stranger");
+      return expectSubscriber(account, this.checks);
+    }
+  }
+
+  /** Called when a committee takes office, and at each start. */
+  begin(term: Term): Promise<void> {
+    this.certificates.forgetExpired();
+    return this.handover.begin(term);
+  }
+
+  get routes(): CalledRoute[] {
+    const shelf = (kind: RecordKind): Shelf => (kind === RECORD_KIND.account ? this.accounts : this.certificates);
+    return [
+      {
+        method: "POST",
+        path: CA_PATH.acmeRecord,
+        bodyBytes: RECORD_LIMITS.messageBytes,
+        admit: (_peer, caller: Caller) => void expectValidator(caller),
+        handle: async ({ body }) => {
+          const exchange = decodeRecordExchange(body);
+          return { body: await this.sharing.answer(shelf(exchange.kind), exchange) };
+        },
+      },
+      {
+        method: "POST",
+        path: CA_PATH.acmeRecords,
+        handle: async ({ body }, caller) => {
+          const { account } = expectValidator(caller);
+          const request = decodeHandoverRequest(body);
+          return { body: await this.handover.answer(shelf(request.kind), request, account) };
+        },
+      },
+    ];
+  }
+
+  /** Resolves when nothing more is written. */
+  async close(): Promise<void> {
+    this.sharing.close();
+    await this.handover.close();
+    await Promise.allSettled([this.accounts.flush(), this.certificates.flush()]);
+  }
+}

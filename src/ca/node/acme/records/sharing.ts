@@ -1,0 +1,144 @@
+/**
+ * Keeps single records equal among the members (docs/protocol.md, section 23.5). A change counts once t members have it on disk. Any t
+ * members that answer a later question, or sign a certificate, then include an honest one that has it.
+ */
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+
+import { TokenBuckets } from "../../../../base/net/token-buckets.js";
+import { SwarmkeepError } from "../../../../base/statements/errors.js";
+import type { Committee, Peers, SigningStatus } from "../../../../committee/node/published.js";
+import {
+  RECORD_LIMITS,
+  type RecordExchange,
+  decodeRecordList,
+  encodeRecordExchange,
+  encodeRecordList,
+} from "../../../core/acme/records.js";
+import { CA_PATH } from "../../../core/paths.js";
+import { isRefusal } from "../../issuing/collecting.js";
+import type { Held, Shelf } from "./shelf.js";
+
+/**
+ * Questions to the members that a validator can do without, for accounts and for all strangers together. Members limit each other's
+ * requests, and signatures need most of that.
+ */
+const LOOKING = { perSecond: 10, burst: 100 } as const;
+
+export type Members = Pick<Peers, "seats" | "post" | "close">;
+
+export interface SharingOptions {
+  readonly signingStatus: SigningStatus;
+  /** Opens connections to the members of any committee. */
+  readonly connect: (accounts: ReadonlyMap<number, string>, own: number | undefined) => Members;
+  /** Resolves when this validator has the records of earlier committees. */
+  readonly ready: () => Promise<void>;
+}
+
+export interface Shared<Item> {
+  /** Whether t members have answered, so that no change is missing. */
+  readonly isComplete: boolean;
+  /** Returns whether t members hold a record of this description. */
+  isHeld(has: (item: Item) => boolean): boolean;
+  /** Whether t members have answered that store records: those of release 566d5392 do not. */
+  readonly canStore: boolean;
+}
+
+export class Sharing {
+  readonly #options: SharingOptions;
+  readonly #looking = new TokenBuckets(LOOKING);
+  /** Connections are kept while the committee and this validator's seat stay the same. */
+  #members: { readonly name: string; readonly peers: Members } | undefined;
+
+  constructor(options: SharingOptions) {
+    this.#options = options;
+  }
+
+  /** Gives the members this validator's records under a name, and takes theirs. If that changes any, it passes the result on. */
+  async share<Item extends Held>(shelf: Shelf<Item>, name: string): Promise<Shared<Item>> {
+    await this.#options.ready();
+    const before = summaryOf(shelf.named(name));
+    const shared = await this.#round(shelf, name);
+    return summaryOf(shelf.named(name)) === before ? shared : this.#round(shelf, name);
+  }
+
+  /** Like `share`, within a rate. @returns undefined if the members were not asked */
+  async lookUp<Item extends Held>(
+    shelf: Shelf<Item>,
+    name: string,
+    asker: "account" | "stranger",
+  ): Promise<Shared<Item> | undefined> {
+    await this.#options.ready();
+    return this.#looking.take(asker) > 0 ? undefined : this.share(shelf, name);
+  }
+
+  close(): void {
+    this.#members?.peers.close();
+    this.#members = undefined;
+  }
+
+  #peersOf({ accounts }: Committee, own: number | undefined): Members {
+    const name = [own, ...accounts].join();
+    if (this.#members?.name !== name) this.close();
+    return (this.#members ??= { name, peers: this.#options.connect(accounts, own) }).peers;
+  }
+
+  /** Answers another validator. @throws SwarmkeepError `other-committee`, and those of `SigningStatus.inOffice` and `ready` */
+  async answer(shelf: Shelf, { epoch, name, records }: RecordExchange): Promise<Uint8Array> {
+    await this.#options.ready();
+    const { committee } = this.#options.signingStatus.inOffice();
+    shelf.take([records.flatMap((one) => shelf.verified(one) ?? [])], committee.quorum);
+    const held = await stored(shelf, bytesToHex(name));
+    // Checked last: the next committee may have read this member's records by now.
+    if (this.#options.signingStatus.committee?.epoch === epoch)
+      return encodeRecordList(held.map(({ encoded }) => encoded));
+    throw new SwarmkeepError(`the committee of epoch ${epoch} is not in office, according to this validator`, {
+      kind: "network",
+      code: "other-committee",
+      advice: "Try again in a few seconds.",
+    });
+  }
+
+  /** Ends once t members agree, or all have answered or failed. The others still get the records. */
+  async #round<Item extends Held>(shelf: Shelf<Item>, name: string): Promise<Shared<Item>> {
+    const own = await stored(shelf, name);
+    const { committee, signer } = this.#options.signingStatus;
+    if (committee === undefined) return { isComplete: false, canStore: false, isHeld: () => false };
+    const { epoch, quorum } = committee;
+    const records = own.map(({ encoded }) => encoded);
+    const body = encodeRecordExchange({ kind: shelf.kind, epoch, name: hexToBytes(name), records });
+    const reports: Item[][] = signer === undefined ? [] : [own];
+    let released = 0;
+    const peers = this.#peersOf(committee, signer?.seat);
+    await new Promise<void>((resolve) => {
+      const ask = async (seat: number): Promise<void> => {
+        try {
+          const limits = { maximumAnswerBytes: RECORD_LIMITS.messageBytes };
+          const answer = decodeRecordList(await peers.post(seat, CA_PATH.acmeRecord, body, undefined, limits));
+          const report = answer.flatMap((one) => shelf.verified(one) ?? []).filter(({ names }) => names.includes(name));
+          reports.push(report);
+          if (reports.filter((other) => summaryOf(other) === summaryOf(report)).length >= quorum.t) resolve();
+        } catch (error) {
+          if (isRefusal(error, "not-found")) released++;
+        }
+      };
+      void Promise.all(peers.seats.map(ask)).then(() => resolve());
+    });
+    const answers = [...reports];
+    shelf.take(answers, quorum);
+    await shelf.flush();
+    return {
+      isComplete: answers.length + released >= quorum.t,
+      canStore: answers.length >= quorum.t,
+      isHeld: (has) => answers.filter((report) => report.some(has)).length >= quorum.t,
+    };
+  }
+}
+
+/** Returns the records under a name, once they are on disk. */
+async function stored<Item extends Held>(shelf: Shelf<Item>, name: string): Promise<Item[]> {
+  const held = shelf.named(name).slice(0, RECORD_LIMITS.named);
+  await shelf.flush();
+  return held;
+}
+
+const summaryOf = (items: readonly Held[]): string => items.map(({ digest }) => digest).join();

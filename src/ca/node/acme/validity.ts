@@ -1,0 +1,49 @@
+/** The times that an order asks for (RFC 8555, section 7.4). A certificate has them, or the order is refused. */
+import { HttpError } from "../../../base/net/error-body.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { when } from "../../../base/statements/time.js";
+import type { JsonObject } from "./jws.js";
+
+const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
+
+/** Seconds since 1970, both inclusive. */
+export interface Validity {
+  readonly notBefore?: number;
+  readonly notAfter?: number;
+}
+
+/** @param latestEnd returns the end of a certificate that begins now @throws HttpError `bad-validity` */
+export function validityIn(payload: JsonObject, now: number, latestEnd: () => number): Validity {
+  const [notBefore, notAfter] = [timeIn(payload, "notBefore"), timeIn(payload, "notAfter")];
+  // Members sign only certificates that begin now: serials and the revocation list count from then.
+  if (notBefore !== undefined && Math.abs(notBefore - now) >= CLOCK_SKEW_SECONDS) {
+    throw badValidity(
+      `notBefore is ${when(notBefore)}, but certificates begin within ${CLOCK_SKEW_SECONDS} s of their signature`,
+    );
+  }
+  if (notAfter !== undefined) {
+    const latest = latestEnd() - Math.max(0, now - (notBefore ?? now));
+    if (notAfter <= Math.max(now, notBefore ?? now) || notAfter > latest) {
+      throw badValidity(`notAfter is ${when(notAfter)}, but the fleet permits a time from now to ${when(latest)}`);
+    }
+  }
+  return { ...(notBefore !== undefined && { notBefore }), ...(notAfter !== undefined && { notAfter }) };
+}
+
+function timeIn(payload: JsonObject, field: keyof Validity): number | undefined {
+  const value = payload[field];
+  if (value === undefined || value === null || value === "") return undefined;
+  const time = typeof value === "string" && RFC_3339.test(value) ? Date.parse(value) : Number.NaN;
+  if (Number.isNaN(time))
+    throw badValidity(`${field} is ${JSON.stringify(value).slice(0, 40)}, which is not a time of RFC 3339`);
+  return Math.floor(time / 1000);
+}
+
+function badValidity(problem: string): HttpError {
+  return new HttpError(problem, {
+    status: 400,
+    kind: "usage",
+    code: "bad-validity",
+    advice: "Order without notBefore and notAfter, for the longest lifetime that the fleet's registrar permits.",
+  });
+}
