@@ -44,9 +44,14 @@ export interface SnpMachine {
   readonly isDebug?: boolean;
   readonly isMigratable?: boolean;
   readonly vmpl?: number;
+  readonly version?: number;
+  /** Whether the host hides the identifier of the chip. */
+  readonly isMasked?: boolean;
+  /** The root, so that several machines share one. */
+  readonly ark?: Issued;
   /** Whether the key is the cloud provider's, which names no chip. */
   readonly isProviders?: boolean;
-  readonly root?: "Milan" | "Turin";
+  readonly root?: "Milan" | "Genoa" | "Turin";
   readonly snp?: number;
   /** The version and the chip for which the key is certified. */
   readonly certifiedSnp?: number;
@@ -72,15 +77,16 @@ export function snpMachine(machine: SnpMachine = {}): Made {
     snp = 9,
   } = machine;
   const { certifiedSnp = snp } = machine;
-  const ark = issue("ARK", "P-384", undefined, { isAuthority: true });
+  const ark = machine.ark ?? issue("ARK", "P-384", undefined, { isAuthority: true });
   const ask = issue("ASK", "P-384", ark, { isAuthority: true, pathLength: 0 });
-  const chip = isProviders ? [] : [extension(derOid(`${AMD}.4`), false, machine.certifiedChip ?? CHIP)];
+  const own = root === "Turin" ? CHIP.subarray(0, 8) : CHIP;
+  const chip = isProviders ? [] : [extension(derOid(`${AMD}.4`), false, machine.certifiedChip ?? own)];
   const versions = [[1, 3], [2, 0], [3, certifiedSnp], [8, 100], ...(root === "Turin" ? [[9, 1]] : [])] as const;
   const extensions = [...versions.map(([id, value]) => number(`${AMD}.3.${id}`, value as number)), ...chip];
   const signer = issue("VCEK", "P-384", ask, { extensions });
   const tcb = root === "Turin" ? [1, 3, 0, snp, 0, 0, 0, 100] : [3, 0, 0, 0, 0, 0, snp, 100];
   const report = new Uint8Array(1_184);
-  report.set([3], 0);
+  report.set([machine.version ?? 3], 0);
   report.set([0, 0, 0x03 | (isDebug ? 0x08 : 0) | (isMigratable ? 0x04 : 0)], 8);
   report.set([vmpl], 0x30);
   report.set([1], 0x34);
@@ -88,7 +94,7 @@ export function snpMachine(machine: SnpMachine = {}): Made {
   report.set(nonce, 0x50);
   report.set(launch, 0x90);
   report.set(tcb, 0x180);
-  report.set(isProviders ? [] : CHIP, 0x1a0);
+  report.set(isProviders || machine.isMasked ? [] : own, 0x1a0);
   const signature = signRaw(signer, report.subarray(0, 0x2a0));
   report.set(signature.slice(0, 48).toReversed(), 0x2a0);
   report.set(signature.slice(48).toReversed(), 0x2a0 + 72);
@@ -108,7 +114,9 @@ export interface IntelMachine {
   readonly isDebug?: boolean;
   /** Of TDX. */
   readonly isMigratable?: boolean;
-  readonly version?: 3 | 4;
+  readonly version?: 3 | 4 | 5;
+  /** TEE_TCB_SVN_2: makes it a report of TDX 1.5, in version 5. */
+  readonly current?: readonly number[];
   /** Intel's status of the platform, of the quoting enclave and of the TDX module. */
   readonly status?: string;
   readonly enclaveStatus?: string;
@@ -184,7 +192,11 @@ export function intelMachine(tee: Tee, machine: IntelMachine = {}): Made {
     tee === "tdx"
       ? machineReport(nonce, isDebug, machine.isMigratable ?? false)
       : enclaveReport(2, repeat(3, 32), nonce, isDebug ? 0x07 : 0x05);
-  const signed = concatBytes(header, report);
+  const { current } = machine;
+  const body = current ? concatBytes(report, Uint8Array.from({ length: 16 }, (_, at) => current[at] ?? 0), repeat(9, 48)) : report;
+  const type = tee === "sgx" ? 1 : current ? 3 : 2;
+  const descriptor = version === 5 ? [littleEndian(type, 2), littleEndian(body.length, 4)] : [];
+  const signed = concatBytes(header, ...descriptor, body);
   const authentication = repeat(0xa0, 32);
   const bound = createHash("sha256").update(attestationKey.point).update(authentication).digest();
   const enclave = enclaveReport(4, INTEL_SIGNER, bound);
@@ -264,11 +276,13 @@ export interface Enclave {
   /** Signs instead of the enclave's certified key. */
   readonly signer?: Issued;
   readonly algorithm?: number;
+  /** Whether the map of the document has an indefinite length. */
+  readonly isIndefinite?: boolean;
 }
 
 const text = (value: string): Uint8Array => encodeCbor(value);
 
-export function nitroEnclave({ nonce = NONCE, isDebug = false, signer, algorithm = -35 }: Enclave = {}): Made {
+export function nitroEnclave({ nonce = NONCE, isDebug = false, signer, algorithm = -35, isIndefinite }: Enclave = {}): Made {
   const root = issue("aws.nitro-enclaves", "P-384", undefined, { isAuthority: true });
   const region = issue("region", "P-384", root, { isAuthority: true, pathLength: 1 });
   const instance = issue("instance", "P-384", region, { isAuthority: true, pathLength: 0 });
@@ -287,8 +301,9 @@ export function nitroEnclave({ nonce = NONCE, isDebug = false, signer, algorithm
     ["nonce", nonce],
   ];
   const payload = concatBytes(
-    Uint8Array.of(0xa0 | fields.length),
+    Uint8Array.of(isIndefinite ? 0xbf : 0xa0 | fields.length),
     ...fields.flatMap(([name, value]) => [text(name), encodeCbor(value)]),
+    Uint8Array.from(isIndefinite ? [0xff] : []),
   );
   const header = new Map([[1, algorithm]]);
   const signature = signRaw(signer ?? enclave, sigStructure(header, new Uint8Array(), payload));

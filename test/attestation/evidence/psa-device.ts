@@ -10,10 +10,10 @@ import { concatBytes } from "../../../src/base/crypto/bytes.js";
 export const component = (byte: number): CborValue =>
   new Map([2, 5].map((key) => [key, new Uint8Array(32).fill(byte)]));
 
-/** @param changes claims by key that replace the usual ones */
-export function psaToken(nonce: Uint8Array, changes: Readonly<Record<number, CborValue>> = {}): PsaEvidence {
+/** @param changes claims by key that replace the usual ones, or remove them */
+export function psaToken(nonce: Uint8Array, changes: Readonly<Record<number, CborValue | undefined>> = {}): PsaEvidence {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const claims: Record<number, CborValue> = {
+  const claims: Record<number, CborValue | undefined> = {
     10: nonce,
     256: new Uint8Array(33).fill(1),
     265: "tag:psacertified.org,2023:psa#tfm",
@@ -23,7 +23,7 @@ export function psaToken(nonce: Uint8Array, changes: Readonly<Record<number, Cbo
     2399: [component(3), component(4)],
     ...changes,
   };
-  const payload = encodeCbor(new Map(Object.entries(claims).map(([key, value]) => [Number(key), value])));
+  const payload = encodeCbor(new Map(Object.entries(claims).flatMap(([key, value]) => (value === undefined ? [] : [[Number(key), value] as const]))));
   const header = new Map([[1, -7]]);
   const signed = sigStructure(header, new Uint8Array(), payload);
   const signature = sign("sha256", signed, { key: privateKey, dsaEncoding: "ieee-p1363" });

@@ -36,6 +36,23 @@ describe("a token of PSA", () => {
     expect(lifecycles.filter((lifecycle) => !verify({ 2395: lifecycle }).isDebug)).to.deep.equal([0x3000, 0x30ff]);
   });
 
+  it("is read in the two earlier profiles of Trusted Firmware-M", () => {
+    const { measurements } = verify({});
+    const removed = Object.fromEntries([10, 256, 265, 2394, 2395, 2396, 2399].map((key) => [key, undefined]));
+    const unmeasured = { ...removed, [-75_008]: NONCE, [-75_002]: 0x3000, [-75_003]: new Uint8Array(32).fill(2) };
+    const first = { ...unmeasured, [-75_006]: [component(3), component(4)] };
+    for (const changes of [{ 265: "http://arm.com/psa/2.0.0" }, first, { ...first, [-75_000]: "PSA_IOT_PROFILE_1" }]) {
+      const claims = verify(changes);
+      expect(claims).to.deep.include({ nonce: NONCE, isDebug: false, revision: 2 });
+      expect([...claims.measurements].slice(1)).to.deep.equal([...measurements].slice(1));
+    }
+    expect(verify({}).revision).to.equal(undefined);
+    expect(verify({ ...unmeasured, [-75_007]: 1 }).measurements.get("components")).to.deep.equal(Uint8Array.of(0));
+    for (const changes of [unmeasured, { ...first, [-75_000]: "OTHER" }, { 265: undefined }]) {
+      expect(codeOfCall(() => verify(changes))).to.equal("malformed");
+    }
+  });
+
   it("is refused with another key or profile, or without measurements", () => {
     const mixed = encodePsa({ ...psaToken(NONCE), key: psaToken(NONCE).key });
     expect(codeOfCall(() => PSA.verify(mixed, 0))).to.equal("evidence-forged");
