@@ -19,9 +19,25 @@ import { concatBytes } from "../../../src/base/crypto/bytes.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { codeOfCall } from "../../errors.js";
 import { expectFailure } from "../../device/device-fixture.js";
-import { type IntelMachine, type Made, NONCE, type SnpMachine, intelMachine, nitroEnclave, snpMachine } from "./made-evidence.js";
+import {
+  type IntelMachine,
+  type Made,
+  NONCE,
+  type SnpMachine,
+  intelMachine,
+  nitroEnclave,
+  snpMachine,
+} from "./made-evidence.js";
 import { NOW } from "./test-vendor.js";
-import { type AzureMachine, USER_DATA, asPem, azureMachine, certificateTable, pcsAnswers, utf8 } from "./vendor-tools.js";
+import {
+  type AzureMachine,
+  USER_DATA,
+  asPem,
+  azureMachine,
+  certificateTable,
+  pcsAnswers,
+  utf8,
+} from "./vendor-tools.js";
 
 const claimsOf = ({ kind, evidence }: Made): Claims => kind.verify(evidence, NOW);
 const refusal = (made: Made): string => codeOfCall(() => claimsOf(made));
@@ -70,7 +86,10 @@ describe("SEV-SNP of several generations", () => {
 describe("quotes of version 5", () => {
   it("have the measurements of version 4, and with TDX 1.5 those of service machines", () => {
     for (const tee of ["sgx", "tdx"] as const) {
-      expect(claimsOf(intelMachine(tee, { version: 5 }))).to.deep.equal({ ...claimsOf(intelMachine(tee)), revision: 2 });
+      expect(claimsOf(intelMachine(tee, { version: 5 }))).to.deep.equal({
+        ...claimsOf(intelMachine(tee)),
+        revision: 2,
+      });
     }
     const { measurements } = claimsOf(intelMachine("tdx", { version: 5, current: [5, 1, 5] }));
     expect(measurements.get("serviceTd")).to.deep.equal(new Uint8Array(48).fill(9));
@@ -81,7 +100,12 @@ describe("quotes of version 5", () => {
     const parts = decodeDcap(evidence);
     const withType = (type: number): string =>
       refusal({ kind, evidence: encodeDcap({ ...parts, quote: parts.quote.with(48, type) }) });
-    expect([1, 2, 3, 9].map(withType)).to.deep.equal(["evidence-unsupported", "done", "malformed", "evidence-unsupported"]);
+    expect([1, 2, 3, 9].map(withType)).to.deep.equal([
+      "evidence-unsupported",
+      "done",
+      "malformed",
+      "evidence-unsupported",
+    ]);
   });
 
   it("advise a relaunch if only the module at the launch was outdated", () => {

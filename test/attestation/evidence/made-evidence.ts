@@ -193,7 +193,13 @@ export function intelMachine(tee: Tee, machine: IntelMachine = {}): Made {
       ? machineReport(nonce, isDebug, machine.isMigratable ?? false)
       : enclaveReport(2, repeat(3, 32), nonce, isDebug ? 0x07 : 0x05);
   const { current } = machine;
-  const body = current ? concatBytes(report, Uint8Array.from({ length: 16 }, (_, at) => current[at] ?? 0), repeat(9, 48)) : report;
+  const body = current
+    ? concatBytes(
+        report,
+        Uint8Array.from({ length: 16 }, (_, at) => current[at] ?? 0),
+        repeat(9, 48),
+      )
+    : report;
   const type = tee === "sgx" ? 1 : current ? 3 : 2;
   const descriptor = version === 5 ? [littleEndian(type, 2), littleEndian(body.length, 4)] : [];
   const signed = concatBytes(header, ...descriptor, body);
@@ -282,7 +288,13 @@ export interface Enclave {
 
 const text = (value: string): Uint8Array => encodeCbor(value);
 
-export function nitroEnclave({ nonce = NONCE, isDebug = false, signer, algorithm = -35, isIndefinite }: Enclave = {}): Made {
+export function nitroEnclave({
+  nonce = NONCE,
+  isDebug = false,
+  signer,
+  algorithm = -35,
+  isIndefinite,
+}: Enclave = {}): Made {
   const root = issue("aws.nitro-enclaves", "P-384", undefined, { isAuthority: true });
   const region = issue("region", "P-384", root, { isAuthority: true, pathLength: 1 });
   const instance = issue("instance", "P-384", region, { isAuthority: true, pathLength: 0 });

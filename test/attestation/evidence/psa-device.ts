@@ -11,7 +11,10 @@ export const component = (byte: number): CborValue =>
   new Map([2, 5].map((key) => [key, new Uint8Array(32).fill(byte)]));
 
 /** @param changes claims by key that replace the usual ones, or remove them */
-export function psaToken(nonce: Uint8Array, changes: Readonly<Record<number, CborValue | undefined>> = {}): PsaEvidence {
+export function psaToken(
+  nonce: Uint8Array,
+  changes: Readonly<Record<number, CborValue | undefined>> = {},
+): PsaEvidence {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const claims: Record<number, CborValue | undefined> = {
     10: nonce,
@@ -23,7 +26,11 @@ export function psaToken(nonce: Uint8Array, changes: Readonly<Record<number, Cbo
     2399: [component(3), component(4)],
     ...changes,
   };
-  const payload = encodeCbor(new Map(Object.entries(claims).flatMap(([key, value]) => (value === undefined ? [] : [[Number(key), value] as const]))));
+  const payload = encodeCbor(
+    new Map(
+      Object.entries(claims).flatMap(([key, value]) => (value === undefined ? [] : [[Number(key), value] as const])),
+    ),
+  );
   const header = new Map([[1, -7]]);
   const signed = sigStructure(header, new Uint8Array(), payload);
   const signature = sign("sha256", signed, { key: privateKey, dsaEncoding: "ieee-p1363" });

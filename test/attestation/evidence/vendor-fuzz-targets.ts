@@ -33,8 +33,12 @@ export function innerVendorTargets(): readonly FuzzTarget[] {
   return [
     fuzzTarget("auxblob", [certificateTable(certificates)], (bytes) => evidenceFromFiles([report, bytes])),
     fuzzTarget("quote of version 5", [quote], (bytes) => parseDcapQuote(bytes, "tdx")),
-    fuzzTarget("answer of PCS", [answers.tcb], (tcb) => evidenceFromFiles([quote, ...Object.values({ ...answers, tcb })])),
-    fuzzTarget("evidence of Azure", [evidenceFromFiles([hcl, ...others, ofTpm]).evidence], (bytes) => kind.verify(bytes, NOW)),
+    fuzzTarget("answer of PCS", [answers.tcb], (tcb) =>
+      evidenceFromFiles([quote, ...Object.values({ ...answers, tcb })]),
+    ),
+    fuzzTarget("evidence of Azure", [evidenceFromFiles([hcl, ...others, ofTpm]).evidence], (bytes) =>
+      kind.verify(bytes, NOW),
+    ),
     fuzzTarget("indefinite document", [enclave.evidence], (bytes) => enclave.kind.verify(bytes, NOW)),
   ];
 }

@@ -8,7 +8,15 @@ import { TPM2, decodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.j
 import { parsePublicArea } from "../../../src/attestation/evidence/tpm/structures.js";
 import { concatBytes, toBytes } from "../../../src/base/crypto/bytes.js";
 import { pem } from "../../../src/base/encoding/pem.js";
-import { type Made, NONCE, type SnpMachine, bootedMachine, intelMachine, snpMachine, tpmMachine } from "./made-evidence.js";
+import {
+  type Made,
+  NONCE,
+  type SnpMachine,
+  bootedMachine,
+  intelMachine,
+  snpMachine,
+  tpmMachine,
+} from "./made-evidence.js";
 
 const u32 = (value: number): Uint8Array => toBytes(value, 4).toReversed();
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -1,6 +1,6 @@
 /**
  * The frame that all X.509 v3 certificates have in common (RFC 5280): names, validity and extensions. A profile reads keys
- * and signatures, so that the mesh's own certificates and those of hardware vendors share this reader.
+ * and signatures.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
@@ -32,8 +32,6 @@ export interface X509Profile<Algorithm, Key> {
   readonly readKey: (reader: DerReader) => Key;
   /** Reads the BIT STRING of the signature. */
   readonly readSignature: (algorithm: Algorithm, reader: DerReader, field: string) => Uint8Array;
-  /** Object identifiers of critical extensions that do not matter for this use. */
-  readonly irrelevant?: readonly Uint8Array[];
 }
 
 export interface X509Frame<Algorithm, Key> {
@@ -153,8 +151,7 @@ export function readX509<Algorithm, Key>(
   const keyIdValue = take(EXTENSION.subjectKeyIdentifier);
   const subjectKeyId = keyIdValue === undefined ? undefined : new DerReader(keyIdValue, field).content(DER.octetString);
   const constraints = take(EXTENSION.nameConstraints);
-  const irrelevant = new Set(profile.irrelevant?.map(bytesToHex));
-  const unknown = [...extensions].find(([oid, { critical }]) => critical && !irrelevant.has(oid));
+  const unknown = [...extensions].find(([, { critical }]) => critical);
   if (unknown !== undefined) {
     const oid = dottedOid(hexToBytes(unknown[0]));
     throw new Refusal("wrong-kind", `${field} has the unsupported critical extension ${oid}`, { field });
