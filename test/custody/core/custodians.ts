@@ -7,11 +7,13 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { subjectPublicKeyInfo } from "../../../src/base/encoding/public-key-info.js";
 import type { Randomness } from "../../../src/base/crypto/bytes.js";
+import type { Engine } from "../../../src/base/crypto/ecdsa/engine.js";
+import { Secrets } from "../../../src/base/crypto/ecdsa/secrets.js";
 import { FrostNonces, type SigningSession } from "../../../src/base/crypto/frost.js";
 import { type Coordination, type AgreedKey, dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import { encodeVerdict } from "../../../src/custody/core/dealings.js";
 import { type MessageSigner, STEP, type Step, decodeMessage, signMessage } from "../../../src/custody/core/message.js";
-import { type KeyPlan, positionOf, seatsOf } from "../../../src/custody/core/plan.js";
+import { type KeyPlan, isEcdsa, positionOf, seatsOf } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest, signingKey } from "../../../src/custody/core/record.js";
 import {
   type HeldKey,
@@ -25,6 +27,7 @@ import {
 } from "../../../src/custody/core/run.js";
 import { signWithShares } from "../../../src/custody/core/signing.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
+import { loadEcdsaEngine } from "../../../src/base/runtime/ecdsa-engine.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { seeded } from "../../base/crypto/ceremony-fixture.js";
 import type { SharedKeys } from "./shared-key-fixture.js";
@@ -68,7 +71,7 @@ export class TestCustodian {
     this.lies.set(STEP.judge, () => ({ body }));
   }
 
-  take(plan: KeyPlan, step: Step, messages: readonly Uint8Array[], imported?: Uint8Array): Uint8Array {
+  take(plan: KeyPlan, step: Step, messages: readonly Uint8Array[], imported?: Uint8Array, engine?: Engine): Uint8Array {
     const before = plan.previous && this.held.get(hex(plan.previous));
     const tools = {
       position: positionOf(plan, this.pin) as number,
@@ -77,6 +80,7 @@ export class TestCustodian {
       random: this.random,
       held: before ? decodeHeld(before) : undefined,
       ...(imported && { imported }),
+      ecdsa: engine && isEcdsa(plan.kind) ? new Secrets(engine, plan.kind, this.random) : undefined,
     };
     const { state, answer, keep } =
       step === STEP.join ? joinRun(plan, 0, tools) : takeStep(decodeRun(this.run as Uint8Array), step, messages, tools);
@@ -135,7 +139,8 @@ export function coordination(all: readonly TestCustodian[], plan: KeyPlan): Coor
     signatures: nativeSignatures,
     ask: async (position, step, messages, imported) => {
       const pin = plan.custodians[position]?.pin as Uint8Array;
-      return (all.find((one) => hex(one.pin) === hex(pin)) as TestCustodian).take(plan, step, messages, imported);
+      const engine = isEcdsa(plan.kind) ? await loadEcdsaEngine() : undefined;
+      return (all.find((one) => hex(one.pin) === hex(pin)) as TestCustodian).take(plan, step, messages, imported, engine);
     },
   };
 }

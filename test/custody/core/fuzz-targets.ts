@@ -49,6 +49,14 @@ import {
   encodeApproveRequest,
   encodeOperationRequests,
 } from "../../../src/custody/core/operation-approval.js";
+import {
+  decodeEcdsaInput,
+  decodeShareStep,
+  decodeStepAnswer,
+  encodeEcdsaInput,
+  encodeShareStep,
+  encodeStepAnswer,
+} from "../../../src/custody/core/ecdsa-requests.js";
 import { KeyTree } from "../../../src/custody/core/key-tree.js";
 import { decodeMessage, signMessage } from "../../../src/custody/core/message.js";
 import { decodePlan, encodePlan } from "../../../src/custody/core/plan.js";
@@ -296,6 +304,19 @@ export const custodyTargets: readonly FuzzTarget[] = [
     encodeVerdict,
   ),
   fuzzTarget("decodeSignedPart", [encodeSignedPart(signedPart)], decodeSignedPart, encodeSignedPart),
+  fuzzTarget("decodeEcdsaInput", [{ digest }, { message }].map(encodeEcdsaInput), decodeEcdsaInput, encodeEcdsaInput),
+  fuzzTarget(
+    "decodeShareStep",
+    [encodeShareStep({ keyId: plan.keyId, record: digest, seat: 2, request: digest })],
+    decodeShareStep,
+    encodeShareStep,
+  ),
+  fuzzTarget(
+    "decodeStepAnswer",
+    [null, digest].map((signed) => encodeStepAnswer({ answer: digest, proof: signed })),
+    decodeStepAnswer,
+    encodeStepAnswer,
+  ),
   fuzzTarget("decodePartProof", [encodePartProof(proof)], decodePartProof, encodePartProof),
   fuzzTarget(
     "decodeReport",

@@ -1,4 +1,6 @@
 /** A key pair in shares from a trusted dealer, for tests that only sign. */
+import { CURVES } from "../../../src/base/crypto/ecdsa/curve.js";
+import type { CurveName } from "../../../src/base/crypto/ecdsa/types.js";
 import { commit, ed, encodeScalar, g1 } from "../../../src/base/crypto/group.js";
 import { evaluate, randomPolynomial } from "../../../src/base/crypto/lagrange.js";
 import type { SharedEdKey } from "../../../src/base/crypto/frost.js";
@@ -34,5 +36,16 @@ export function sharedKeys(n: number, seed: string, t = quorumOf(n).t): SharedKe
     },
     blsShares: bySeat((seat) => encodeScalar(evaluate(f, seat, g1.order))),
     edShares: bySeat((seat) => encodeScalar(evaluate(h, seat, ed.order))),
+  };
+}
+
+/** The commitments of an ECDSA key, and its shares by seat. */
+export function sharedEcdsaKey(curve: CurveName, n: number, seed: string, t: number) {
+  const { order, Point } = CURVES[curve];
+  const random = seeded(`${seed} ${curve}`);
+  const polynomial = Array.from({ length: t }, () => CURVES[curve].reduce(random(48)));
+  return {
+    commitments: CURVES[curve].encode(...polynomial.map((coefficient) => Point.BASE.multiply(coefficient))),
+    shares: new Map(Array.from({ length: n }, (_, i) => [i + 1, encodeScalar(evaluate(polynomial, i + 1, order))])),
   };
 }

@@ -69,12 +69,13 @@ async function newMandate(world: World): Promise<{ standby: Target[]; silence: n
 }
 
 export async function create(world: World, { values: { killed } }: Step<"create">): Promise<void> {
-  const { custodians, threshold, mandate } = world.setting;
+  const { kind, custodians, threshold, mandate } = world.setting;
   const { owner } = world;
   world.recovery = world.newPath();
   await mkdir(world.recovery);
   const mandated = mandate ? await newMandate(world) : undefined;
   const settings: KeySettings = {
+    kind,
     custodians: world.machines.slice(0, custodians).map(({ target }) => custodianText(target)),
     threshold,
     deletionDelay: DELAY,

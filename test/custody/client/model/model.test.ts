@@ -69,9 +69,11 @@ describe("the life of a custody key", () => {
     expect([...STATES, "refused", ""]).to.include.members([...new Set(TABLE.cells)]);
   });
 
-  it("has fixed seeds that draw every event, and the events of known faults", () => {
+  it("has fixed seeds that draw every event and kind, and the events of known faults", () => {
     const steps = FIXED_SEEDS.flatMap((seed) => sequenceOf(seed, FIXED_LENGTH).steps);
     expect([...new Set(steps.map(({ event }) => event))]).to.have.members(EVENTS);
+    const kinds = FIXED_SEEDS.map((seed) => sequenceOf(seed, FIXED_LENGTH).setting.kind);
+    expect([...new Set(kinds)]).to.have.members(["ed25519", "p256", "secp256k1"]);
     // A change of the table or the weights can give a seed another sequence: then find another seed for its fault.
     for (const [seed, fault, ...events] of REGRESSIONS) {
       const sequence = sequenceOf(seed, FIXED_LENGTH).steps.map(describeStep).join("\n");

@@ -2,14 +2,21 @@
 import { expect } from "chai";
 
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
+import { encodeEcdsaRequest } from "../../../../src/base/crypto/ecdsa/messages.js";
+import { TERM_KEY_BYTES } from "../../../../src/base/crypto/ecdsa/term-keys.js";
+import { keyIdOf } from "../../../../src/base/crypto/ecdsa/term.js";
+import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { missingApprovals } from "../../../../src/custody/core/approval.js";
-import { decodePlan, seatsOf } from "../../../../src/custody/core/plan.js";
-import { type KeyRecord, recordDigest } from "../../../../src/custody/core/record.js";
+import { digestOf, ecdsaKey, encodeEcdsaInput, encodeShareStep } from "../../../../src/custody/core/ecdsa-requests.js";
+import { decodePlan, isEcdsa, seatsOf, signersOf } from "../../../../src/custody/core/plan.js";
+import { type KeyRecord, publicKeysOf, recordDigest } from "../../../../src/custody/core/record.js";
 import { encodeCommitRequest } from "../../../../src/custody/core/requests.js";
 import { newestRecord, usableRecord } from "../../../../src/custody/client/custody-keys.js";
-import { isSignature } from "../../../../src/custody/client/signatures.js";
+import { isSignature, signMessage } from "../../../../src/custody/client/signatures.js";
+import type { Custodian } from "../../../../src/custody/node/custodian.js";
 import { codeOf } from "../custodian-servers.js";
 import { ignore, rotate } from "./commands.js";
+import type { Machine } from "./machine.js";
 import { type State, outcomeOf } from "./table.js";
 import { NAME, type World } from "./world.js";
 
@@ -18,7 +25,10 @@ const MESSAGE = new TextEncoder().encode("a message");
 /** As `keys sign`. */
 export async function expectOwnerUses(world: World, state: State): Promise<void> {
   const signing = world.owner.command(async (access) => ({
-    signature: await access.custodians.sign(await usableRecord(access.folder, NAME), MESSAGE),
+    signature: await signMessage(access.custodians, await usableRecord(access.folder, NAME), MESSAGE).catch((error: { code?: string }) => {
+ if (error.code === "custody-too-few" && outcomeOf(state, "use") !== "refused" && lacksSigners(world)) return undefined;
+ throw error;
+}),
     // Only the model learns of this record: the folder stays as the commands have left it.
     newest: await newestRecord(access, NAME),
   }));
@@ -27,10 +37,41 @@ export async function expectOwnerUses(world: World, state: State): Promise<void>
     return;
   }
   const { signature, newest } = await signing;
-  expect(isSignature(world.record, MESSAGE, signature), "the signature is that of the key").to.equal(true);
-  expect(newest.keys.ed25519, "the public key").to.deep.equal(world.record.keys.ed25519);
+  if (signature !== undefined) {
+    expect(isSignature(world.record, MESSAGE, signature), "the signature is that of the key").to.equal(true);
+  }
+  expect(publicKeysOf(newest), "the public key").to.deep.equal(publicKeysOf(world.record));
+  // The check of outsiders would pass for a request that no custodian accepts.
+  if (signature !== undefined && isEcdsa(newest.plan.kind)) {
+    const own = await sharesFor(world, newest, world.owner.identity.pin);
+    expect(own, "shares for the owner").to.be.at.least(newest.plan.threshold);
+  }
   world.record = newest;
   world.note(newest);
+}
+
+/** Whether a crashed or failed custodian leaves an ECDSA key with fewer than 2k - 1 shares. It has to sign again afterwards. */
+function lacksSigners(world: World): boolean {
+  const { plan } = world.record;
+  const machines = plan.custodians.map((target) => world.machineOf(target));
+  const isLacking = (machine: Machine): boolean =>
+    !machine.isRunning || (machine === world.failed?.machine && world.failed.cause !== "revoked");
+  return isEcdsa(plan.kind) && machines.filter((machine) => !isLacking(machine)).length < signersOf(plan);
+}
+
+/** Sends round one of a signature. An order of a nonce is admitted before its term keys are read. */
+function begin({ operations }: Custodian, record: KeyRecord, seat: number, user: Uint8Array): Promise<unknown> {
+  const { plan } = record;
+  const share = { keyId: plan.keyId, record: recordDigest(record), seat };
+  if (!isEcdsa(plan.kind)) return operations.commit(encodeCommitRequest({ ...share, message: MESSAGE }), user);
+  const first = Math.max(1, seat - signersOf(plan) + 1);
+  const request = encodeEcdsaRequest("dealNonce", {
+    key: keyIdOf(ecdsaKey(record, nativeSignatures)),
+    digest: digestOf({ message: MESSAGE }),
+    subject: encodeEcdsaInput({ message: MESSAGE }),
+    signers: Array.from({ length: signersOf(plan) }, (_, i) => new Uint8Array(TERM_KEY_BYTES.minimum).fill(first + i)),
+  });
+  return operations.ecdsa(encodeShareStep({ ...share, request }), user);
 }
 
 /**
@@ -53,18 +94,16 @@ export async function expectNobodyElseUses(world: World, state: State): Promise<
 }
 
 async function sharesFor(world: World, record: KeyRecord, user: Uint8Array): Promise<number> {
-  const { keyId, custodians } = record.plan;
-  const digest = recordDigest(record);
+  const { custodians } = record.plan;
   let shares = 0;
   for (const [place, custodian] of custodians.entries()) {
     const machine = world.machineOf(custodian);
     const seat = seatsOf(record.plan)[place]?.[0] as number;
-    const request = encodeCommitRequest({ keyId, record: digest, seat, message: MESSAGE });
     const isGiven =
       world.liars.includes(machine) ||
       (machine.isRunning &&
         !machine.isOutdated &&
-        (await machine.server.custodian?.operations.commit(request, user).catch(ignore)) !== undefined);
+        (await begin(machine.server.custodian as Custodian, record, seat, user).catch(ignore)) !== undefined);
     if (isGiven) shares += custodian.shares;
   }
   return shares;

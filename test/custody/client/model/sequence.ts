@@ -4,6 +4,7 @@
  * Each seed has its own attackers and weights, and omits some events: faults that take several steps of one kind are rare among
  * uniformly drawn events. Each draw is named, so that a new event changes only the sequences in which it is drawn.
  */
+import { signersOf } from "../../../../src/custody/core/plan.js";
 import { seeded } from "../../../base/crypto/ceremony-fixture.js";
 import {
   type Actor,
@@ -123,7 +124,9 @@ function settingOf(draws: Draws, cast: readonly Attacker[]): Setting {
     [3, 4],
     [3, 5],
   ]);
+  const kind = draws.among("kind", ["ed25519", "ed25519", "p256", "secp256k1"] as const);
   return {
+    kind: signersOf({ kind, threshold }) > custodians ? "ed25519" : kind,
     threshold,
     custodians,
     liars: cast.includes("liar") ? threshold - 1 : 0,

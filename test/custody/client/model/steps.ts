@@ -78,6 +78,8 @@ export interface Step<E extends Event = Event> {
 
 /** The circumstances of a run. */
 export interface Setting {
+  /** Of the owner's key. */
+  readonly kind: "ed25519" | "p256" | "secp256k1";
   readonly threshold: number;
   readonly custodians: number;
   /** Dishonest custodians, fewer than the threshold. They have the first places of the key. */
