@@ -140,7 +140,13 @@ export function coordination(all: readonly TestCustodian[], plan: KeyPlan): Coor
     ask: async (position, step, messages, imported) => {
       const pin = plan.custodians[position]?.pin as Uint8Array;
       const engine = isEcdsa(plan.kind) ? await loadEcdsaEngine() : undefined;
-      return (all.find((one) => hex(one.pin) === hex(pin)) as TestCustodian).take(plan, step, messages, imported, engine);
+      return (all.find((one) => hex(one.pin) === hex(pin)) as TestCustodian).take(
+        plan,
+        step,
+        messages,
+        imported,
+        engine,
+      );
     },
   };
 }

@@ -29,8 +29,16 @@ describe("dealings of an ECDSA key", function () {
       const shares = Array.from({ length: n }, () => 1);
       checkPlan({ ...planOf(custodians(shares), shares, threshold), kind: "secp256k1" });
     };
-    for (const [threshold, n] of [[2, 3], [2, 4], [3, 5], [3, 7]] as const) check(threshold, n);
-    expect(() => check(3, 4)).to.throw("a secp256k1 key with a threshold of 3 takes 5 shares to sign, and would have only 4");
+    for (const [threshold, n] of [
+      [2, 3],
+      [2, 4],
+      [3, 5],
+      [3, 7],
+    ] as const)
+      check(threshold, n);
+    expect(() => check(3, 4)).to.throw(
+      "a secp256k1 key with a threshold of 3 takes 5 shares to sign, and would have only 4",
+    );
     expect(() => check(4, 5)).to.throw("takes 7 shares");
     expect([3, 4, 5, 6, 7].map((n) => defaultThreshold("p256", n))).to.deep.equal([2, 2, 2, 3, 3]);
   });

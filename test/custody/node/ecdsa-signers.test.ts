@@ -37,7 +37,11 @@ import { recordKeys } from "../core/custodians.js";
 import { sharedEcdsaKey, sharedKeys } from "../core/shared-key-fixture.js";
 
 const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length));
-const [USER, OTHER, STRANGER] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte)) as [Uint8Array, Uint8Array, Uint8Array];
+const [USER, OTHER, STRANGER] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte)) as [
+  Uint8Array,
+  Uint8Array,
+  Uint8Array,
+];
 const [DIGEST, ANOTHER] = [sha256(Uint8Array.of(1)), sha256(Uint8Array.of(2))];
 const SEATS = [1, 2, 3];
 const CURVE = CURVES.p256;
@@ -183,7 +187,9 @@ describe("custodians of an ECDSA key with a hostile client", function () {
     expect(await ask(1, "dealNonce", order)).to.deep.equal({ kind: "stale", value: 1 });
     expect(await outcome(request)).to.equal("custody-session");
     const next = await begun();
-    expect(await outcome(second(next.order, [next.dealings[0] as Dealing, ...dealings.slice(1)], 1))).to.equal("spoilt");
+    expect(await outcome(second(next.order, [next.dealings[0] as Dealing, ...dealings.slice(1)], 1))).to.equal(
+      "spoilt",
+    );
   });
 
   it("keep a nonce for its user and coordinator, for 30 s, and while its version is in force", async () => {
@@ -225,10 +231,15 @@ describe("custodians of an ECDSA key with a hostile client", function () {
       const [first, slope] = CURVE.points(request.commitments, 2, "commitments");
       const { BASE } = CURVE.Point;
       const shifted = CURVE.encode(first!.subtract(BASE.multiply(3n)), slope!.add(BASE));
-      expect((await ask(seat, "sign", seat === 3 ? { ...request, commitments: shifted } : request)).kind).to.equal("part");
+      expect((await ask(seat, "sign", seat === 3 ? { ...request, commitments: shifted } : request)).kind).to.equal(
+        "part",
+      );
     }
     const testified = await Promise.all(
-      dealings.map(async (dealing, i) => ({ dealing, testimony: await ask(i + 1, "testify", { session: dealing.salt }) })),
+      dealings.map(async (dealing, i) => ({
+        dealing,
+        testimony: await ask(i + 1, "testify", { session: dealing.salt }),
+      })),
     );
     const proofs: PartProof[] = [];
     for (const [i, { salt }] of dealings.entries()) {

@@ -14,7 +14,14 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
 }
 
 const pathOf = ({ customer, keyId }: Pick<KeyLine, "customer" | "keyId">): string => `${customer}/${keyId}`;
-const USES = { ed25519: "Ed25519, signs", x25519: "X25519, decrypts", prf: "PRF, derives", bls: "BLS, signs" } as const;
+const USES = {
+  ed25519: "Ed25519, signs",
+  x25519: "X25519, decrypts",
+  prf: "PRF, derives",
+  bls: "BLS, signs",
+  p256: "P-256, signs",
+  secp256k1: "secp256k1, signs",
+} as const;
 const uses = ({ kind }: KeyLine): string => USES[kind];
 const sharesOf = ({ custodians }: KeyLine): number => custodians.reduce((sum, { shares }) => sum + shares, 0);
 const sharing = (line: KeyLine): string => `any ${line.threshold} of ${plural(sharesOf(line), "share")}`;

@@ -25,10 +25,13 @@ const MESSAGE = new TextEncoder().encode("a message");
 /** As `keys sign`. */
 export async function expectOwnerUses(world: World, state: State): Promise<void> {
   const signing = world.owner.command(async (access) => ({
-    signature: await signMessage(access.custodians, await usableRecord(access.folder, NAME), MESSAGE).catch((error: { code?: string }) => {
- if (error.code === "custody-too-few" && outcomeOf(state, "use") !== "refused" && lacksSigners(world)) return undefined;
- throw error;
-}),
+    signature: await signMessage(access.custodians, await usableRecord(access.folder, NAME), MESSAGE).catch(
+      (error: { code?: string }) => {
+        if (error.code === "custody-too-few" && outcomeOf(state, "use") !== "refused" && lacksSigners(world))
+          return undefined;
+        throw error;
+      },
+    ),
     // Only the model learns of this record: the folder stays as the commands have left it.
     newest: await newestRecord(access, NAME),
   }));
