@@ -28,6 +28,7 @@ import { revokeSelf } from "../ca/client/device/revocation.js";
 import type { DeviceShards } from "../shards/client/device/shards.js";
 import { type PemFile, damagedFile } from "../ca/client/device/store.js";
 import { deviceCredentials, keepAuthority, namesIn, storedNames } from "../ca/client/device/x509-files.js";
+import { OfferedNames, obtainWithOwnNames } from "../ca/client/device/offered-names.js";
 import { DefaultIssuer } from "../ca/client/issuer/default-issuer.js";
 import type { DeviceTwins } from "../ca/client/issuer/device-twins.js";
 import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.js";
@@ -62,7 +63,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const { preSharedKey } = keystore;
   const credentials = deviceCredentials(store, keystore, clock);
   const defaultIssuer = new DefaultIssuer(store.folder.file("default-issuer.txt"));
-  const onAnswer = defaultIssuer.hear.bind(defaultIssuer);
+  const offeredNames = new OfferedNames(store.folder.file("own-names.txt"));
+  const onAnswer: DefaultIssuer["hear"] = (seat, answer) => {
+    defaultIssuer.hear(seat, answer);
+    offeredNames.hear(seat, answer);
+  };
   const mesh = await Mesh.open({
     store,
     preSharedKey,
@@ -136,7 +141,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     }
   };
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {
-    const issued = decodeCertificate(await obtain(terms));
+    const issued = decodeCertificate(await obtainWithOwnNames(offeredNames, () => mesh.quorum.f, terms, obtain));
     await keystore.keepOnly([issued.key]);
     await defaultIssuer.settle(mesh.quorum.f);
     if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, signal);

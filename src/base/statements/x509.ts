@@ -33,6 +33,9 @@ export const NAME_SUFFIX = "swarm.internal";
 /** Maximum number of additional names in a certificate. */
 export const MAXIMUM_REQUESTED_NAMES = 8;
 
+/** Maximum number of a device's names outside `NAME_SUFFIX`: one for each pattern of its fleet. */
+export const MAXIMUM_OWN_NAMES = 2;
+
 /** Maximum length in bytes of a server's certificate, which has up to 100 names, and of the request for it. */
 export const MAXIMUM_SERVER_LENGTH = 10_240;
 

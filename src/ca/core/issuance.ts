@@ -9,7 +9,8 @@ import { type RequestMemory, checkRequest } from "./request-check.js";
 import { type EnrolRequest, REQUEST_KIND, decodeRequest } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { meshAuthority } from "./x509/x509-authority.js";
-import { deviceCertificateToSign } from "./x509/x509-leaf.js";
+import { type DeviceNaming, expectOwnNames, ownNamesOf } from "./names/device-names.js";
+import { deviceCertificateToSign, splitNames } from "./x509/x509-leaf.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type GroupAlgorithm, JOIN_METHOD } from "../../base/statements/cose.js";
 import { refused } from "../../base/statements/errors.js";
@@ -49,6 +50,8 @@ export interface IssuanceTrust extends CertificateTrust {
   readonly meshId: Uint8Array;
   /** From the root's newest cross-certificate; part of every X.509 certificate. */
   readonly crlUrl?: string | undefined;
+  /** Returns the inputs of a device's own names; without it, devices have none. */
+  readonly namingOf?: ((index: number) => DeviceNaming) | undefined;
 }
 
 /**
@@ -93,13 +96,16 @@ export function judgeIssuance(
   const { x509Names, attestation } = request;
   if (attestation !== undefined)
     checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context);
+  const { requested, ownNames } = splitNames(x509Names ?? []);
+  const { index, expires } = request;
+  if (ownNames.length > 0) expectOwnNames(ownNames, expires, ownNamesOf(index, trust.namingOf?.(index)));
   const payload = certificatePayload(certificate);
   return {
     serial: { index: request.index, period: request.period, k: request.k },
     algorithm: request.algorithm,
     payload,
     message: certificateToSign(request.algorithm, trust.externalAad, payload),
-    x509: x509Names && deviceCertificateToSign(certificate, x509Names, meshAuthority(trust)),
+    x509: x509Names && deviceCertificateToSign({ ...certificate, ownNames }, requested, meshAuthority(trust)),
   };
 }
 

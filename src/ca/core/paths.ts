@@ -10,6 +10,7 @@ export const CA_PATH = {
   preSharedKeys: "/v1/psk",
   enrolmentCodes: "/v1/codes",
   hostNames: "/v1/host-names",
+  serials: "/v1/serials",
   names: "/v1/names",
   log: "/v1/log",
   logEntries: "/v1/log/entries",

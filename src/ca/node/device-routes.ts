@@ -21,6 +21,8 @@ import type { Stores } from "./stores.js";
 import { abilitiesRoute } from "./issuing/abilities.js";
 import { MAXIMUM_ACME_REQUEST } from "../core/acme/acme.js";
 import { knownAuthority } from "./issuing/authority.js";
+import { decodeRequest } from "../core/request.js";
+import { isRefusal } from "./issuing/collecting.js";
 import { currentBundle } from "./issuing/bundle.js";
 import { type IssuingHost, issue } from "./issuing/issuing.js";
 import { coSignCandidacy } from "./candidacy.js";
@@ -28,7 +30,7 @@ import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 
 export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "files" | "listPath"> {
   readonly revoking: RevokingOptions;
-  readonly est: Pick<EstService, "codes" | "hostNames">;
+  readonly est: Pick<EstService, "codes" | "hostNames" | "serials" | "naming">;
   readonly acme: AcmeService;
   readonly fleetIssuers: Pick<FleetIssuers, "headersFor">;
   readonly identity: TlsIdentity;
@@ -42,6 +44,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
   const { context, signingStatus, nowSeconds } = issuing;
   const { revoking, est, acme, fleetIssuers, psk, heads, files, listPath, identity, rootCertificate } = options;
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
+  const named = { ...issuing, namingOf: (index: number) => est.naming.of(index) };
   return [
     {
       method: "GET",
@@ -101,10 +104,16 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
     {
       method: "POST",
       path: CA_PATH.issue,
-      handle: async ({ body, peer, query }, caller) => {
+      handle: async ({ body, peer, query, signal }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        const answer = await issue(issuing, body, { binding: peer.channelBinding, device }, query.get(AHEAD));
-        return { body: answer, headers: fleetIssuers.headersFor(body) };
+        const issued = () => issue(named, body, { binding: peer.channelBinding, device }, query.get(AHEAD));
+        const answer = await issued().catch(async (error: unknown) => {
+          // A member that took office later may lack the fleet's patterns.
+          const isNamed = isRefusal(error, "name-not-allowed");
+          if (isNamed && (await est.naming.learn(decodeRequest(body).request.index, signal))) return issued();
+          throw error;
+        });
+        return { body: answer, headers: { ...fleetIssuers.headersFor(body), ...est.naming.headersFor(body) } };
       },
     },
     {
@@ -154,6 +163,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
     },
     ...hostNameRoutes({
       book: est.hostNames,
+      serials: est.serials,
       checks: () => ({ projection: signingStatus.projection, now: nowSeconds() }),
       limited,
     }),

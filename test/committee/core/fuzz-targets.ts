@@ -24,6 +24,8 @@ import {
 } from "../../../src/ca/core/est/enrolment-codes.js";
 import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../src/ca/core/est/est-request.js";
 import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/est/host-name-rule.js";
+import * as serials from "../../../src/ca/core/names/serial-page.js";
+import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import * as counters from "../../../src/ca/core/issued-serials.js";
 import * as member from "../../../src/committee/core/member-messages.js";
 import * as probe from "../../../src/committee/core/probe.js";
@@ -158,10 +160,25 @@ export const protocolTargets: readonly FuzzTarget[] = [
         signature: new Uint8Array(65),
       },
       { fleetId: 3, issued: 1_800_000_000, allowed: [], dropsOthers: false, signature: new Uint8Array(65) },
+      {
+        fleetId: 3,
+        issued: 1,
+        allowed: [],
+        dropsOthers: false,
+        signature: new Uint8Array(65),
+        patterns: ["{index}.a"],
+      },
     ],
     encodeHostNameRule,
     decodeHostNameRule,
   ),
+  target(
+    "decodeSerialPage",
+    [{ fleetId: 3, issued: 1_800_000_000, page: 4, serials: ["", "SN-17"], signature: new Uint8Array(65) }],
+    serials.encodeSerialPage,
+    serials.decodeSerialPage,
+  ),
+  target("decodeSerialPages", [[word]], (pages: readonly Uint8Array[]) => encodeCbor(pages), serials.decodeSerialPages),
   target("decodeProbe", [{ epoch: 3, challenge: word }], probe.encodeProbe, probe.decodeProbe),
   target("decodeEcho", [word], probe.encodeEcho, probe.decodeEcho),
   target<probe.ProbeAnswer>(

@@ -25,8 +25,11 @@ const OID = {
   commonName: derOid("2.5.4.3"),
   organization: derOid("2.5.4.10"),
   unit: derOid("2.5.4.11"),
+  serialNumber: derOid("2.5.4.5"),
   authorityKeyIdentifier: derOid("2.5.29.35"),
 };
+/** RFC 5280, appendix A.1, has no other type for a serial number. */
+const PRINTABLE_STRING = 0x13;
 /** KeyUsage bits (RFC 5280, section 4.2.1.3) of a certificate authority. */
 const CA_KEY_USAGE = { bits: 0b0000_0110, unused: 1 } as const;
 
@@ -39,14 +42,19 @@ const CA_KEY_USAGE = { bits: 0b0000_0110, unused: 1 } as const;
  */
 export function distinguishedName(
   commonName: string | undefined,
-  { organization, unit }: { readonly organization?: string; readonly unit?: string } = {},
+  {
+    organization,
+    unit,
+    serialNumber,
+  }: Partial<Record<"organization" | "unit" | "serialNumber", string | undefined>> = {},
 ): Uint8Array {
-  const part = (oid: Uint8Array, value: string | undefined): Uint8Array[] =>
-    value === undefined ? [] : [der(DER.set, derSequence(oid, der(DER.utf8String, utf8ToBytes(value))))];
+  const part = (oid: Uint8Array, value: string | undefined, tag: number = DER.utf8String): Uint8Array[] =>
+    value === undefined ? [] : [der(DER.set, derSequence(oid, der(tag, utf8ToBytes(value))))];
   return derSequence(
     ...part(OID.organization, organization),
     ...part(OID.unit, unit),
     ...part(OID.commonName, commonName),
+    ...part(OID.serialNumber, serialNumber, PRINTABLE_STRING),
   );
 }
 

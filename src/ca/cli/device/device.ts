@@ -105,7 +105,10 @@ function withCertificateOptions(command: Command): Command {
     .option("--lifetime <time>", "lifetime of the certificate, such as 24h; by default that of the provisioning file")
     .option("--scope <scope>", "scope of the certificate; by default that of the provisioning file")
     .option("--new-key <type>", "generate a new key and certify it: ed25519 or p256")
-    .option("--name <name...>", "additional DNS names of the X.509 certificate, below the device's own")
+    .option(
+      "--name <name...>",
+      "additional DNS names of the X.509 certificate, below the device's own or of its fleet's patterns",
+    )
     .option("--no-x509", "request the compact certificate only")
     .option("--attempts <number>", "rounds with too few valid answers before giving up; by default 5");
 }

@@ -36,6 +36,7 @@ import { batchPath, expectName, provisioningContext } from "./batches.js";
 import { registerCoap } from "./coap.js";
 import { registerRegistration } from "./register.js";
 import { registerHostNames } from "./host-names.js";
+import { registerSerials } from "./serials.js";
 import { registerIssuer } from "./issuer.js";
 import { registerPay } from "./pay.js";
 import { deviceRoot } from "../../../shards/keys/derivation.js";
@@ -103,6 +104,7 @@ export function register(group: Command): void {
   registerCoap(group);
   registerPay(group);
   registerHostNames(group);
+  registerSerials(group);
   registerIssuer(group);
 }
 

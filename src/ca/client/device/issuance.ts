@@ -21,7 +21,7 @@ import {
 } from "../../core/request.js";
 import { isSameKey } from "../../../base/encoding/same-key.js";
 import { meshAuthority, signedBySwarm } from "../../core/x509/x509-authority.js";
-import { deviceCertificateToSign, verifyDeviceCertificate } from "../../core/x509/x509-leaf.js";
+import { deviceCertificateToSign, splitNames, verifyDeviceCertificate } from "../../core/x509/x509-leaf.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { coseStatementDigest } from "../../../committee/core/evidence.js";
 import { GatherError } from "../../../committee/core/gather.js";
@@ -215,7 +215,8 @@ async function ask(context: IssuanceContext, options: IssuanceOptions, pending: 
   const payload = certificatePayload(fields);
   const message = certificateToSign(pending.algorithm, externalAad, payload);
   const { algorithm, x509Names } = pending;
-  const tbs = x509Names && deviceCertificateToSign(fields, x509Names, meshAuthority(mesh.trust));
+  const { requested, ownNames } = splitNames(x509Names ?? []);
+  const tbs = x509Names && deviceCertificateToSign({ ...fields, ownNames }, requested, meshAuthority(mesh.trust));
   const signatures = await signIssuance(
     mesh,
     {

@@ -4,7 +4,7 @@ import { readRequestedNames } from "../../core/x509/csr-names.js";
 import { parsePem, pem } from "../../../base/encoding/pem.js";
 import { decodeCertificateRequest } from "../../core/x509/pkcs10.js";
 import { verifyAuthority } from "../../core/x509/x509-authority.js";
-import { decodeDeviceCertificate } from "../../core/x509/x509-leaf.js";
+import { decodeDeviceCertificate, splitNames } from "../../core/x509/x509-leaf.js";
 import { deviceNames, meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -90,13 +90,15 @@ export async function storedNames(store: DeviceStore, scope: string): Promise<st
   }
 }
 
-/** Additional names in a certificate request. @throws Refusal `malformed`, `name-not-allowed` */
+/** Additional names in a certificate request; the members judge those outside the domain of meshes. @throws Refusal `malformed`, `name-not-allowed` */
 export function namesIn(
   csr: Uint8Array,
   { meshId, index, scope }: { readonly meshId: Uint8Array; readonly index: number; readonly scope: string },
 ): readonly string[] {
   const device = { label: meshLabel(meshId), index, scope, names: [] };
-  return certifiedNames(readRequestedNames(decodeCertificateRequest(csr)), device, () => REFUSED);
+  const asked = readRequestedNames(decodeCertificateRequest(csr));
+  const { requested, ownNames } = splitNames(asked.dns);
+  return [...certifiedNames({ ...asked, dns: requested }, device, () => REFUSED), ...ownNames];
 }
 
 /** Seconds before its expiry from which a certificate is no longer shown: a validator's clock may be ahead. */

@@ -28,6 +28,7 @@ export interface GivenHostNames {
 
 /**
  * Signs a rule and sends it to the committee and to all other registered validators, which may take office later.
+ * @param after `issued` of the rule that it replaces, which may be of the same second
  * @throws SwarmkeepError `not-registrar`, `too-few-validators`
  */
 export async function giveHostNames(
@@ -36,8 +37,9 @@ export async function giveHostNames(
   wallet: Account,
   fleetId: number,
   hostNames: HostNames,
+  after = 0,
 ): Promise<GivenHostNames> {
-  const issued = Math.floor(Date.now() / 1000);
+  const issued = Math.max(Math.floor(Date.now() / 1000), after + 1);
   const values = { fleetId, ruleHash: keccak_256(encodeHostNames(hostNames)), issued };
   const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
   const rule = { ...hostNames, fleetId, issued, signature };

@@ -9,11 +9,13 @@ import { readRequestedNames } from "../x509/csr-names.js";
 import { type CertificateRequest, verifyCertificateRequest } from "../x509/pkcs10.js";
 import { requestIdentity } from "../x509/request-identity.js";
 import { meshAuthority } from "../x509/x509-authority.js";
-import { type LeafFields, deviceCertificateToSign } from "../x509/x509-leaf.js";
+import { type LeafFields, deviceCertificateToSign, splitNames } from "../x509/x509-leaf.js";
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { EnrolmentCode } from "./enrolment-codes.js";
-import { certifiedNames } from "./host-names.js";
+import { expectSerialNumber, ownNamesOf } from "../names/device-names.js";
+import { readSubjectValues } from "../x509/subject.js";
+import { type HostNames, certifiedNames } from "./host-names.js";
 import { type DeviceSerial, checkPolicy } from "../issuance-rules.js";
 import { type EstRules, type Subject, proofsOf, subjectOf } from "./est-proofs.js";
 import type { EstProof, EstRequest } from "./est-request.js";
@@ -54,15 +56,28 @@ export function judgeEst<Code extends EnrolmentCode>(request: EstRequest, rules:
 function orderFor<Code extends EnrolmentCode>(
   csr: CertificateRequest,
   { context, deviceClass, names, code }: Subject<Code>,
-  { trust, hostNamesOf }: EstRules<Code>,
+  { trust, hostNamesOf, namingOf }: EstRules<Code>,
 ): EstOrder<Code> {
   checkPolicy(context);
   const { index, scope, key, period, k, notBefore, expires } = context.request;
   const { meshId, generation } = trust;
   const serial = certificateSerial({ meshId, index, period, k });
-  const fields = { serial, notBefore, expires, key, scope, generation, index, deviceClass };
-  const device = { label: meshLabel(meshId), index, scope, names };
-  const wanted = certifiedNames(readRequestedNames(csr), device, () => hostNamesOf(context.device.fleetId));
+  const naming = namingOf?.(index);
+  const { granted, refused } = ownNamesOf(index, naming);
+  const serialNumber = naming?.serialNumber;
+  if (serialNumber !== undefined) expectSerialNumber(readSubjectValues(csr, "serialNumber"), index, serialNumber);
+  const named = { ...(granted.size > 0 && { ownNames: [...granted.keys()] }), ...(serialNumber && { serialNumber }) };
+  const end = Math.min(expires, ...granted.values());
+  const fields = { serial, notBefore, expires: end, key, scope, generation, index, deviceClass, ...named };
+
+  const [asked, current] = [readRequestedNames(csr), splitNames(names)];
+  // A renewal repeats the names of its certificate, also those that the device has lost.
+  const dns = asked.dns.filter((name) => !granted.has(name) && !current.ownNames.includes(name));
+  const [refusal] = dns.flatMap((name) => refused.get(name) ?? []);
+  const hostNames = (): HostNames => hostNamesOf(context.device.fleetId);
+  if (refusal !== undefined && !hostNames().dropsOthers) throw refusal;
+  const device = { label: meshLabel(meshId), index, scope, names: current.requested };
+  const wanted = certifiedNames({ ...asked, dns }, device, hostNames);
   const message = deviceCertificateToSign(fields, wanted, meshAuthority(trust));
   return { serial: { index, period, k }, fields, message, code, identity: requestIdentity(csr), csr };
 }

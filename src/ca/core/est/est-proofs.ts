@@ -19,6 +19,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { JOIN_METHOD } from "../../../base/statements/cose.js";
 import { refused } from "../../../base/statements/errors.js";
 import { type EnrolmentCode, hashOfKey } from "./enrolment-codes.js";
+import type { DeviceNaming } from "../names/device-names.js";
 import type { HostNames } from "./host-names.js";
 import {
   type IssuanceContext,
@@ -43,6 +44,8 @@ export interface EstRules<Code extends EnrolmentCode> {
   readonly findCode: (index: number, characters: string) => Code | undefined;
   /** Returns the fleet's rule for names that a device cannot have. Called only if there are any. */
   readonly hostNamesOf: (fleetId: number) => HostNames;
+  /** Returns the inputs of a device's own names and serial number; without it, devices have none. */
+  readonly namingOf?: (index: number) => DeviceNaming;
   readonly nodes?: ManifestNodes;
 }
 

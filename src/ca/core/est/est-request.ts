@@ -4,6 +4,7 @@ import { MAXIMUM_CSR_LENGTH } from "../x509/pkcs10.js";
 import { bytes, entry, map, optional, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import { MAXIMUM_X509_LENGTH } from "../../../base/encoding/x509/x509.js";
+import { MAXIMUM_SERIAL_PAGE_LENGTH } from "../names/serial-page.js";
 import { MAXIMUM_HOST_NAME_RULE_LENGTH } from "./host-name-rule.js";
 
 /** Maximum length of a one-time code in characters. */
@@ -27,9 +28,11 @@ export interface EstRequest extends EstProof {
   readonly csr: Uint8Array;
   /** The registrar's signed rule on host names (section 14.5), if the request needs it. */
   readonly hostNames?: Uint8Array | undefined;
+  /** The registrar's signed page with the device's serial number (section 14.6), if it has one. */
+  readonly serials?: Uint8Array | undefined;
 }
 
-const LIMITS: CborLimits = { maximumLength: 16_384, maximumDepth: 3 };
+const LIMITS: CborLimits = { maximumLength: 24_576, maximumDepth: 3 };
 const readRequest = map({
   period: entry(1, uint()),
   k: entry(2, uint(U32)),
@@ -44,6 +47,7 @@ const readRequest = map({
     }),
   ),
   hostNames: optional(7, bytes(1, MAXIMUM_HOST_NAME_RULE_LENGTH)),
+  serials: optional(9, bytes(1, MAXIMUM_SERIAL_PAGE_LENGTH)),
 });
 
 export function encodeEstRequest(request: EstRequest): Uint8Array {
@@ -56,6 +60,7 @@ export function encodeEstRequest(request: EstRequest): Uint8Array {
     [5, certificate],
     [6, code === undefined ? undefined : [code.index, code.characters]],
     [7, hostNames],
+    [9, request.serials],
   ];
   return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));
 }

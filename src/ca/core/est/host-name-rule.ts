@@ -4,7 +4,9 @@
  * and all decide alike.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { boolean, bytes, extendedTuple, list, text, uint } from "../../../base/encoding/reader.js";
+import { MAXIMUM_OWN_NAMES } from "../../../base/statements/x509.js";
+import { isDevicePattern } from "../names/device-names.js";
 import { type HostNames, MAXIMUM_PATTERNS, isNamePattern } from "./host-names.js";
 
 export interface HostNameRule extends HostNames {
@@ -15,25 +17,35 @@ export interface HostNameRule extends HostNames {
   readonly signature: Uint8Array;
 }
 
-/** Eight patterns of 253 characters, and the other fields. */
-export const MAXIMUM_HOST_NAME_RULE_LENGTH = 2_304;
+/** Ten patterns of 253 characters, and the other fields. */
+export const MAXIMUM_HOST_NAME_RULE_LENGTH = 2_816;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_HOST_NAME_RULE_LENGTH, maximumDepth: 2 };
 
-const readRule = tuple<HostNameRule>({
-  fleetId: uint(),
-  issued: uint(),
-  allowed: list(text("a pattern of a DNS name", isNamePattern), 0, MAXIMUM_PATTERNS),
-  dropsOthers: boolean,
-  signature: bytes(65),
-});
+const readRule = extendedTuple<Omit<HostNameRule, "patterns">, { patterns: readonly string[] }>(
+  {
+    fleetId: uint(),
+    issued: uint(),
+    allowed: list(text("a pattern of a DNS name", isNamePattern), 0, MAXIMUM_PATTERNS),
+    dropsOthers: boolean,
+    signature: bytes(65),
+  },
+  { patterns: list(text("a pattern with {index} or {serial}", isDevicePattern), 1, MAXIMUM_OWN_NAMES) },
+);
 
 /** Encodes the signed part: its keccak256 is `ruleHash` of the statement HostNameRule. */
-export function encodeHostNames({ allowed, dropsOthers }: HostNames): Uint8Array {
-  return encodeCbor([allowed, dropsOthers] satisfies CborValue);
+export function encodeHostNames({ allowed, dropsOthers, patterns }: HostNames): Uint8Array {
+  return encodeCbor([allowed, dropsOthers, ...(patterns ? [patterns] : [])] satisfies CborValue);
 }
 
-export function encodeHostNameRule({ fleetId, issued, allowed, dropsOthers, signature }: HostNameRule): Uint8Array {
-  return encodeCbor([fleetId, issued, allowed, dropsOthers, signature]);
+export function encodeHostNameRule({
+  fleetId,
+  issued,
+  allowed,
+  dropsOthers,
+  signature,
+  patterns,
+}: HostNameRule): Uint8Array {
+  return encodeCbor([fleetId, issued, allowed, dropsOthers, signature, ...(patterns ? [patterns] : [])]);
 }
 
 /** @throws Refusal `malformed` */

@@ -1,8 +1,7 @@
 /**
  * Determines the names in a device's certificate from those in its request (docs/protocol.md, section 14.5). Firmware
- * often adds its own host name to every request. No certificate of the mesh can contain such a name: the mesh's name
- * constraints permit only its own domain, and two devices may request the same one. So names that a fleet permits are
- * certified below the device's own name.
+ * often adds its own host name to every request. No certificate can contain a name only because a device requests it:
+ * two devices may request the same one. So names that a fleet permits are certified below the device's own name.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -27,6 +26,8 @@ export interface HostNames {
   readonly allowed: readonly string[];
   /** Whether other names are omitted; otherwise a request with one of them is refused. */
   readonly dropsOthers: boolean;
+  /** Own names of each device, with `{index}` or `{serial}` (section 14.6); undefined for none. */
+  readonly patterns?: readonly string[];
 }
 
 /** Maximum number of patterns of one fleet. */
@@ -102,10 +103,10 @@ function isAllowed(name: string, { allowed }: HostNames): boolean {
 function notAllowed(name: string, own: string): Refusal {
   return new Refusal(
     "name-not-allowed",
-    `the request contains the name ${name.slice(0, 80)}, which this device cannot have`,
+    `the request contains the name ${name.slice(0, 80)}, which this device cannot have: it is neither below ${own} nor given by a rule of the fleet`,
     {
       field: "csr.names",
-      advice: `Use names below ${own}, or none; the fleet's registrar can permit or omit others with \`swarmkeep fleet host-names\`.`,
+      advice: `Use names below ${own}, or none; the fleet's registrar can give, permit or omit others with \`swarmkeep fleet host-names\`.`,
     },
   );
 }

@@ -4,8 +4,7 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { equalBytes } from "../../../base/crypto/bytes.js";
-import { DER, DerReader, derOid, readSequence } from "../../../base/encoding/der.js";
+import { DER, DerReader } from "../../../base/encoding/der.js";
 import { type CertificateRequest, EXTENSION_REQUEST } from "./pkcs10.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
@@ -49,26 +48,6 @@ export function readRequestedNames({ attributes }: CertificateRequest): Requeste
     if (bytesToHex(oid) === bytesToHex(SUBJECT_ALT_NAME)) names = readAlternativeNames(value, "csr.names");
   }
   return { ...names, dns: [...new Set(names.dns.map((name) => name.toLowerCase()))].sort() };
-}
-
-const COMMON_NAME = derOid("2.5.4.3");
-/** UTF8String, PrintableString, TeletexString and IA5String, which all encode ASCII as it is. */
-const ASCII_STRINGS = [0x0c, 0x13, 0x14, 0x16];
-
-/** Returns the common names in a request's subject, each byte as a character. @throws Refusal `malformed` */
-export function readCommonNames({ subject }: CertificateRequest): string[] {
-  const parts = readSequence(subject, "csr.subject", "name");
-  const found: string[] = [];
-  while (!parts.done) {
-    const set = parts.enter(DER.set, "part");
-    while (!set.done) {
-      const attribute = set.enter(DER.sequence, "attribute");
-      const isWanted = equalBytes(attribute.whole(DER.oid), COMMON_NAME);
-      const tag = ASCII_STRINGS.find((one) => attribute.has(one));
-      if (isWanted && tag !== undefined) found.push(String.fromCharCode(...attribute.content(tag)));
-    }
-  }
-  return found;
 }
 
 /**

@@ -11,7 +11,7 @@ import { toHex0x } from "../../../base/encoding/hex.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { TAG } from "../../../base/statements/tags.js";
-import { X509_OID } from "../../../base/statements/x509.js";
+import { MAXIMUM_OWN_NAMES, NAME_SUFFIX, X509_OID } from "../../../base/statements/x509.js";
 import { type CertificateFields, checkValidity } from "../certificate.js";
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { DER, DerReader, der, derOid, derSequence } from "../../../base/encoding/der.js";
@@ -35,11 +35,14 @@ import {
   readDistributionPoint,
   readNumber,
 } from "../../../base/encoding/x509/x509-extensions.js";
+import { readSubjectValues } from "./subject.js";
 import { leafToSign } from "./x509-leaf-frame.js";
 import {
   deviceName,
   deviceNames,
   deviceUri,
+  isDnsName,
+  isWithin,
   memberName,
   memberUri,
   meshLabel,
@@ -55,6 +58,16 @@ const MEMBER = derOid(X509_OID.member);
 /** The fields of the compact form, with any key that EST certifies. */
 export interface LeafFields extends Omit<CertificateFields, "key"> {
   readonly key: CertifiedKey;
+  /** Names outside the mesh's domain, strictly ascending. The signers decide whether the device has them. */
+  readonly ownNames?: readonly string[];
+  /** Of the subject, as the registrar has registered it. */
+  readonly serialNumber?: string | undefined;
+}
+
+/** Separates additional names into those in the domain of meshes and own names. */
+export function splitNames(names: readonly string[]): { requested: string[]; ownNames: string[] } {
+  const isInternal = (name: string): boolean => isWithin(name, NAME_SUFFIX);
+  return { requested: names.filter(isInternal), ownNames: names.filter((name) => !isInternal(name)) };
 }
 
 /**
@@ -72,7 +85,18 @@ export function deviceCertificateToSign(
   requested: readonly string[],
   authority: MeshAuthority,
 ): Uint8Array {
-  const { serial, notBefore, expires, key, scope, generation, index, deviceClass } = fields;
+  const {
+    serial,
+    notBefore,
+    expires,
+    key,
+    scope,
+    generation,
+    index,
+    deviceClass,
+    ownNames = [],
+    serialNumber,
+  } = fields;
   const { label } = authority;
   const own = derSequence(
     derNumber(generation),
@@ -80,8 +104,21 @@ export function deviceCertificateToSign(
     derNumber(deviceClass),
     der(DER.utf8String, utf8ToBytes(scope)),
   );
-  const names = { dns: deviceNames(label, index, scope, requested), ip: [], uri: [deviceUri(label, index, scope)] };
-  const subject = distinguishedName(deviceName(label, index), { organization: meshName(label), unit: scope });
+  const isAscending = ownNames.every((name, i) => isDnsName(name) && (ownNames[i - 1] ?? "") < name);
+  if (!isAscending || ownNames.length > MAXIMUM_OWN_NAMES) {
+    const limit = `outside ${NAME_SUFFIX} a device has up to ${MAXIMUM_OWN_NAMES} DNS names, ascending`;
+    throw new Refusal("name-not-allowed", `${limit}, not ${ownNames.join(", ").slice(0, 200)}`, { field: "names" });
+  }
+  const names = {
+    dns: [...deviceNames(label, index, scope, requested), ...ownNames],
+    ip: [],
+    uri: [deviceUri(label, index, scope)],
+  };
+  const subject = distinguishedName(deviceName(label, index), {
+    organization: meshName(label),
+    unit: scope,
+    serialNumber,
+  });
   const leaf = { serial, subject, notBefore, expires, key, names, own: extension(DEVICE, false, own), isClient: true };
   return buildable(() => leafToSign(leaf, authority), key);
 }
@@ -110,8 +147,10 @@ export function decodeDeviceCertificate(encoded: Uint8Array): DeviceCertificate 
   own.end();
   if (deviceClass > 0xff) throw malformed(`${field}.class`, `${deviceClass} is above 255`);
   const { authority, names } = surroundings(x509, field);
-  const [, , ...requested] = names.dns;
-  const fields = { ...common(x509), scope, generation, index, deviceClass };
+  const { requested, ownNames } = splitNames(names.dns.slice(2));
+  const [serialNumber] = readSubjectValues(x509, "serialNumber");
+  const named = { ...(ownNames.length > 0 && { ownNames }), ...(serialNumber !== undefined && { serialNumber }) };
+  const fields = { ...common(x509), scope, generation, index, deviceClass, ...named };
   expectRebuilt(x509, deviceCertificateToSign(fields, requested, authority), field);
   return { ...fields, x509, names: names.dns, authority };
 }

@@ -6,7 +6,8 @@ import { ACME_CHALLENGE, type AcmeChallengeType } from "../../core/acme/acme.js"
 import { nameRefused } from "../../core/names/name-grants.js";
 import { expectDnsName, isAddress } from "../../core/names/server-names.js";
 import type { CertificateRequest } from "../../core/x509/pkcs10.js";
-import { readCommonNames, readRequestedNames } from "../../core/x509/csr-names.js";
+import { readRequestedNames } from "../../core/x509/csr-names.js";
+import { readSubjectValues } from "../../core/x509/subject.js";
 import { badRequest } from "./jws.js";
 
 export interface Identifier {
@@ -62,7 +63,7 @@ export function namesInRequest(request: CertificateRequest): string[] {
       advice: "Request the identifiers of the order, each with its type, and no other names.",
     });
   }
-  const common = readCommonNames(request).flatMap((name) => {
+  const common = readSubjectValues(request, "commonName").flatMap((name) => {
     const address = addressBytes(name);
     if (address !== undefined) return addressText(address);
     const isMeant = name.includes(".") || dns.length + ip.length === 0;

@@ -8,6 +8,8 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import type { HostNameRule } from "../../core/est/host-name-rule.js";
+import type { SerialPage } from "../../core/names/serial-page.js";
 import { type HostNames, REFUSED } from "../../core/est/host-names.js";
 import { type EstOrder, judgeProofs, judgeEst, repeatableFrom } from "../../core/est/est-issuance.js";
 import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
@@ -25,7 +27,8 @@ import { claimCertificate } from "../issuing/issued-book.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import type { CodeBook, OpenCode } from "./code-book.js";
-import type { HostNameBook } from "./host-name-book.js";
+import type { Forwarded, Naming } from "./naming.js";
+import type { RuleBook } from "./rule-book.js";
 import type { RecentTerms } from "./recent-terms.js";
 import { RETRY_SECONDS, type UseBook } from "./use-book.js";
 
@@ -33,18 +36,21 @@ export interface EnrollingOptions extends IssuingOptions {
   readonly codes: CodeBook;
   readonly uses: UseBook;
   readonly terms: RecentTerms;
-  readonly hostNames: HostNameBook;
+  readonly hostNames: RuleBook<HostNameRule>;
+  readonly serials: RuleBook<SerialPage>;
+  readonly naming: Naming;
 }
 
 /** Returns the message that this member signs for an EST client of this or another validator. */
 export function estTopic(options: EnrollingOptions): FrostTopic {
   return async ({ request }): Promise<FrostTopicAnswer> => {
-    const { signingStatus, prover, devices, issued, inheritance, terms, hostNames, nowSeconds } = options;
+    const { signingStatus, prover, devices, issued, inheritance, terms, hostNames, naming, nowSeconds } = options;
     const decoded = decodeEstRequest(request ?? new Uint8Array());
     const checks = { projection: signingStatus.projection, now: nowSeconds() };
     const hostNamesOf = (fleetId: number): HostNames =>
       decoded.hostNames === undefined ? REFUSED : hostNames.expectNewest(decoded.hostNames, fleetId, checks);
-    const order = judgeEst(decoded, rulesOf(options, hostNamesOf));
+    const namingOf = (index: number) => naming.ofForwarded(index, decoded);
+    const order = judgeEst(decoded, { ...rulesOf(options, hostNamesOf), namingOf });
     const { serial, message } = order;
     expectUnused(options, order);
     expectToken(devices.take(String(serial.index)), `for device ${serial.index}`);
@@ -57,7 +63,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
         // The serial first: a taken one must not use up the code.
         await claimCertificate(issued, serial, message)();
         await use(options, order);
-        if (decoded.hostNames !== undefined) await hostNames.take(decoded.hostNames, checks);
+        await naming.take(decoded);
         terms.remember(order.identity, decoded, nowSeconds());
       },
     };
@@ -164,7 +170,7 @@ export class EstEnrolment {
       if (recentOf(one) === undefined) expectUnused(this.#options, one);
       else if (one.code !== undefined) throw codeUsed(one);
     });
-    const { order, proof, hostNames } = judged;
+    const { order, proof, forwarded } = judged;
     const recent = recentOf(order);
     if (recent !== undefined) return recent.certificate;
     const name = bytesToHex(order.identity);
@@ -174,14 +180,16 @@ export class EstEnrolment {
       const earlier = terms.find(order.identity, now);
       const fresh = { period, k: issued.nextSerial(order.serial.index, period), notBefore: now };
       const chosen = earlier?.period === period ? earlier : fresh;
-      const encode = (k: number): Uint8Array => encodeEstRequest({ ...chosen, k, csr, ...proof, hostNames });
-      const wanted = { kind: FROST_KIND.est, k: chosen.k, encode, needs: abilitiesFor(order.csr) };
+      const encode = (k: number): Uint8Array => encodeEstRequest({ ...chosen, k, csr, ...proof, ...forwarded });
+      const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
+      const needs = [...abilitiesFor(order.csr), ...(isNamed ? (["own-names"] as const) : [])];
+      const wanted = { kind: FROST_KIND.est, k: chosen.k, encode, needs };
       const certificate = await collectCertificate(this.#office().signing, wanted, signal);
       this.#recent.set(name, { certificate, until: now + RETRY_SECONDS });
       return certificate;
     } catch (error) {
       if (isRefusal(error, "host-names-changed")) {
-        await this.#learnHostNames(Number(error.details["fleetId"]), signal, true);
+        await this.#options.naming.learn(order.serial.index, signal, true);
       }
       throw withQuotaRetry(error, (period + 1) * seconds - now);
     } finally {
@@ -194,32 +202,31 @@ export class EstEnrolment {
     request: EstRequest,
     signal: AbortSignal,
     accept: (order: Order) => void,
-  ): Promise<ReturnType<typeof judgeProofs<OpenCode>> & Pick<EstRequest, "hostNames">> {
-    const { hostNames } = this.#options;
-    /** Fleets of the devices in the proofs, whose rules are needed. */
-    const fleets: number[] = [];
+  ): Promise<ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: Forwarded }> {
+    const { hostNames, naming } = this.#options;
+    /** The device of the last valid proof, and its fleet's rule if the request's names have needed it. */
+    let last: { readonly index: number; rule?: Uint8Array | undefined } | undefined;
     const rules = rulesOf(this.#options, (fleetId) => {
-      fleets.push(fleetId);
-      return hostNames.find(fleetId)?.rule ?? REFUSED;
+      const known = hostNames.find(fleetId);
+      if (last !== undefined) last.rule = known?.encoded;
+      return known?.rule ?? REFUSED;
     });
+    const namingOf = (index: number) => {
+      last = { index };
+      return naming.of(index);
+    };
     const judge = () => {
-      const judged = judgeProofs(request, rules, accept);
-      const [fleetId] = fleets.slice(-1);
-      return { ...judged, hostNames: fleetId === undefined ? undefined : hostNames.find(fleetId)?.encoded };
+      const judged = judgeProofs(request, { ...rules, namingOf }, accept);
+      const forwarded = naming.forwarded(judged.order.serial.index);
+      return { ...judged, forwarded: { ...forwarded, hostNames: forwarded.hostNames ?? last?.rule } };
     };
     try {
       return judge();
     } catch (error) {
-      const [fleetId] = isRefusal(error, "name-not-allowed") ? fleets : [];
-      if (fleetId === undefined || !(await this.#learnHostNames(fleetId, signal, false))) throw error;
+      const index = isRefusal(error, "name-not-allowed") ? last?.index : undefined;
+      if (index === undefined || !(await naming.learn(index, signal))) throw error;
       return judge();
     }
-  }
-
-  #learnHostNames(fleetId: number, signal: AbortSignal, isCertain: boolean): Promise<boolean> {
-    const { hostNames, signingStatus, nowSeconds } = this.#options;
-    const checks = { projection: signingStatus.projection, now: nowSeconds() };
-    return hostNames.learn(fleetId, this.#office().signing.peers, checks, signal, isCertain);
   }
 
   /**

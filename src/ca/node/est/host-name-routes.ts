@@ -1,22 +1,25 @@
 /**
- * Routes on which registrars send rules on host names to validators, and validators get them from each other
- * (docs/protocol.md, section 14.5).
+ * Routes on which registrars send rules on host names and serial numbers to validators, and validators get them from
+ * each other (docs/protocol.md, sections 14.5 and 14.6).
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Exchange } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
-import type { CalledRoute } from "../../../committee/node/published.js";
-import type { HostNameBook, RuleChecks } from "./host-name-book.js";
+import type { HostNameRule } from "../../core/est/host-name-rule.js";
+import { MAXIMUM_SERIAL_PAGES_LENGTH, type SerialPage, decodeSerialPages } from "../../core/names/serial-page.js";
+import { type CalledRoute, expectValidator } from "../../../committee/node/published.js";
+import type { RuleBook, RuleChecks } from "./rule-book.js";
 
 export interface HostNameRouteOptions {
-  readonly book: HostNameBook;
+  readonly book: RuleBook<HostNameRule>;
+  readonly serials: RuleBook<SerialPage>;
   readonly checks: () => RuleChecks;
   /** @throws HttpError 429 for too many requests */
   readonly limited: (exchange: Exchange) => void;
 }
 
-export function hostNameRoutes({ book, checks, limited }: HostNameRouteOptions): CalledRoute[] {
+export function hostNameRoutes({ book, serials, checks, limited }: HostNameRouteOptions): CalledRoute[] {
   return [
     {
       method: "POST",
@@ -37,6 +40,32 @@ export function hostNameRoutes({ book, checks, limited }: HostNameRouteOptions):
           kind: "usage",
           code: "no-host-names",
           advice: "Without a rule, requests with other host names are refused; `swarmkeep fleet host-names` sets one.",
+        });
+      },
+    },
+    {
+      method: "POST",
+      path: CA_PATH.serials,
+      bodyBytes: MAXIMUM_SERIAL_PAGES_LENGTH,
+      handle: async (exchange) => {
+        limited(exchange);
+        for (const page of decodeSerialPages(exchange.body)) await serials.take(page, checks());
+        return { body: encodeCbor(null) };
+      },
+    },
+    {
+      method: "GET",
+      path: `${CA_PATH.serials}/:page`,
+      handle: ({ parameters: { page = "" } }, caller) => {
+        // Serial numbers tell which products a registrar has.
+        expectValidator(caller);
+        const found = serials.find(Number(page));
+        if (found !== undefined) return { body: found.encoded };
+        throw new HttpError(`this validator has no serial numbers of page ${page.slice(0, 20)}`, {
+          status: 404,
+          kind: "usage",
+          code: "no-serials",
+          advice: "The fleet's registrar registers them with `swarmkeep fleet serials`.",
         });
       },
     },

@@ -24,15 +24,19 @@ import type { IssuerName } from "../../core/issuer/issuer-name.js";
 import { type TwinSource, enrolWithTwin, twinAuthorities } from "../issuer/twins/twin-source.js";
 import { CodeBook } from "./code-book.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
-import { HostNameBook } from "./host-name-book.js";
+import { Naming } from "./naming.js";
 import { RecentTerms } from "./recent-terms.js";
 import { type EstOptions, estRoutes } from "./routes.js";
+import { RuleBook } from "./rule-book.js";
 import { UseBook } from "./use-book.js";
 
 /** Limit of a body in bytes: a request in base64 with line breaks, and a margin. */
 const BODY_BYTES = 8_192;
 
-export interface EstServiceOptions extends Omit<EnrollingOptions, "codes" | "uses" | "terms" | "hostNames"> {
+export interface EstServiceOptions extends Omit<
+  EnrollingOptions,
+  "codes" | "uses" | "terms" | "hostNames" | "serials" | "naming"
+> {
   readonly folder: DataFolder;
   readonly files: X509Files;
   /** DER. */
@@ -56,7 +60,9 @@ export interface EstListening {
 
 export class EstService {
   readonly codes: CodeBook;
-  readonly hostNames: HostNameBook;
+  readonly hostNames: EnrollingOptions["hostNames"];
+  readonly serials: EnrollingOptions["serials"];
+  readonly naming: Naming;
   /** Signs on another member's request. */
   readonly topic: FrostTopic;
   readonly #options: EnrollingOptions & EstServiceOptions;
@@ -68,6 +74,8 @@ export class EstService {
   private constructor(options: EnrollingOptions & EstServiceOptions, journal: Journal) {
     this.codes = options.codes;
     this.hostNames = options.hostNames;
+    this.serials = options.serials;
+    this.naming = options.naming;
     this.topic = estTopic(options);
     this.#options = options;
     this.#journal = journal;
@@ -79,8 +87,10 @@ export class EstService {
     const journal = await openJournal(await folder.folder("uses"));
     const uses = await UseBook.open(journal, nowSeconds());
     const codes = await CodeBook.open(await folder.folder("codes"), context, nowSeconds());
-    const hostNames = await HostNameBook.open(await folder.folder("host-names"), context);
-    return new EstService({ ...options, codes, uses, hostNames, terms: new RecentTerms() }, journal);
+    const hostNames = await RuleBook.ofHostNames(await folder.folder("host-names"), context);
+    const serials = await RuleBook.ofSerials(await folder.folder("host-names"), context);
+    const naming = new Naming({ ...options, hostNames, serials, peers: () => options.office().signing.peers });
+    return new EstService({ ...options, codes, uses, hostNames, serials, naming, terms: new RecentTerms() }, journal);
   }
 
   /** The server of the Ed25519 issuer, once it is running. */

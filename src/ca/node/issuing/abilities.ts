@@ -16,7 +16,7 @@ import type { CertificateRequest } from "../../core/x509/pkcs10.js";
 const ABILITIES = {
   "key-types": "requests with RSA, P-384 or another hash than SHA-256",
   "not-after": "orders with notAfter",
-  "own-names": "names outside swarm.internal, or more than 8 names",
+  "own-names": "names outside swarm.internal, more than 8 names, or serial numbers",
 } as const;
 
 export type Ability = keyof typeof ABILITIES;

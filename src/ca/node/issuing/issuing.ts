@@ -13,7 +13,7 @@ import type { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { decodeAhead, encodeAheadAnswer } from "../../core/ahead.js";
 import type { CommitmentAnswer, FrostSignRequest, ShareAnswer } from "../../../committee/core/api.js";
 import { encodeIssueAnswer } from "../../core/messages.js";
-import { type IssuanceOrder, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
+import { type IssuanceOrder, type IssuanceTrust, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
 import { type IssuanceLedger, type RegisteredDevice } from "../../core/issuance-rules.js";
 import { knownAuthority } from "./authority.js";
 import type { Inheritance } from "./inheritance.js";
@@ -106,7 +106,7 @@ export interface IssuingHost extends MemberHost {
  * device without commitments
  */
 export async function issue(
-  options: IssuingOptions,
+  options: IssuingOptions & Pick<IssuanceTrust, "namingOf">,
   request: Uint8Array,
   channel: RequestChannel,
   ahead?: string,
@@ -122,6 +122,7 @@ export async function issue(
     keys: committee.keys,
     former: formerKeys(projection, committee.generation, options.nowSeconds()),
     crlUrl: knownAuthority(projection, committee.generation)?.facts.crlUrl,
+    namingOf: options.namingOf,
   };
   const judge = (): IssuanceOrder =>
     judgeIssuance(

@@ -206,7 +206,7 @@ describe("enrolment of a device", () => {
   it("does not request a name that this device may not have", async () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
-    await expectFailure(agent.enrol({ names: ["gateway.example"] }), "name-not-allowed");
+    await expectFailure(agent.enrol({ names: ["gateway.swarm.internal"] }), "name-not-allowed");
     expect(mesh.validators.flatMap(({ calls }) => calls)).to.deep.equal([]);
   });
 

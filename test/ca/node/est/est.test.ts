@@ -26,7 +26,7 @@ import { type Journal, openJournal } from "../../../../src/base/runtime/journal.
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { X509_OID } from "../../../../src/base/statements/x509.js";
-import { HostNameBook } from "../../../../src/ca/node/est/host-name-book.js";
+import { RuleBook } from "../../../../src/ca/node/est/rule-book.js";
 import { CodeBook } from "../../../../src/ca/node/est/code-book.js";
 import { estRoutes } from "../../../../src/ca/node/est/routes.js";
 import { UseBook } from "../../../../src/ca/node/est/use-book.js";
@@ -582,7 +582,7 @@ describe("rules on host names at a validator", () => {
 
   it("are accepted from the fleet's registrar, the latest applies, and they are kept after a restart", async () => {
     const folder = await scratchFolder();
-    const book = await HostNameBook.open(folder, context);
+    const book = await RuleBook.ofHostNames(folder, context);
     const take = (...message: Parameters<typeof hostNamesMessage>) =>
       codeOf(book.take(hostNamesMessage(...message), { projection: world.signingStatus.projection, now: NOW }));
     const [first, second] = [
@@ -596,7 +596,7 @@ describe("rules on host names at a validator", () => {
     expect(await take(second, { issued: NOW + 1 })).to.equal("done");
     expect(await take(first)).to.equal("done");
     expect(book.find(1)?.rule, "an older one changes nothing").to.deep.include(second);
-    expect((await HostNameBook.open(folder, context)).find(1)).to.deep.equal(book.find(1));
+    expect((await RuleBook.ofHostNames(folder, context)).find(1)).to.deep.equal(book.find(1));
   });
 });
 

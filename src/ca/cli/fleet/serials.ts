@@ -1,0 +1,35 @@
+/** `swarmkeep fleet serials`: registers the serial numbers that devices have in their subjects and names. */
+import type { Command } from "commander";
+
+import { parseCount } from "../../../base/runtime/option-values.js";
+import { decodeText } from "../../../base/statements/text.js";
+import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
+import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
+import { withLedger } from "../../../committee/client/ledger.js";
+import { MAXIMUM_SERIAL_TABLE, giveSerials, readSerialTable } from "../../client/registrar/serial-numbers.js";
+
+export function registerSerials(group: Command): void {
+  group
+    .command("serials")
+    .description("register serial numbers of devices, for the subjects of EST certificates and for {serial} in names")
+    .argument("<fleet>", "number of the fleet")
+    .argument("<file>", "lines `index,serial`; other devices keep theirs, and an empty serial number removes one")
+    .action(action(serials));
+}
+
+async function serials(context: CommandContext, _: unknown, fleet = "", file = ""): Promise<void> {
+  const fleetId = parseCount(fleet, "<fleet>");
+  const changed = readSerialTable(decodeText(await readInput(file, MAXIMUM_SERIAL_TABLE)));
+  const { devices, missed } = await withRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, (ledger) =>
+      withValidators(ledger, (validators) => giveSerials(ledger, validators, registrar, fleetId, changed)),
+    ),
+  );
+  context.print(
+    { fleet: fleetId, changed: changed.size, devices, missed },
+    [
+      `registered   ${changed.size}; ${devices} devices of fleet ${fleetId} have a serial number`,
+      ...missed.map((account) => `not there    ${account} does not have them yet, and will fetch them when needed`),
+    ].join("\n"),
+  );
+}

@@ -1,0 +1,139 @@
+/**
+ * Serial numbers of a fleet's devices (docs/protocol.md, section 14.6). The registrar's folder has them all, since a page is
+ * signed as a whole, and validators show pages only to each other.
+ */
+import { join } from "node:path";
+
+import { keccak_256 } from "@noble/hashes/sha3.js";
+
+import { encodeCbor } from "../../../base/encoding/cbor.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { retry } from "../../../base/runtime/retry.js";
+import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
+import type { Validators } from "../../../committee/client/swarm-signature.js";
+import { labelOfSerial } from "../../core/names/device-names.js";
+import {
+  PAGES_AT_ONCE,
+  PAGE_DEVICES,
+  encodeSerialPage,
+  encodeSerials,
+  isSerialNumber,
+  pageOf,
+} from "../../core/names/serial-page.js";
+import { CA_PATH } from "../../core/paths.js";
+import { CsvError, parse } from "./csv.js";
+import { deliver, deliverToCandidates } from "./deliveries.js";
+import type { RegistrarFolder } from "./registrar-folder.js";
+import { signByAccount } from "./registrar.js";
+
+/** Bytes of a table: a million devices with the longest serial numbers. */
+export const MAXIMUM_SERIAL_TABLE = 80 << 20;
+
+/** By device index; an empty text removes a serial number. */
+export type SerialNumbers = ReadonlyMap<number, string>;
+
+function badTable(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`the serial numbers cannot be registered: ${problem}`, {
+    kind: "usage",
+    code: "bad-serials",
+    advice: "Write one line `index,serial` for each device, with up to 64 letters, digits, spaces and '()+,-./:=?",
+  });
+}
+
+/** Reads lines `index,serial` in CSV; the first may name the columns. @throws SwarmkeepError `bad-serials` */
+export function readSerialTable(table: string): SerialNumbers {
+  let rows: string[][];
+  try {
+    rows = parse(table, { bom: true, trim: true, skip_empty_lines: true, delimiter: [",", ";", "\t"] });
+  } catch (error) {
+    throw error instanceof CsvError ? badTable(error.message.slice(0, 200)) : error;
+  }
+  const serials = new Map<number, string>();
+  for (const [position, row] of rows.entries()) {
+    const [digits = "", serial = ""] = row;
+    if (position === 0 && !/[0-9]/.test(digits)) continue;
+    if (row.length !== 2 || !/^[0-9]{1,10}$/.test(digits) || (serial !== "" && !isSerialNumber(serial))) {
+      throw badTable(`row ${position + 1} is ${JSON.stringify(row.join().slice(0, 100))}`);
+    }
+    if (serials.has(Number(digits))) throw badTable(`row ${position + 1} repeats device ${digits}`);
+    serials.set(Number(digits), serial);
+  }
+  return serials;
+}
+
+/** Returns the serial numbers after a change. @throws SwarmkeepError `bad-serials` if two devices would get one name */
+export function mergeSerials(known: SerialNumbers, changed: SerialNumbers): SerialNumbers {
+  const merged = new Map([...new Map([...known, ...changed])].filter(([, serial]) => serial !== ""));
+  const holders = new Map<string, number>();
+  for (const [index, serial] of merged) {
+    const other = holders.get(labelOfSerial(serial));
+    if (other !== undefined) throw badTable(`devices ${other} and ${index} would both be ${labelOfSerial(serial)}`);
+    holders.set(labelOfSerial(serial), index);
+  }
+  return merged;
+}
+
+/** The file of a fleet. */
+interface Stored {
+  readonly issued: number;
+  readonly serials: readonly (readonly [number, string])[];
+}
+
+export interface GivenSerials {
+  /** Number of the fleet's devices with a serial number. */
+  readonly devices: number;
+  /** Accounts of members that lack a page; they fetch it when they need it. */
+  readonly missed: readonly string[];
+}
+
+/**
+ * Signs the pages of the changed devices, and sends them to all validators.
+ * @throws SwarmkeepError `bad-serials`, `too-few-validators`
+ */
+export async function giveSerials(
+  ledger: MeshLedger,
+  validators: Validators,
+  { folder, wallet }: Pick<RegistrarFolder, "folder" | "wallet">,
+  fleetId: number,
+  changed: SerialNumbers,
+): Promise<GivenSerials> {
+  await expectOfFleet(ledger, fleetId, changed);
+  const path = join(await folder.folder("serials"), `${fleetId}.json`);
+  const file = await readIfPresent(path, 2 * MAXIMUM_SERIAL_TABLE);
+  const stored: Stored = file === undefined ? { issued: 0, serials: [] } : JSON.parse(Buffer.from(file).toString());
+  const merged = mergeSerials(new Map(stored.serials), changed);
+  const issued = Math.max(Math.floor(Date.now() / 1000), stored.issued + 1);
+  await writeAtomically(path, JSON.stringify({ issued, serials: [...merged] } satisfies Stored));
+
+  const signed = async (page: number): Promise<Uint8Array> => {
+    const serials = Array.from({ length: PAGE_DEVICES }, (_, i) => merged.get(page * PAGE_DEVICES + i) ?? "");
+    const values = { fleetId, ruleHash: keccak_256(encodeSerials({ page, serials })), issued };
+    const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
+    return encodeSerialPage({ fleetId, issued, page, serials, signature });
+  };
+  const pages = [...new Set([...changed.keys()].map(pageOf))];
+  const missed = new Set<string>();
+  for (let first = 0; first < pages.length; first += PAGES_AT_ONCE) {
+    const part: Uint8Array[] = [];
+    for (const page of pages.slice(first, first + PAGES_AT_ONCE)) part.push(await signed(page));
+    const body = encodeCbor(part);
+    const given = await retry(() => deliver(validators, CA_PATH.serials, body, "serial numbers"), {
+      attempts: first === 0 ? 1 : 3,
+      // After 20 deliveries, validators take one of an address in 5 s.
+      delayAfter: () => 5_000,
+    });
+    await deliverToCandidates(ledger, given, CA_PATH.serials, body);
+    for (const { account, error } of given) if (error !== undefined) missed.add(account);
+  }
+  return { devices: merged.size, missed: [...missed] };
+}
+
+async function expectOfFleet(ledger: MeshLedger, fleetId: number, changed: SerialNumbers): Promise<void> {
+  const batches = await overPlaces(ledger, ({ fleets }) =>
+    fleets.queryFilter(fleets.filters.BatchAppended(fleetId), ledger.mesh.deployedBlock),
+  );
+  const ranges = batches.map(({ args }) => [Number(args.base), Number(args.base + args.count)] as const);
+  const stranger = [...changed.keys()].find((index) => !ranges.some(([from, to]) => from <= index && index < to));
+  if (stranger !== undefined) throw badTable(`device ${stranger} does not belong to fleet ${fleetId}`);
+}

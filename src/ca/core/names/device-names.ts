@@ -1,0 +1,93 @@
+/**
+ * Own names of devices (docs/protocol.md, section 14.6). A device proves no control of a name, so it has exactly those that
+ * follow from its registrar's patterns, its index and its registered serial number.
+ */
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
+import { isWithin } from "../../../base/encoding/x509/x509-names.js";
+import { NAME_SUFFIX } from "../../../base/statements/x509.js";
+import { type NameRights, grantedUntil, nameRefused } from "./name-grants.js";
+
+const PLACEHOLDER = /\{(index|serial)\}/;
+
+/** Whether a text is a DNS name with `{index}` or `{serial}` once, in its first label. */
+export function isDevicePattern(text: string): boolean {
+  const [first = "", ...domain] = text.split(".");
+  const name = [first.replace(PLACEHOLDER, "0"), ...domain].join(".");
+  return PLACEHOLDER.test(first) && domain.length > 0 && isHostName(name) && !isWithin(name, NAME_SUFFIX);
+}
+
+/** Returns a serial number as part of a label: in lower case, with a hyphen for each run of other characters. */
+export function labelOfSerial(serial: string): string {
+  return (serial.toLowerCase().match(/[a-z0-9]+/g) ?? []).join("-");
+}
+
+/** Returns a device's name; undefined if the pattern needs a serial number that it lacks, or that is too long. */
+export function patternName(pattern: string, index: number, serial: string | undefined): string | undefined {
+  const value = pattern.includes("{index}") ? String(index) : labelOfSerial(serial ?? "");
+  const name = pattern.replace(PLACEHOLDER, value);
+  return value !== "" && isHostName(name) ? name : undefined;
+}
+
+/** A registrar's statements about one device, and the rights of that registrar. */
+export interface DeviceNaming {
+  readonly patterns: readonly string[];
+  readonly serialNumber: string | undefined;
+  /** Called only for a device with a name. `hosts` are the DNS names of validators in the root's certificate. */
+  readonly rights: () => NameRights & { readonly hosts: readonly string[] };
+}
+
+export interface OwnNames {
+  /** Ascending, each with the end of its grant in seconds since 1970. */
+  readonly granted: ReadonlyMap<string, number>;
+  /** Names of the patterns that the registrar does not have now. */
+  readonly refused: ReadonlyMap<string, Refusal>;
+}
+
+export function ownNamesOf(index: number, naming: DeviceNaming | undefined): OwnNames {
+  const own = { granted: new Map<string, number>(), refused: new Map<string, Refusal>() };
+  const names = naming?.patterns.flatMap((pattern) => patternName(pattern, index, naming.serialNumber) ?? []) ?? [];
+  if (naming === undefined || names.length === 0) return own;
+  const rights = naming.rights();
+  for (const name of names.sort()) {
+    try {
+      if (rights.hosts.includes(name)) throw nameRefused(name, "it is the host of a validator", OTHER_PATTERN);
+      own.granted.set(name, grantedUntil(name, rights));
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      own.refused.set(name, error);
+    }
+  }
+  return own;
+}
+
+const OTHER_PATTERN = "The fleet's registrar sets the patterns with `swarmkeep fleet host-names --pattern`.";
+
+/** Checks the own names in a compact request, whose device chooses the certificate's end. @throws Refusal `name-not-allowed` */
+export function expectOwnNames(names: readonly string[], expires: number, { granted, refused }: OwnNames): void {
+  for (const name of names) {
+    const until = granted.get(name);
+    if (until === undefined) {
+      const own = [...granted.keys()].join(", ") || "none";
+      const rule = `outside ${NAME_SUFFIX} a device has only the names of its fleet's patterns (${own})`;
+      throw refused.get(name) ?? nameRefused(name, rule, OTHER_PATTERN);
+    }
+    if (expires <= until) continue;
+    throw nameRefused(
+      name,
+      "the registrar's grant of it ends before the certificate would",
+      "The validators' operators can grant it again with `swarmkeep mesh grant --domain`.",
+    );
+  }
+}
+
+/** Checks the serial numbers in a request's subject against the registered one. @throws Refusal `name-not-allowed` */
+export function expectSerialNumber(asked: readonly string[], index: number, registered: string): void {
+  const other = asked.find((one) => one !== registered);
+  if (other === undefined) return;
+  throw nameRefused(
+    `serialNumber=${other}`,
+    `device ${index} is registered with the serial number ${registered}`,
+    "The fleet's registrar can correct it with `swarmkeep fleet serials`.",
+  );
+}
