@@ -1,5 +1,5 @@
 /** Scenario: machines attest, and their records reach the ledger although a validator is killed. */
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -14,10 +14,16 @@ import { setAppraisalPolicy, withAttestationLog } from "../../src/attestation/cl
 import { withSender } from "../../src/committee/client/ledger.js";
 import { readBatches } from "../../src/attestation/ledger/attestation-log.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { TPM2 } from "../../src/attestation/evidence/kinds/tpm2.js";
+import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
+import { bootEvents, claimsAfter, logOf, registersAfter } from "../attestation/evidence/made-boot.js";
+import { tpmMachine } from "../attestation/evidence/made-evidence.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
-import { succeed } from "./processes.js";
-import { eventually } from "./waiting.js";
+import { command, succeed } from "./processes.js";
+import { PASSPHRASE, eventually } from "./waiting.js";
 
 describe("attestation in a swarm of processes", function () {
   this.timeout(600_000);
@@ -94,5 +100,33 @@ describe("attestation in a swarm of processes", function () {
     await mesh.validator(1).start();
     await good.agent.attest(sourceOf(bad));
     await untilLogged(3);
+  });
+
+  it("tells the registrar which devices a policy with rules would refuse, and then judges by it", async () => {
+    const folder = join(mesh.folder, "registrar-folder");
+    await (await createRegistrarFolder(folder, PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
+    await rm(join(folder, "account.json"));
+    await writeAccountKeystore(join(folder, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
+    const boots = [bootEvents(), bootEvents({ kernel: "linux-2" })];
+    // No manufacturer endorses these TPMs, which is the only objection to the first.
+    const sources = boots.map((events) => async (nonce: Uint8Array) => ({
+      kind: TPM2.number,
+      evidence: tpmMachine({ nonce, registers: registersAfter(events), eventLog: logOf(events) }).evidence,
+    }));
+    const policy = formatPolicyFile(policyFor(TPM2, claimsAfter(bootEvents()), 3_600, { rules: true }));
+    const file = join(mesh.folder, "rules.json");
+    await writeFile(file, policy);
+    const records = await Promise.all(
+      devices.map(({ agent }, at) => agent.attest(sources[at]!, { policy: Buffer.from(policy) })),
+    );
+    expect(records.map(({ detail }) => detail.split(":")[0])).to.deep.equal(["endorsementAuthority", "bootChains"]);
+
+    const asRegistrar = [file, `--fleet=${fleet.fleetId}`, `--data=${folder}`];
+    const { code, stdout } = await command(["attest", "policy", "trial", ...asRegistrar]).ended;
+    expect(stdout).to.match(
+      new RegExp(`device ${records[1]?.index}, .* event 14 of PCR 4 .*linux-2.*\\n2 of 2 devices would fail\\n$`),
+    );
+    expect(code).to.equal(4);
+    expect(await succeed(["attest", "policy", "set", ...asRegistrar])).to.match(/changed +true/);
   });
 });

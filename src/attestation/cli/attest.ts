@@ -1,17 +1,13 @@
 /** `attest`: evidence of what machines run, the policies for it, and the records that the committee signs. */
 import { randomBytes } from "node:crypto";
 
-import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
-import { ENDORSEMENT_AUTHORITY, type Claims } from "../evidence/evidence.js";
-import { MAXIMUM_EVIDENCE_FILE, encodeEvidenceFile } from "../evidence/evidence-file.js";
+import { encodeEvidenceFile } from "../evidence/evidence-file.js";
 import { evidenceKind } from "../evidence/kinds.js";
-import { encodePolicy, policyDigest, RECORD_AGE } from "../evidence/policy.js";
-import { formatPolicyFile, parsePolicyFile } from "../evidence/policy-file.js";
-import { policyFor } from "../evidence/policy-making.js";
-import { evidenceFromFiles } from "../evidence/vendor-files.js";
+import { encodePolicy, policyDigest } from "../evidence/policy.js";
+import { parsePolicyFile } from "../evidence/policy-file.js";
 import { kindName } from "../evidence/words.js";
 import {
   ATTESTATION_REASON,
@@ -26,17 +22,18 @@ import { batchWith, withAttestationLog } from "../client/attestation-log.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import { LEAVES_BYTES } from "../core/attestation-chain.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
-import { readReplaced, writeOutput } from "../../base/runtime/output.js";
+import { writeOutput } from "../../base/runtime/output.js";
 import { pause } from "../../base/runtime/clock.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
-import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { parseCount } from "../../base/runtime/option-values.js";
 import { HANDOVER_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { registerClaims } from "./claims.js";
 import { registerEnforce } from "./enforce.js";
 import { registerFleetPolicy, registerLog } from "./ledger.js";
+import { registerPolicyFiles } from "./policy.js";
+import { registerTrial } from "./trial.js";
 import { withDevice } from "../../ca/cli/device/device.js";
 import { withTrustOptions } from "../../ca/cli/drl.js";
 import {
@@ -51,7 +48,6 @@ import { describeRecord } from "../../cli/shared/describe-objects.js";
 import {
   type EvidenceOptions,
   evidenceSettings,
-  readCertificates,
   withEndorsementOption,
   withEvidenceOptions,
 } from "./evidence-options.js";
@@ -94,34 +90,8 @@ export function register(group: Command): void {
   registerEnforce(group);
 
   const policy = group.command("policy").description("write and check appraisal policies");
-  policy
-    .command("init")
-    .description("make a policy from a machine that is known to be good")
-    .requiredOption(
-      "--from <file...>",
-      "evidence from `swarmkeep attest evidence`, or a vendor's report or quote with its certificates or collateral",
-    )
-    .option("--age <time>", "how long a record is valid", "24h")
-    .option("--accept-debug", "accept machines whose memory the owner of the host can read")
-    .option(
-      "--endorsement-authority <file>",
-      "certificate of an authority: accept each TPM that it certifies, instead of only this machine's",
-    )
-    .option("--out <file>", "write the policy to this file instead of the standard output")
-    .action(action(initPolicy));
-  policy
-    .command("check")
-    .description("check a policy, and print its digest, which records contain")
-    .argument("<file>", "the policy")
-    .action(
-      action(async (context, _options, file) => {
-        const parsed = parsePolicyFile(await readInput(file as string), file as string);
-        const digest = policyDigest(encodePolicy(parsed));
-        const kinds = parsed.kinds.map(({ kind }) => kindName(kind));
-        const facts = { digest, maximumAgeSeconds: parsed.maximumAge };
-        context.print({ ...facts, kinds }, describe({ ...facts, kinds: kinds.join(", ") }));
-      }),
-    );
+  registerPolicyFiles(policy);
+  registerTrial(policy);
   registerFleetPolicy(policy);
 }
 
@@ -209,51 +179,4 @@ async function verify(context: CommandContext, options: VerifyOptions, file?: st
   expectSatisfied(record);
   const facts = { ...describeRecord(record), ...(batch && { batch: batch.number, block: batch.blockNumber }) };
   context.print(facts, `accepted\n${describe(facts, "  ")}`);
-}
-
-interface InitOptions {
-  readonly from: readonly string[];
-  readonly age: string;
-  readonly acceptDebug?: boolean;
-  readonly endorsementAuthority?: string;
-  readonly out?: string;
-}
-
-/** Replaces the machine's own attestation key by the authority that certifies its TPM. */
-async function endorsedBy(file: string, claims: Claims): Promise<Claims> {
-  const [authority = new Uint8Array()] = await readCertificates([file]);
-  const others = [...claims.measurements].filter(([name]) => name !== "attestationKey");
-  return { ...claims, measurements: new Map([[ENDORSEMENT_AUTHORITY, sha256(authority)], ...others]) };
-}
-
-async function initPolicy(context: CommandContext, options: InitOptions): Promise<void> {
-  const { from, age, acceptDebug, endorsementAuthority, out } = options;
-  const maximumAge = parseDuration(age, "--age", RECORD_AGE);
-  const files = await Promise.all(from.map((file) => readInput(file, MAXIMUM_EVIDENCE_FILE)));
-  const { kind: number, evidence } = evidenceFromFiles(files);
-  const kind = evidenceKind(number);
-  const claims = kind.verify(evidence, nowSeconds());
-  if (claims.isDebug && acceptDebug !== true) {
-    throw refused(
-      "machine-in-debug",
-      "the owner of the machine's host can read its memory, so that its measurements prove nothing",
-      "Start it without debug mode, or accept this with --accept-debug, for tests.",
-    );
-  }
-  const approved = endorsementAuthority === undefined ? claims : await endorsedBy(endorsementAuthority, claims);
-  const policy = policyFor(kind, approved, maximumAge);
-  const text = formatPolicyFile(policy);
-  const digest = policyDigest(encodePolicy(policy));
-  if (out === undefined) return context.print({ digest, policy: text }, text.trimEnd());
-  // Values are added by hand, and must not be lost.
-  const existing = await readReplaced(out);
-  if (existing !== undefined && !equalBytes(existing, Buffer.from(text))) {
-    throw new SwarmkeepError(`${out} already exists, and differs from this machine's policy`, {
-      kind: "usage",
-      code: "policy-exists",
-      advice: "Write the policy to another file, and copy its new values, or delete the existing one first.",
-    });
-  }
-  await writeOutput(out, text, PUBLIC_FILE);
-  context.print({ digest, file: out }, `the policy is in ${out}: check each line, and give the file to the machines`);
 }

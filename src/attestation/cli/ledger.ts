@@ -6,6 +6,8 @@ import { decodePolicy, encodePolicy, policyDigest } from "../evidence/policy.js"
 import { formatPolicyFile, parsePolicyFile } from "../evidence/policy-file.js";
 import { type LogHead, readBatches, readFleetAppraisalPolicy } from "../ledger/attestation-log.js";
 import { expectFleet, setAppraisalPolicy, withAttestationLog } from "../client/attestation-log.js";
+import { expectCommitteeJudges } from "../client/policy-rollout.js";
+import { revisionOfPolicy } from "../evidence/revision.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
@@ -16,7 +18,7 @@ import { refused } from "../../base/statements/errors.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 import { wholeNumber } from "../../base/statements/text.js";
 import { type CommandContext, action, describe, readInput } from "../../cli/shared/command.js";
-import { meshFileOf, text, withSharedRegistrar } from "../../cli/shared/sessions.js";
+import { meshFileOf, text, withSharedRegistrar, withValidators } from "../../cli/shared/sessions.js";
 
 const MESH_OPTION = ["--mesh <file>", "the mesh file; by default that of the operator's folder"] as const;
 
@@ -62,10 +64,14 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
       advice: "Give the file of the policy, or --none to remove the fleet's policy.",
     });
   }
-  const encoded = file === undefined ? new Uint8Array() : encodePolicy(parsePolicyFile(await readInput(file), file));
+  const parsed = file === undefined ? undefined : parsePolicyFile(await readInput(file), file);
+  const encoded = parsed === undefined ? new Uint8Array() : encodePolicy(parsed);
   await withSharedRegistrar(context, async (registrar) => {
     const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
     await withLedger(mesh, async (ledger) => {
+      if (parsed !== undefined && revisionOfPolicy(parsed) > 1) {
+        await withValidators(ledger, (validators) => expectCommitteeJudges(validators, parsed));
+      }
       const receipt = await withSender(ledger.endpoint, registrar, (sender) =>
         setAppraisalPolicy(ledger, sender, fleetId, encoded),
       );

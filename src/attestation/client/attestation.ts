@@ -103,7 +103,7 @@ export function expectSatisfied(record: AttestationRecord): void {
   throw refused(
     "not-attested",
     `device ${index} does not satisfy the policy: ${verdictInWords(record)}`,
-    "Restore the approved software, or ask the registrar to approve the new one.",
+    "Restore the approved software, or ask the registrar to approve the new one: `swarmkeep attest policy diff` shows all that differs.",
     { index, reason, detail },
   );
 }

@@ -5,6 +5,10 @@ export const ATTESTATION_PATH = {
   tpmActivation: "/v1/attestation/tpm",
   /** With the SHA-256 of a fleet's current appraisal policy in hexadecimal digits: the policy. */
   appraisalPolicy: "/v1/attestation/policy",
+  /** The revision of the rules by which a member judges (`member-revision.ts`). */
+  revision: "/v1/attestation/revision",
+  /** For registrars (`policy-trial.ts`). */
+  trial: "/v1/attestation/trial",
   leaves: "/v1/attestation/leaves",
   /** With a root in hexadecimal digits, and `from`: a page of deadlines (`attestation-deadlines.ts`). */
   deadlines: "/v1/attestation/deadlines",

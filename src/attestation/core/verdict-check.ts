@@ -3,7 +3,7 @@ import { MAXIMUM_ATTESTATION_LENGTH, MAXIMUM_EVIDENCE_LENGTH, MAXIMUM_POLICY_LEN
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
 import { type SignedDrlHead, decodeSignedDrlHead, encodeSignedDrlHead } from "../../ca/core/drl.js";
-import { bytes, tuple, uint } from "../../base/encoding/reader.js";
+import { bytes, extendedTuple, uint } from "../../base/encoding/reader.js";
 
 /** The inputs of a record. */
 export interface VerdictCheck {
@@ -13,20 +13,26 @@ export interface VerdictCheck {
   readonly evidence: Uint8Array;
   readonly policy: Uint8Array;
   readonly head: SignedDrlHead;
+  /** The revision to judge by, if it is above 1. */
+  readonly revision?: number | undefined;
 }
 
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_ATTESTATION_LENGTH, maximumDepth: 2 };
-const readCheck = tuple({
-  index: uint(),
-  key: readCoseKey,
-  kind: uint(0xff),
-  evidence: bytes(1, MAXIMUM_EVIDENCE_LENGTH),
-  policy: bytes(1, MAXIMUM_POLICY_LENGTH),
-  head: bytes(1, 512),
-});
+const readCheck = extendedTuple(
+  {
+    index: uint(),
+    key: readCoseKey,
+    kind: uint(0xff),
+    evidence: bytes(1, MAXIMUM_EVIDENCE_LENGTH),
+    policy: bytes(1, MAXIMUM_POLICY_LENGTH),
+    head: bytes(1, 512),
+  },
+  { revision: uint(0xff) },
+);
 
-export function encodeVerdictCheck({ index, key, kind, evidence, policy, head }: VerdictCheck): Uint8Array {
-  return encodeCbor([index, coseKey(key), kind, evidence, policy, encodeSignedDrlHead(head)]);
+export function encodeVerdictCheck({ index, key, kind, evidence, policy, head, revision }: VerdictCheck): Uint8Array {
+  const inputs = [index, coseKey(key), kind, evidence, policy, encodeSignedDrlHead(head)];
+  return encodeCbor(revision === undefined ? inputs : [...inputs, revision]);
 }
 
 /** @throws Refusal `malformed` */

@@ -83,6 +83,8 @@ export function banksOfLog(log: Uint8Array): readonly Bank[] {
 /** @param bank that of the digests to keep @throws Refusal `malformed` */
 export function parseEventLog(log: Uint8Array, bank: Bank): EventLog {
   const reader = new ByteReader(log, FIELD, "little-endian");
+  if (log.length > MAXIMUM_EVENT_LOG)
+    throw reader.problem(`has ${log.length} bytes, above the limit of ${MAXIMUM_EVENT_LOG}`);
   const algorithms = algorithmsOf(log);
   const hasBank = banksOfLog(log).includes(bank);
   const filler = log.at(-1) === 0xff ? 0xff : 0;

@@ -134,8 +134,8 @@ function durationText(seconds: number): string {
   return `${seconds / size}${unit}`;
 }
 
-/** Formats a policy as people edit it: one value a line, so that a new version of firmware is one more line. */
-export function formatPolicyFile({ maximumAge, kinds }: AttestationPolicy): string {
+/** Returns a policy as the JSON of its file. */
+export function policyFields({ maximumAge, kinds }: AttestationPolicy): object {
   const evidence = kinds.map(({ kind, measurements, versions, statuses, acceptsDebug, rules }) => {
     const name = EVIDENCE_KINDS.find(({ number }) => number === kind)?.name ?? String(kind);
     const hex = measurements.map(({ name, values }) => [name, values.toSorted(compareBytes).map(bytesToHex)] as const);
@@ -150,11 +150,12 @@ export function formatPolicyFile({ maximumAge, kinds }: AttestationPolicy): stri
     };
     return [name, fields] as const;
   });
-  const text = JSON.stringify(
-    { maximumAge: durationText(maximumAge), evidence: Object.fromEntries(evidence) },
-    undefined,
-    2,
-  );
+  return { maximumAge: durationText(maximumAge), evidence: Object.fromEntries(evidence) };
+}
+
+/** Formats a policy as people edit it: one value a line, so that a new version of firmware is one more line. */
+export function formatPolicyFile(policy: AttestationPolicy): string {
+  const text = JSON.stringify(policyFields(policy), undefined, 2);
   const head = [
     "// Appraisal policy: each measurement lists the approved values. Add a line for a new version,",
     "// and remove measurements that differ between good machines.\n",

@@ -6,11 +6,12 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_POLICY_LENGTH } from "../core/attestation-request.js";
-import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { boolean, bytes, expectAscending, extendedTuple, list, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { compareBytes, equalBytes } from "../../base/crypto/bytes.js";
 import { type BootRules, bootRulesValue, readBootRules } from "./boot/rules.js";
+import { laterPartsOfKind } from "./revision.js";
 
 /** Limits of a record's validity in seconds. It starts at the time of a revocation head, which may be half an hour old. */
 export const RECORD_AGE = { minimum: 3_600, maximum: 30 * 86_400 } as const;
@@ -61,18 +62,22 @@ const readPolicy = tuple<AttestationPolicy>({
 
 const byName = <T extends { readonly name: string }>(a: T, b: T): number => (a.name < b.name ? -1 : 1);
 
+/** Rules are present, if only as an empty map, whenever revision 1 would misjudge the row: its members then refuse the policy. */
+function rowOf(policy: KindPolicy): CborValue[] {
+  const { kind, measurements, versions, statuses, acceptsDebug, rules } = policy;
+  return [
+    kind,
+    measurements.toSorted(byName).map(({ name, values }) => [name, values.toSorted(compareBytes)]),
+    versions.toSorted(byName).map(({ name, minimum }) => [name, minimum]),
+    statuses.toSorted(),
+    acceptsDebug,
+    ...(laterPartsOfKind(policy).length === 0 ? [] : [bootRulesValue(rules) ?? new Map()]),
+  ];
+}
+
 /** Encodes a policy. The order of its parts does not matter. */
 export function encodePolicy({ maximumAge, kinds }: AttestationPolicy): Uint8Array {
-  const rows = kinds
-    .toSorted((a, b) => a.kind - b.kind)
-    .map(({ kind, measurements, versions, statuses, acceptsDebug, rules }) => [
-      kind,
-      measurements.toSorted(byName).map(({ name, values }) => [name, values.toSorted(compareBytes)]),
-      versions.toSorted(byName).map(({ name, minimum }) => [name, minimum]),
-      statuses.toSorted(),
-      acceptsDebug,
-      ...[bootRulesValue(rules)].filter((value) => value !== undefined),
-    ]);
+  const rows = kinds.toSorted((a, b) => a.kind - b.kind).map(rowOf);
   return encodeCbor([maximumAge, rows]);
 }
 
@@ -96,8 +101,11 @@ export function decodePolicy(encoded: Uint8Array): AttestationPolicy {
     expectAscending(statuses, `${field}.statuses`);
     for (const { name, values } of measurements) expectAscending(values.map(bytesToHex), `${field}.${name}`);
   }
-  if (policy.kinds.some(({ rules }) => rules !== undefined) && !equalBytes(encodePolicy(policy), encoded)) {
-    throw malformed(`${field}.rules`, "must have each value once and in ascending order, and no rule that is off");
+  if (!equalBytes(encodePolicy(policy), encoded)) {
+    throw malformed(
+      `${field}.rules`,
+      "must have each value once and in ascending order, and be present exactly in rows of revision 2",
+    );
   }
   return policy;
 }

@@ -1,8 +1,9 @@
 /**
  * Revisions of the rules of appraisal (docs/protocol.md, section 22.11). A later one gives the same verdict wherever an earlier one
- * gives any, except under a policy that needs the later one.
+ * gives any: it only judges more kinds of evidence and policies.
  */
-import type { AttestationPolicy } from "./policy.js";
+import { bootRulesValue } from "./boot/rules.js";
+import type { AttestationPolicy, KindPolicy } from "./policy.js";
 
 /** 1 is that of the releases up to 566d5392. */
 export type Revision = 1 | 2;
@@ -15,16 +16,21 @@ const FIRST_NAMES: ReadonlyMap<number, RegExp> = new Map([
   [3, /^(?:enclave|signer|product|tcbEvaluation)$/],
   [4, /^(?:mrtd|rtmr\d|configId|owner|ownerConfig|attributes|tcbEvaluation)$/],
   [5, /^pcr\d+$/],
-  [6, /^/],
   [7, /^(?:attestationKey|implementation|components|component\d+)$/],
 ]);
 
-/** Returns the parts of a policy that members of revision 1 cannot read, or would judge differently. */
+/** Returns the parts of a kind's policy that members of revision 1 cannot read, or would judge differently. */
+export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: KindPolicy): string[] {
+  return [
+    ...[...measurements, ...versions]
+      .map(({ name }) => name)
+      .filter((name) => FIRST_NAMES.get(kind)?.test(name) === false),
+    ...Object.entries(rules).flatMap(([name, rule]) => (bootRulesValue({ [name]: rule }) === undefined ? [] : [name])),
+  ];
+}
+
 export function laterParts({ kinds }: AttestationPolicy): string[] {
-  return kinds.flatMap(({ kind, measurements, versions, rules = {} }) => [
-    ...[...measurements, ...versions].map(({ name }) => name).filter((name) => !FIRST_NAMES.get(kind)?.test(name)),
-    ...Object.entries(rules).flatMap(([name, rule]) => (rule ? [name] : [])),
-  ]);
+  return kinds.flatMap(laterPartsOfKind);
 }
 
 export function revisionOfPolicy(policy: AttestationPolicy): Revision {

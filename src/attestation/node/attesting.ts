@@ -4,7 +4,7 @@
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { recordPayload } from "../evidence/appraisal.js";
+import { appraised } from "../evidence/appraisal.js";
 import { attestationToSign, decodeAttestationPayload } from "../../ca/core/attestation-record.js";
 import { decodeAttestationRequest, verifyAttestationRequest } from "../core/attestation-request.js";
 import { verifyDrlHead } from "../../ca/core/drl.js";
@@ -19,6 +19,7 @@ import { deviceRevoked, refused } from "../../base/statements/errors.js";
 import { formerKeys, notInOffice } from "../../committee/node/published.js";
 import { type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
 import type { PendingRecords } from "./pending-records.js";
+import type { LastClaims } from "./policy-trials.js";
 import type { VerdictChecks } from "./verdict-checks.js";
 
 export interface AttestingOptions extends Pick<
@@ -28,6 +29,9 @@ export interface AttestingOptions extends Pick<
   /** Records that wait for a batch on the ledger; undefined if the mesh has no log of them. */
   readonly pending: Pick<PendingRecords, "add"> | undefined;
   readonly verdictChecks?: Pick<VerdictChecks, "check">;
+  /** @throws SwarmkeepError `committee-outdated` unless enough members judge by this revision to sign a record */
+  readonly expectRevision: (revision: number) => Promise<void>;
+  readonly lastClaims?: Pick<LastClaims, "add">;
   /** Requests of each device. */
   readonly quota: TokenBuckets;
 }
@@ -37,7 +41,7 @@ export const ATTESTATION_QUOTA = { perSecond: 1 / 60, burst: 20 } as const;
 
 /**
  * @param binding the `tls-exporter` of the connection
- * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record; Refusal and EvidenceError for
+ * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record, `committee-outdated`; Refusal and EvidenceError for
  * evidence that no record can be made of; LedgerError if the device's state cannot be proven; `records-waiting` as `PendingRecords.add`
  */
 export async function coSignAttestation(
@@ -70,7 +74,8 @@ export async function coSignAttestation(
   const { policy, evidence } = request;
   const activations = { externalAad, generation, groupKey: keys.bls, bls: checks.bls };
   const appraisal = { index, key, kind, evidence, policy, head, trust: activations };
-  const payload = recordPayload(appraisal);
+  const { payload, claims, revision } = appraised(appraisal);
+  if (revision > 1) await options.expectRevision(revision);
   if (!equalBytes(sha256(payload), recordHash)) {
     const { reason, detail } = decodeAttestationPayload(payload);
     throw refused(
@@ -86,6 +91,7 @@ export async function coSignAttestation(
   // The proof may be a few blocks old.
   signingStatus.expectLedger();
   if (isRevoked()) throw deviceRevoked(index);
+  options.lastClaims?.add({ index, issued: head.head.issued, kind, claims, bytes: body.length });
   void options.verdictChecks?.check(appraisal);
   return signer.partial(attestationToSign(externalAad, payload));
 }

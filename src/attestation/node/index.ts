@@ -1,7 +1,14 @@
 /** Attestation in a validator: verdicts on evidence, and their log if the mesh has one. */
 import { TURN_SECONDS } from "../../committee/core/turns.js";
-import type { CommitteeTerm, DaemonHost, DaemonModule, ValidatorModule } from "../../committee/node/published.js";
+import {
+  type CommitteeTerm,
+  type DaemonHost,
+  type DaemonModule,
+  type ValidatorModule,
+  notInOffice,
+} from "../../committee/node/published.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
+import { CommitteeRevisions } from "./committee-revisions.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
 import type { IssuingHost } from "../../ca/node/published.js";
@@ -15,15 +22,22 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
   const { projection, log } = host;
   projection.register(AttestationBook);
   const office = (): CommitteeTerm["speaking"] => term().speaking;
+  const revisions = new CommitteeRevisions(nowSeconds);
+  const expectRevision = async (revision: number): Promise<void> => {
+    const peers = office()?.peers;
+    if (peers === undefined) throw notInOffice();
+    await revisions.expect(peers, revision);
+  };
   const verdictChecks = new VerdictChecks({
     office,
+    revisions,
     everySeconds: () => Number(projection.genesis?.parameters.headSeconds ?? 0n),
     nowSeconds,
     log,
   });
   const address = host.mesh.attestationLog;
   if (address === undefined)
-    return { routes: withCaller(verdictRoutes({ issuing, verdictChecks, pending: undefined })) };
+    return { routes: withCaller(verdictRoutes({ issuing, verdictChecks, expectRevision, pending: undefined })) };
 
   const { openAttestationLog } = await import("./open-log.js");
   const { attestationLogRoutes } = await import("./log-routes.js");
@@ -31,7 +45,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
   const { keeper, pending, deadlines } = opened;
   return {
     routes: withCaller([
-      ...verdictRoutes({ issuing, verdictChecks, pending }),
+      ...verdictRoutes({ issuing, verdictChecks, expectRevision, pending }),
       ...attestationLogRoutes(opened, signingStatus),
     ]),
     // Not awaited: it asks other members.

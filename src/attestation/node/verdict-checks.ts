@@ -6,7 +6,9 @@ import { randomInt } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { type Appraisal, recordPayload } from "../evidence/appraisal.js";
+import { type Appraisal, appraised } from "../evidence/appraisal.js";
+import { REVISION } from "../evidence/revision.js";
+import type { CommitteeRevisions } from "./committee-revisions.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { expectToken } from "../../base/net/server-errors.js";
@@ -27,10 +29,11 @@ import type { IssuingOptions } from "../../ca/node/published.js";
 /** Requests of each member: two for each check. */
 const CHECKS = { perSecond: 2, burst: 8 } as const;
 
-/** Returns the SHA-256 of the record's payload, or zeros if the evidence is refused. */
-function verdictOn(appraisal: Appraisal): Uint8Array {
+/** Returns the SHA-256 of the record's payload, or zeros if members of the revision refuse the evidence. */
+function verdictOn(appraisal: Appraisal & VerdictCheck): Uint8Array {
   try {
-    return sha256(recordPayload(appraisal));
+    const { payload, revision } = appraised(appraisal);
+    return revision > (appraisal.revision ?? 1) ? new Uint8Array(32) : sha256(payload);
   } catch (error) {
     if (error instanceof SwarmkeepError) return new Uint8Array(32);
     throw error;
@@ -62,10 +65,16 @@ export function verdictCheckRoute({
 export interface VerdictChecksOptions {
   /** Parts in office, if this member is. */
   readonly office: () => Pick<InOfficeParts, "peers" | "participation"> | undefined;
+  readonly revisions: Pick<CommitteeRevisions, "of">;
   /** Minimum seconds between two checks. */
   readonly everySeconds: () => number;
   readonly nowSeconds: () => number;
   readonly log: Logger;
+}
+
+interface Question {
+  readonly body: Uint8Array;
+  readonly verdict: Uint8Array;
 }
 
 export class VerdictChecks {
@@ -78,20 +87,30 @@ export class VerdictChecks {
 
   /**
    * Has the others judge what this member has judged, unless the last check is recent. They also get a copy with one bit changed, at
-   * a random place in the order: a member that skips signatures gives a verdict on it. Never rejects.
+   * a random place in the order: a member that skips signatures gives a verdict on it. Each member is asked by its own revision.
+   * Never rejects.
    */
   async check(appraisal: Appraisal & VerdictCheck): Promise<void> {
-    const { office, everySeconds, nowSeconds, log } = this.#options;
+    const { office, revisions, everySeconds, nowSeconds, log } = this.#options;
     const parts = office();
     if (parts === undefined || nowSeconds() < this.#last + everySeconds()) return;
     this.#last = nowSeconds();
     try {
       const both = [appraisal, { ...appraisal, evidence: withBitChanged(appraisal.evidence) }];
-      const questions = (randomInt(2) === 0 ? both : both.toReversed()).map((one) => ({
-        body: encodeVerdictCheck(one),
-        verdict: verdictOn(one),
-      }));
-      await Promise.all(parts.peers.seats.map((seat) => this.#ask(parts, seat, questions)));
+      const ordered = randomInt(2) === 0 ? both : both.toReversed();
+      const questionsBy = (revision: number | undefined): Question[] =>
+        ordered
+          .map((one) => ({ ...one, revision }))
+          .map((one) => ({ body: encodeVerdictCheck(one), verdict: verdictOn(one) }));
+      const known = await revisions.of(parts.peers);
+      const isFirst = (seat: number): boolean => (known.get(seat) ?? 1) < REVISION;
+      const { seats } = parts.peers;
+      const current = questionsBy(REVISION);
+      const first = seats.some(isFirst) ? questionsBy(undefined) : [];
+      // Refusing both shows nothing about a member.
+      const isJudged = first.some(({ verdict }) => verdict.some((byte) => byte !== 0));
+      const asked = seats.filter((seat) => isJudged || !isFirst(seat));
+      await Promise.all(asked.map((seat) => this.#ask(parts, seat, isFirst(seat) ? first : current)));
     } catch (error) {
       log.warn({ error }, "the verdicts of the other members were not checked");
     }
@@ -100,7 +119,7 @@ export class VerdictChecks {
   async #ask(
     { peers, participation }: Pick<InOfficeParts, "peers" | "participation">,
     seat: number,
-    questions: readonly { readonly body: Uint8Array; readonly verdict: Uint8Array }[],
+    questions: readonly Question[],
   ): Promise<void> {
     for (const { body, verdict } of questions) {
       const answer = await peers.post(seat, ATTESTATION_PATH.verdictCheck, body).catch(() => undefined);

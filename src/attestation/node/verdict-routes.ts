@@ -1,4 +1,6 @@
 /** Routes on which a validator judges evidence (docs/protocol.md, section 22). */
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import { REVISION } from "../evidence/revision.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { MAXIMUM_ACTIVATION_REQUEST } from "../evidence/tpm/activation.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
@@ -11,21 +13,24 @@ import { refused } from "../../base/statements/errors.js";
 import type { IssuingOptions } from "../../ca/node/published.js";
 import type { CalledRoute } from "../../committee/node/published.js";
 import { ACTIVATION_QUOTA, tpmActivation } from "./activating.js";
-import { ATTESTATION_QUOTA, coSignAttestation } from "./attesting.js";
+import { ATTESTATION_QUOTA, type AttestingOptions, coSignAttestation } from "./attesting.js";
 import type { PendingRecords } from "./pending-records.js";
+import { LastClaims, trialRoute } from "./policy-trials.js";
 import { type VerdictChecks, verdictCheckRoute } from "./verdict-checks.js";
 import { AttestationBook } from "../ledger/attestation-book.js";
 
 export interface VerdictRouteOptions {
   readonly issuing: IssuingOptions;
   readonly verdictChecks: VerdictChecks;
+  readonly expectRevision: AttestingOptions["expectRevision"];
   /** Undefined if the mesh has no log of attestation records. */
   readonly pending: PendingRecords | undefined;
 }
 
-export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteOptions): CalledRoute[] {
+export function verdictRoutes({ issuing, ...options }: VerdictRouteOptions): CalledRoute[] {
   const { signingStatus } = issuing;
-  const attesting = { ...issuing, pending, quota: new TokenBuckets(ATTESTATION_QUOTA), verdictChecks };
+  const lastClaims = new LastClaims();
+  const attesting = { ...issuing, ...options, quota: new TokenBuckets(ATTESTATION_QUOTA), lastClaims };
   const activations = new TokenBuckets(ACTIVATION_QUOTA);
   const activate = tpmActivation(issuing);
   return [
@@ -38,6 +43,8 @@ export function verdictRoutes({ issuing, verdictChecks, pending }: VerdictRouteO
       }),
     },
     verdictCheckRoute(issuing),
+    trialRoute(issuing, lastClaims),
+    { method: "GET", path: ATTESTATION_PATH.revision, handle: () => ({ body: encodeCbor(REVISION) }) },
     {
       method: "GET",
       path: `${ATTESTATION_PATH.appraisalPolicy}/:digest`,

@@ -44,6 +44,7 @@ export const STATEMENTS = {
   PreSharedKeys: "uint64 fleetId,bytes32 keysHash,uint64 expiry",
   EnrolmentCodes: "uint64 fleetId,bytes32 codesHash,uint64 expiry",
   HostNameRule: "uint64 fleetId,bytes32 ruleHash,uint64 issued",
+  PolicyTrial: "uint64 fleetId,bytes32 policyHash,uint64 issued",
   DrlHead: "uint64 number,bytes32 root,uint32 words,uint64 issued,uint64 expires,uint64 blockNumber",
   Checkpoint: "uint64 number,uint64 blockNumber,bytes32 blockHash",
   PartialEvidence: "bytes32 digest,bytes32 partialHash",

@@ -1,7 +1,6 @@
 /** Decoders of evidence with valid inputs. hostile-evidence.test.ts attacks the verification as a whole. */
 import { decodeDcap, encodeDcap } from "../../../src/attestation/evidence/dcap.js";
 import { parseDcapQuote } from "../../../src/attestation/evidence/dcap-quote.js";
-import { replayEventLog } from "../../../src/attestation/evidence/event-log.js";
 import { decodeEvidenceFile, encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
 import { decodeSevSnp, encodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
 import { TPM2, decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
@@ -26,6 +25,7 @@ import { parseCollateral } from "../../../src/attestation/evidence/dcap-files.js
 import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-files.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { decodeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
+import { bootTargets, innerBootTargets } from "./boot-fuzz-targets.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { bootedMachine, intelMachine, snpMachine, tpmMachine } from "./made-evidence.js";
 import { NOW, issue } from "./test-vendor.js";
@@ -59,6 +59,7 @@ export function attestationTargets(): readonly FuzzTarget[] {
   const policy = policyFor(TPM2, TPM2.verify(tpm, 0), 3_600);
   const intel = [intelMachine("sgx"), intelMachine("tdx")].map(({ evidence }) => evidence);
   return [
+    ...bootTargets(),
     fuzzTarget("decodePolicy", [encodePolicy(policy)], decodePolicy, encodePolicy),
     fuzzTarget("parsePolicyFile", [Buffer.from(formatPolicyFile(policy))], (bytes) =>
       parsePolicyFile(bytes, "policy.json"),
@@ -103,7 +104,7 @@ export function innerTargets(): readonly FuzzTarget[] {
   const authority = issue("Manufacturer", "P-256", undefined, { isAuthority: true });
   const { report, certificates } = decodeSevSnp(snpMachine().evidence);
   return [
-    fuzzTarget("replayEventLog", [bootedMachine().eventLog], (bytes) => replayEventLog(bytes, "sha256")),
+    ...innerBootTargets(),
     fuzzTarget("verifyEndorsementChain", [issue("TPM", "P-256", authority).certificate], (bytes) =>
       verifyEndorsementChain([bytes, authority.certificate], NOW),
     ),

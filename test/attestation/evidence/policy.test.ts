@@ -141,11 +141,11 @@ describe("an appraisal policy", () => {
       return [kind, measurements, versions, statuses, false];
     };
     const decoded = (...kinds: CborValue[]): string => codeOfCall(() => decodePolicy(encodeCbor([3_600, kinds])));
-    expect(decoded(rowOf(1), rowOf(2))).to.equal("done");
-    expect(decoded(rowOf(2), rowOf(1))).to.equal("malformed");
+    expect(decoded(rowOf(6), rowOf(99))).to.equal("done");
+    expect(decoded(rowOf(99), rowOf(6))).to.equal("malformed");
     for (const [name, part] of Object.entries(parts)) {
       for (const wrong of [part.toReversed(), [part[0], part[0]]]) {
-        expect(decoded(rowOf(1, { [name]: wrong as CborValue })), name).to.equal("malformed");
+        expect(decoded(rowOf(6, { [name]: wrong as CborValue })), name).to.equal("malformed");
       }
     }
     expect(decoded(rowOf(1, { measurements: [["a", [high, low]]] }))).to.equal("malformed");

@@ -88,7 +88,8 @@ const LABEL_SOURCE = 1_024;
 function labelOf({ data }: LogEvent): string {
   const all = asBuffer(data);
   const start = all.toString("latin1", 0, LABEL_SOURCE);
-  const wide = (start.match(/(?:[ -~]\0){4,}/g) ?? []).map((run) => run.replaceAll("\0", ""));
+  // A device path has the length of its node before the name of the file.
+  const wide = (start.match(/(?:[ -~]\0){4,}/g) ?? []).map((run) => run.replaceAll("\0", "").replace(/^.(?=\\)/, ""));
   const texts = [...wide, ...(start.match(/[ -~]{5,}/g) ?? [])];
   const longest = texts.reduce((best, text) => (text.length > best.length ? text : best), "");
   const name = variableIn(all)?.name ?? "";

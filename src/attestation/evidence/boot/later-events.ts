@@ -4,7 +4,7 @@
  */
 import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
-import { type EventLog, MAXIMUM_EVENT_LOG, extended, replayEventLog } from "../event-log.js";
+import { type EventLog, extended, replayEventLog } from "../event-log.js";
 import { jsonOfShape } from "../json-shape.js";
 import { BANKS, BANK_BYTES, type Bank } from "../tpm/banks.js";
 import { type QuotedBoot, bootClaims } from "./claims.js";
@@ -102,7 +102,6 @@ function completed({ log, bank, registers, systemdLog = new Uint8Array() }: LogT
 export function eventLogToSend(options: LogToSend): Uint8Array | null {
   try {
     const eventLog = completed(options);
-    if (eventLog.length > MAXIMUM_EVENT_LOG) return null;
     const { revision } = bootClaims({ ...options, eventLog });
     return options.needsLog || revision === undefined ? eventLog : null;
   } catch (error) {

@@ -1,0 +1,97 @@
+/** Questions of a registrar to the committee before a fleet gets another policy (docs/protocol.md, sections 22.11 and 22.12). */
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
+import { type Validators, askPatiently } from "../../committee/client/swarm-signature.js";
+import { committeeOutdated, revisionIn } from "../core/member-revision.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
+import {
+  TRIAL_PAGE_BYTES,
+  type TrialRequest,
+  type TrialVerdict,
+  decodeTrialPage,
+  encodeTrialRequest,
+} from "../core/policy-trial.js";
+import type { AttestationPolicy } from "../evidence/policy.js";
+import { laterParts, revisionOfPolicy } from "../evidence/revision.js";
+
+type Committee = Pick<Validators, "members" | "client" | "quorum">;
+
+/** Pages from one member: more than its memory has devices. */
+const MAXIMUM_PAGES = 512;
+/** Milliseconds for all pages of a member, including waits that it demands. */
+const TRIAL_TIMEOUT = 180_000;
+
+/**
+ * Prevents: devices that miss their deadline because too few members can read their policy. Members of an earlier revision count
+ * among the f that may fail.
+ * @throws SwarmkeepError `committee-outdated`
+ */
+export async function expectCommitteeJudges(committee: Committee, policy: AttestationPolicy): Promise<void> {
+  const revisions = await Promise.all(
+    committee.members.map((member) => {
+      const answer = committee.client(member).request({ method: "GET", path: ATTESTATION_PATH.revision });
+      return revisionIn(answer.then(({ body }) => body));
+    }),
+  );
+  const able = revisions.filter((revision = 0) => revision >= revisionOfPolicy(policy)).length;
+  const { n, f } = committee.quorum;
+  if (able < n - f) throw committeeOutdated(`a policy with ${laterParts(policy).join(", ")}`, able, n - f);
+}
+
+export interface Trial {
+  /** One for each device of which the committee has evidence, by ascending device. */
+  readonly verdicts: readonly TrialVerdict[];
+  /** Number of registered devices. */
+  readonly devices: number;
+}
+
+async function verdictsOf(
+  client: ReturnType<Committee["client"]>,
+  request: Omit<TrialRequest, "from">,
+): Promise<Trial> {
+  const signal = AbortSignal.timeout(TRIAL_TIMEOUT);
+  const verdicts = new Map<number, TrialVerdict>();
+  let devices = 0;
+  for (let from: number | null = 0, pages = 0; from !== null && pages < MAXIMUM_PAGES; pages++) {
+    const body = encodeTrialRequest({ ...request, from });
+    const options = {
+      method: "POST",
+      path: ATTESTATION_PATH.trial,
+      body,
+      maximumAnswerBytes: TRIAL_PAGE_BYTES,
+      signal,
+    } as const;
+    const page = decodeTrialPage((await askPatiently(() => client.request(options), signal)).body);
+    for (const verdict of page.verdicts) verdicts.set(verdict.index, verdict);
+    ({ next: from, devices } = page);
+  }
+  return { verdicts: [...verdicts.values()], devices };
+}
+
+/**
+ * Returns for each device the newest verdict that more than f members report.
+ * @throws SwarmkeepError `committee-outdated`, or a member's error if at most f have answered
+ */
+export async function tryPolicy(committee: Committee, request: Omit<TrialRequest, "from">): Promise<Trial> {
+  const { f } = committee.quorum;
+  const results = await Promise.allSettled(
+    committee.members.map((member) => verdictsOf(committee.client(member), request)),
+  );
+  const answers = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  if (answers.length <= f) {
+    const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
+    const other = errors.find((error) => !(error instanceof SwarmkeepError && error.code === "not-found"));
+    throw other ?? committeeOutdated("a trial", answers.length, f + 1);
+  }
+  const reports = new Map<string, { readonly verdict: TrialVerdict; readonly members: number }>();
+  for (const verdict of answers.flatMap(({ verdicts }) => verdicts)) {
+    const name = JSON.stringify(verdict);
+    reports.set(name, { verdict, members: (reports.get(name)?.members ?? 0) + 1 });
+  }
+  const failed = ({ reason }: TrialVerdict): number => Number(reason !== ATTESTATION_REASON.accepted);
+  const confirmed = [...reports.values()].filter(({ members }) => members > f).map(({ verdict }) => verdict);
+  // As on the ledger, a failure counts before a good verdict of the same time.
+  const ordered = confirmed.toSorted((a, b) => a.index - b.index || a.issued - b.issued || failed(a) - failed(b));
+  const verdicts = [...new Map(ordered.map((verdict) => [verdict.index, verdict])).values()];
+  return { verdicts, devices: answers.map(({ devices }) => devices).toSorted((a, b) => b - a)[f] ?? 0 };
+}

@@ -1,0 +1,58 @@
+/**
+ * Tracks which members can judge by the newer rules (docs/protocol.md, section 22.11). More than f members get a record into the
+ * log, so that a few updated ones could otherwise put a device on hold by a verdict that the committee never signed.
+ */
+import type { Peers } from "../../committee/node/published.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import { committeeOutdated, revisionIn } from "../core/member-revision.js";
+import { ATTESTATION_PATH } from "../core/paths.js";
+
+/** Seconds after which members are asked again. */
+const REFRESH_SECONDS = 10;
+
+interface Survey {
+  readonly revisions: Map<number, number>;
+  time: number;
+  answered: Promise<unknown>;
+}
+
+export class CommitteeRevisions {
+  readonly #nowSeconds: () => number;
+  /** Each term of office has its own peers. */
+  readonly #surveys = new WeakMap<Peers, Survey>();
+
+  constructor(nowSeconds: () => number) {
+    this.#nowSeconds = nowSeconds;
+  }
+
+  #survey(peers: Peers): Survey {
+    const survey = this.#surveys.get(peers) ?? { revisions: new Map(), time: -Infinity, answered: Promise.resolve() };
+    this.#surveys.set(peers, survey);
+    if (this.#nowSeconds() < survey.time + REFRESH_SECONDS) return survey;
+    survey.time = this.#nowSeconds();
+    survey.answered = Promise.allSettled(
+      peers.seats.map(async (seat) => {
+        const revision = await revisionIn(peers.get(seat, ATTESTATION_PATH.revision));
+        if (revision !== undefined) survey.revisions.set(seat, revision);
+      }),
+    );
+    return survey;
+  }
+
+  /** Returns the last answer of each seat that has given one. */
+  async of(peers: Peers): Promise<ReadonlyMap<number, number>> {
+    const { answered, revisions } = this.#survey(peers);
+    await answered;
+    return revisions;
+  }
+
+  /** @throws SwarmkeepError `committee-outdated` unless t members, this one included, have the revision */
+  async expect(peers: Peers, revision: number): Promise<void> {
+    const { t } = quorumOf(peers.seats.length + 1);
+    const { answered, revisions } = this.#survey(peers);
+    const able = (): number => 1 + [...revisions.values()].filter((one) => one >= revision).length;
+    // A silent member must not delay requests for which enough others are known.
+    if (able() < t) await answered;
+    if (able() < t) throw committeeOutdated("this evidence or its policy", able(), t);
+  }
+}
