@@ -106,14 +106,15 @@ export class SoftwareTpm {
 
   readonly #kill = (): void => void this.#process?.kill("SIGKILL");
 
-  async off(): Promise<void> {
+  /** @param isOrderly false for a power cut */
+  async off(isOrderly = true): Promise<void> {
     const child = this.#process;
     this.#process = undefined;
     process.off("exit", this.#kill);
     if (child === undefined || child.exitCode !== null) return;
     // As firmware does: a TPM that loses power takes it for an attempt to guess passwords.
-    await this.#tool("tpm2_shutdown", "-c");
-    child.kill("SIGTERM");
+    if (isOrderly) await this.#tool("tpm2_shutdown", "-c");
+    child.kill(isOrderly ? "SIGTERM" : "SIGKILL");
     await once(child, "exit");
   }
 }

@@ -4,11 +4,10 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 
 import { REGISTERS } from "../evidence/tpm/banks.js";
-import { SOFTWARE } from "../evidence/kinds/software.js";
-import { TPM2 } from "../evidence/kinds/tpm2.js";
 import { certificatesIn } from "../evidence/vendor-certificate.js";
 import { isPem, parsePem } from "../../base/encoding/pem.js";
 import { malformed } from "../../base/encoding/refusal.js";
+import { isServiceAddress } from "../client/collectors/collateral.js";
 import type { EvidenceSettings } from "../client/collectors/settings.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
@@ -24,13 +23,14 @@ export interface EvidenceOptions {
   readonly eventLog?: string;
   readonly file?: readonly string[];
   readonly collect?: string;
+  readonly collateral?: readonly string[];
 }
 
 export function withEvidenceOptions(command: Command): Command {
   return command
     .option(
       "--evidence <kind>",
-      "kind of evidence to collect: tpm2 or software; by default as before, and at first tpm2",
+      "kind of evidence to collect: tpm2, sev-snp, tdx, nitro or software; by default as before, and at first tpm2",
     )
     .option(
       "--pcr <number...>",
@@ -41,7 +41,7 @@ export function withEvidenceOptions(command: Command): Command {
     .option(
       "--collect <command>",
       "shell command that writes evidence for SWARMKEEP_NONCE to its working folder, instead of --evidence",
-    );
+    ).option("--collateral <url...>", "addresses from which to fetch the certificates and collateral of AMD or Intel; by default none");
 }
 
 /** Adds the options for devices whose certified key is in their TPM. */
@@ -68,18 +68,41 @@ export async function readCertificates(files: readonly string[]): Promise<readon
   });
 }
 
+/** The collector of each kind. */
+const COLLECTORS = { tpm2: "tpm2", "sev-snp": "tsm", tdx: "tsm", nitro: "nitro", software: "software" } as const;
+
+function expectCollateral(addresses: readonly string[], kind: EvidenceSettings["kind"]): void {
+  if (kind !== "tsm" && kind !== "command") {
+    throw new SwarmkeepError("--collateral is only for evidence of AMD and Intel", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Add --evidence sev-snp, --evidence tdx or --collect.",
+    });
+  }
+  const wrong = addresses.find((one) => !isServiceAddress(one));
+  if (wrong === undefined) return;
+  throw new SwarmkeepError(`--collateral: ${JSON.stringify(wrong)} is not a URL of HTTP or HTTPS without a query`, {
+    kind: "usage",
+    code: "bad-collateral-address",
+    advice: "Give the service's address without its paths, such as https://pccs.example:8081.",
+  });
+}
+
 /**
  * Returns undefined without options: the settings then remain as they are.
- * @throws SwarmkeepError `bad-choice`, `option-missing`, and those of numbers and files
+ * @throws SwarmkeepError `bad-choice`, `bad-collateral-address`, `option-missing`, and those of numbers and files
  */
 export async function evidenceSettings(options: EvidenceOptions): Promise<EvidenceSettings | undefined> {
-  const { evidence, pcr, endorsementAuthority, endorsementCertificate, eventLog, file, collect } = options;
-  if (collect !== undefined) return { kind: "command", command: collect };
-  if ([evidence, pcr, endorsementAuthority, endorsementCertificate, eventLog, file].every((one) => one === undefined))
-    return undefined;
-  const wanted = evidence ?? (file === undefined ? TPM2.name : SOFTWARE.name);
-  const kind = choose({ [TPM2.name]: TPM2, [SOFTWARE.name]: SOFTWARE }, wanted, "--evidence");
-  if (kind === SOFTWARE) {
+  const { evidence, pcr, endorsementAuthority, endorsementCertificate, eventLog, file, collect, collateral } = options;
+  const given = [evidence, pcr, endorsementAuthority, endorsementCertificate, eventLog, file, collect, collateral];
+  if (given.every((one) => one === undefined)) return undefined;
+  const wanted = evidence ?? (file === undefined ? "tpm2" : "software");
+  const kind = collect === undefined ? choose(COLLECTORS, wanted, "--evidence") : "command";
+  if (collateral !== undefined) expectCollateral(collateral, kind);
+  if (kind !== "tpm2" && kind !== "software") {
+    return { kind, ...(collect !== undefined && { command: collect }), ...(collateral && { collateral }) };
+  }
+  if (kind === "software") {
     if (file !== undefined) return { kind: "software", files: file, folder: process.cwd() };
     throw new SwarmkeepError("--file is missing: software evidence consists of measured files", {
       kind: "usage",

@@ -8,22 +8,22 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { evidenceFromFiles } from "../../evidence/vendor-files.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { EvidenceSource } from "../attestation.js";
 import { readVendorFiles } from "../vendor-folder.js";
+import { type MakeEvidence, withCollateral } from "./collateral.js";
 import { failureOf, runShell } from "../../../ca/client/device/programs.js";
 
 const TIMEOUT_MILLISECONDS = 120_000;
 
-/** @throws SwarmkeepError `collection-failed`, and those of `evidenceFromFiles` */
-export function commandSource(command: string): EvidenceSource {
+/** @throws SwarmkeepError `collection-failed`, and those of `make` */
+export function commandSource(command: string, make: MakeEvidence = withCollateral({ addresses: [] })): EvidenceSource {
   return async (nonce, signal) => {
     const folder = await mkdtemp(join(tmpdir(), "swarmkeep-evidence-"));
     const env = { SWARMKEEP_NONCE: bytesToHex(nonce) };
     try {
       await runShell(command, { cwd: folder, env, signal, timeout: TIMEOUT_MILLISECONDS });
-      return evidenceFromFiles(await readVendorFiles([folder]));
+      return await make(await readVendorFiles([folder]), signal);
     } catch (cause) {
       signal?.throwIfAborted();
       if (cause instanceof SwarmkeepError) throw cause;

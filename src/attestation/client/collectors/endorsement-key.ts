@@ -80,8 +80,9 @@ async function templates(session: TpmSession): Promise<readonly EndorsementTempl
   const found: (EndorsementTemplate | undefined)[] = [];
   for (const index of indices.filter((one) => isInHighRange(one) && one % 2 === 1)) found.push(await stored(index));
   for (const { template: usual, nonceIndex, templateIndex } of LOW_RANGE) {
-    const template = (await stored(templateIndex)) ?? usual;
-    found.push(indices.includes(nonceIndex) ? withNonce(template, await readIndex(session, nonceIndex)) : template);
+    const own = await stored(templateIndex);
+    if (indices.includes(nonceIndex)) found.push(withNonce(own ?? usual, await readIndex(session, nonceIndex)));
+    found.push(own, usual);
   }
   return [...found.filter((one) => one !== undefined), ...HIGH_RANGE];
 }

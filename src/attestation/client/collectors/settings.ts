@@ -1,17 +1,22 @@
 /** How this machine collects evidence, in `evidence.json` of the device's folder: each renewal may need it. */
+import { dirname, join } from "node:path";
+
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { parseJsonObject } from "../../../base/statements/json.js";
 import { decodeText } from "../../../base/statements/text.js";
 import type { EvidenceSource } from "../attestation.js";
 import type { DeviceIdentity } from "../../../ca/client/device/identity.js";
+import { isServiceAddress, withCollateral } from "./collateral.js";
 import { commandSource } from "./command.js";
+import { nitroSource } from "./nitro.js";
 import { softwareSource } from "./software.js";
 import { Tpm } from "./tpm.js";
 import { type Activate, type Tpm2Options, tpm2Source } from "./tpm2.js";
+import { tsmSource } from "./tsm.js";
 
 export interface EvidenceSettings {
-  readonly kind: "tpm2" | "software" | "command";
+  readonly kind: "tpm2" | "software" | "command" | "tsm" | "nitro";
   /** Registers of the TPM to quote besides those that the policy names; by default those of the boot. */
   readonly registers?: readonly number[];
   /** Address of the TPM as in `TPM2TOOLS_TCTI`; by default that of tpm2-tools. */
@@ -31,6 +36,8 @@ export interface EvidenceSettings {
   readonly folder?: string;
   /** Shell command that writes evidence. */
   readonly command?: string;
+  /** URLs of services with the certificates and collateral of AMD or Intel, for `tsm` and `command`. There is no default. */
+  readonly collateral?: readonly string[];
 }
 
 /** Bytes; a collection of all manufacturers' authorities has 400,000. */
@@ -60,12 +67,13 @@ export function decodeEvidenceSettings(content: Uint8Array, path: string): Evide
       details: { path },
     });
   const { fields } = parseJsonObject(decodeText(content), refuse);
-  const { kind, registers = [], authorities, files, folder, tcti, command, certificate, eventLog } = fields;
-  const isKnown = kind === "tpm2" || (kind === "software" && files !== undefined) || (kind === "command" && command);
+  const { kind, registers = [], authorities, files, folder, tcti, command, certificate, eventLog, collateral = [] } = fields;
+  const isKnown = kind === "tpm2" || kind === "tsm" || kind === "nitro" || (kind === "software" && files !== undefined) || (kind === "command" && command);
   const areRegisters =
     Array.isArray(registers) && registers.every((one) => Number.isInteger(one) && one >= 0 && one < 24);
   const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command, certificate, eventLog].every(isText);
-  if (!isKnown || !areRegisters || !areTexts) throw refuse("does not describe how to collect evidence");
+  const areAddresses = isTexts(collateral) && (collateral as string[]).every(isServiceAddress);
+  if (!isKnown || !areRegisters || !areTexts || !areAddresses) throw refuse("does not describe how to collect evidence");
   return fields as unknown as EvidenceSettings;
 }
 
@@ -76,10 +84,15 @@ export interface MachineEvidence {
   readonly identity?: DeviceIdentity | undefined;
 }
 
-/** Returns the source of evidence that no certificate of the hardware's manufacturer endorses. */
-export function sourceOf(settings: EvidenceSettings, signer: DeviceIdentity): EvidenceSource {
-  const { kind, files = [], folder, command = "" } = settings;
-  if (kind === "command") return commandSource(command);
+/**
+ * Returns the source of evidence that is not bound to a key in the hardware.
+ * @param cache file for a vendor's collateral
+ */
+export function sourceOf(settings: EvidenceSettings, signer: DeviceIdentity, cache?: string): EvidenceSource {
+  const { kind, files = [], folder, command = "", collateral: addresses = [] } = settings;
+  if (kind === "command") return commandSource(command, withCollateral({ addresses, cache }));
+  if (kind === "tsm") return tsmSource(withCollateral({ addresses, cache }));
+  if (kind === "nitro") return nitroSource();
   return kind === "software" ? softwareSource(files, signer, folder) : tpm2Source(tpmOptions(settings));
 }
 
@@ -107,7 +120,7 @@ export async function machineEvidence(
 ): Promise<MachineEvidence> {
   const settings = await readEvidenceSettings(path);
   const { kind, tcti, authorities, certificate } = settings;
-  if (kind !== "tpm2" || authorities === undefined) return { source: sourceOf(settings, signer) };
+  if (kind !== "tpm2" || authorities === undefined) return { source: sourceOf(settings, signer, join(dirname(path), "collateral.cbor")) };
   const endorsing = {
     authorities: authorities.map(fromBase64),
     certificate: certificate === undefined ? undefined : fromBase64(certificate),

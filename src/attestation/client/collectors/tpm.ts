@@ -48,8 +48,6 @@ export class Tpm {
   static readonly #known = new Map<string | undefined, Tpm>();
   readonly #tcti: string | undefined;
   readonly #sessions = new WorkQueue();
-  /** TPM2B_PUBLIC by handle, since each call of a tool takes a while. */
-  readonly #keys = new Map<string, Uint8Array>();
 
   private constructor(tcti: string | undefined) {
     this.#tcti = tcti;
@@ -63,20 +61,14 @@ export class Tpm {
   }
 
   /** Works alone, since a TPM without a resource manager has room for three objects. */
-  async #work<T>(work: (session: TpmSession) => Promise<T>, signal?: AbortSignal): Promise<T> {
-    try {
-      return await this.#sessions.run(() => TpmSession.during(this.#tcti, work, signal));
-    } catch (error) {
-      // The remedy may be to remove a key.
-      this.#keys.clear();
-      throw error;
-    }
+  #work<T>(work: (session: TpmSession) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return this.#sessions.run(() => TpmSession.during(this.#tcti, work, signal));
   }
 
-  /** Returns TPM2B_PUBLIC of the key under a handle, which is created at first: ECDSA on P-256. */
+  /** Returns TPM2B_PUBLIC of the key under a handle, which is created at first: ECDSA on P-256. An administrator may replace it at any time. */
   async #ensure(session: TpmSession, handle: string, use: "sign" | "restricted|sign"): Promise<Uint8Array> {
-    let area = this.#keys.get(handle) ?? (await session.publicArea(handle));
-    if (area === undefined) {
+    const area = await session.publicArea(handle);
+    if (area !== undefined) return area;
       const [parent, key] = [session.path("parent"), session.path("key")];
       const owner = ["-C", "o", "-P", OWNER_PASSWORD];
       const storage = ["-G", "ecc", "-a", `${ATTRIBUTES}|restricted|decrypt`];
@@ -87,10 +79,7 @@ export class Tpm {
       await session.load("tpm2_create", "-C", parent, ...form, ...files);
       await session.load("tpm2_load", "-C", parent, ...files, "-c", key);
       await session.load("tpm2_evictcontrol", ...owner, "-c", key, handle);
-      area = await session.read("key.pub");
-    }
-    this.#keys.set(handle, area);
-    return area;
+    return session.read("key.pub");
   }
 
   /**
