@@ -53,6 +53,11 @@ describe("files for operators", () => {
     }
   });
 
+  it("let the device agent open the TPM, and no other hardware", () => {
+    const lines = read(systemd, "swarmkeep-device.service").match(/^(PrivateDevices|Device\w+)=.*/gm);
+    expect(lines).to.deep.equal(["DevicePolicy=closed", "DeviceAllow=/dev/tpmrm0 rw"]);
+  });
+
   withTool("systemd-analyze", "systemd", () => {
     it("are accepted by systemd", async () => {
       const units = readdirSync(systemd).map((name) => join(systemd, name));

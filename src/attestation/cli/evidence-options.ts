@@ -41,7 +41,11 @@ export function withEvidenceOptions(command: Command): Command {
     .option(
       "--collect <command>",
       "shell command that writes evidence for SWARMKEEP_NONCE to its working folder, instead of --evidence",
-    ).option("--collateral <url...>", "addresses from which to fetch the certificates and collateral of AMD or Intel; by default none");
+    )
+    .option(
+      "--collateral <url...>",
+      "addresses from which to fetch the certificates and collateral of AMD or Intel; by default none",
+    );
 }
 
 /** Adds the options for devices whose certified key is in their TPM. */

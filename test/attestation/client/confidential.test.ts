@@ -10,7 +10,11 @@ import { expect } from "chai";
 import { evidenceSettings } from "../../../src/attestation/cli/evidence-options.js";
 import { type MakeEvidence, withCollateral } from "../../../src/attestation/client/collectors/collateral.js";
 import { nitroSource } from "../../../src/attestation/client/collectors/nitro.js";
-import { type EvidenceSettings, machineEvidence, storeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
+import {
+  type EvidenceSettings,
+  machineEvidence,
+  storeEvidenceSettings,
+} from "../../../src/attestation/client/collectors/settings.js";
 import { type ConfigFiles, tsmSource } from "../../../src/attestation/client/collectors/tsm.js";
 import { decodeDcap } from "../../../src/attestation/evidence/dcap.js";
 import { decodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
@@ -24,12 +28,20 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { expectFailure } from "../../device/device-fixture.js";
 import { run, withTool } from "../../tools.js";
 import { readVectorBytes, toHex, withVectors } from "../../vectors.js";
-import { type Made, NONCE, PLATFORM_SERIAL, intelMachine, nitroEnclave, snpMachine } from "../evidence/made-evidence.js";
+import {
+  type Made,
+  NONCE,
+  PLATFORM_SERIAL,
+  intelMachine,
+  nitroEnclave,
+  snpMachine,
+} from "../evidence/made-evidence.js";
 import { NOW } from "../evidence/test-vendor.js";
 
 const DAY = 86_400;
 const OFFLINE = withCollateral({ addresses: [] });
-const inPem = (certificates: readonly Uint8Array[]): string => certificates.map((one) => pem("CERTIFICATE", one)).join("");
+const inPem = (certificates: readonly Uint8Array[]): string =>
+  certificates.map((one) => pem("CERTIFICATE", one)).join("");
 const systemError = (code: string): Error => Object.assign(new Error(`${code}: as the kernel reports it`), { code });
 
 /** configfs-tsm as the kernel documents it. */
@@ -43,7 +55,10 @@ class ReportFolder implements ConfigFiles {
   readonly #blobs: (inblob: Uint8Array, level: number) => { outblob: Uint8Array; auxblob?: Uint8Array };
   #auxblob: Uint8Array | undefined;
 
-  constructor(provider: string, blobs: (inblob: Uint8Array, level: number) => { outblob: Uint8Array; auxblob?: Uint8Array }) {
+  constructor(
+    provider: string,
+    blobs: (inblob: Uint8Array, level: number) => { outblob: Uint8Array; auxblob?: Uint8Array },
+  ) {
     this.#provider = provider;
     this.#blobs = blobs;
   }
@@ -67,7 +82,11 @@ class ReportFolder implements ConfigFiles {
   async readFile(path: string): Promise<Uint8Array> {
     const [entry, name, isAmd] = [this.entries.get(dirname(path)), basename(path), this.#provider === "sev_guest"];
     if (entry === undefined) throw systemError("ENOENT");
-    const texts = { provider: this.#provider, generation: entry.generation, ...(isAmd && { privlevel_floor: this.floor }) };
+    const texts = {
+      provider: this.#provider,
+      generation: entry.generation,
+      ...(isAmd && { privlevel_floor: this.floor }),
+    };
     if (name in texts) return Buffer.from(`${texts[name as keyof typeof texts]}\n`);
     if (name === "auxblob" && isAmd) return this.#auxblob ?? new Uint8Array();
     if (name !== "outblob") throw systemError("ENOENT");
@@ -83,7 +102,11 @@ class ReportFolder implements ConfigFiles {
 
 /** The table of a host: GUID, offset and length of each certificate, an empty entry, and the certificates. */
 function certificateTable(certificates: readonly Uint8Array[]): Uint8Array {
-  const guids = ["63da758de6644564adc5f4b93be8accd", "4ab7b379bbac4fe4a02f05aef327c782", "c0b406a4a803495297433fb6014cd0ae"];
+  const guids = [
+    "63da758de6644564adc5f4b93be8accd",
+    "4ab7b379bbac4fe4a02f05aef327c782",
+    "c0b406a4a803495297433fb6014cd0ae",
+  ];
   let offset = 24 * (certificates.length + 1);
   const entries = certificates.map(({ length }, at) => {
     const place = [offset, length].map((number) => toBytes(number, 4).toReversed());
@@ -128,7 +151,9 @@ describe("confidential machines", () => {
     server = createServer(({ url = "" }, response) => {
       requests.push(url);
       const answer = answers[url];
-      response.writeHead(answer === undefined ? 404 : 200, { ...answer?.headers, connection: "close" }).end(answer?.body);
+      response
+        .writeHead(answer === undefined ? 404 : 200, { ...answer?.headers, connection: "close" })
+        .end(answer?.body);
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -182,7 +207,9 @@ describe("confidential machines", () => {
         [Object.assign(amd(), { errors: ["ENXIO"] }), /Linux 6.7/],
       ];
       for (const [folder, advice] of cases) {
-        expect(await expectFailure(tsmSource(OFFLINE, folder)(NONCE), "tsm-failed")).to.have.property("advice").that.matches(advice);
+        expect(await expectFailure(tsmSource(OFFLINE, folder)(NONCE), "tsm-failed"))
+          .to.have.property("advice")
+          .that.matches(advice);
         expect(folder.entries.size).to.equal(0);
       }
     });
@@ -281,7 +308,10 @@ describe("confidential machines", () => {
       expect(requests).to.deep.equal([]);
       await expectFailure(collect([address]), "collateral-unavailable");
       expect(requests).to.deep.equal(["/tdx/certification/v4/tcb?fmspc=F5F5F5F5F5F5"]);
-      expect(await evidenceSettings({ evidence: "tdx", collateral: [address] })).to.deep.equal({ kind: "tsm", collateral: [address] });
+      expect(await evidenceSettings({ evidence: "tdx", collateral: [address] })).to.deep.equal({
+        kind: "tsm",
+        collateral: [address],
+      });
     });
 
     withVectors("evidence of real machines", () => {
@@ -290,14 +320,23 @@ describe("confidential machines", () => {
       it("fetch what a real quote of TDX needs", async () => {
         const quote = read("tdx/alibaba-v5.quote");
         const { evidence } = await OFFLINE([quote, read("tdx/alibaba-v5.collateral.json")]);
-        const { fmspc } = JSON.parse(Buffer.from(decodeDcap(evidence).collateral.tcbInfo).toString()) as { fmspc: string };
+        const { fmspc } = JSON.parse(Buffer.from(decodeDcap(evidence).collateral.tcbInfo).toString()) as {
+          fmspc: string;
+        };
         [answers, now] = [answersOfIntel(evidence, fmspc.toUpperCase()), Date.parse("2025-06-15") / 1_000];
-        expect(toHex((await withCollateral({ addresses: [address], clock })([quote])).evidence)).to.equal(toHex(evidence));
+        expect(toHex((await withCollateral({ addresses: [address], clock })([quote])).evidence)).to.equal(
+          toHex(evidence),
+        );
       });
 
       it("ask for the generation that a real report of SEV-SNP names", async () => {
-        await expectFailure(withCollateral({ addresses: [address] })([read("snp/ms-genoa.bin")]), "collateral-unavailable");
-        expect(requests.join()).to.match(/^\/vcek\/v1\/Genoa\/[0-9a-f]{128}\?blSPL=\d+&teeSPL=0&snpSPL=\d+&ucodeSPL=\d+$/);
+        await expectFailure(
+          withCollateral({ addresses: [address] })([read("snp/ms-genoa.bin")]),
+          "collateral-unavailable",
+        );
+        expect(requests.join()).to.match(
+          /^\/vcek\/v1\/Genoa\/[0-9a-f]{128}\?blSPL=\d+&teeSPL=0&snpSPL=\d+&ucodeSPL=\d+$/,
+        );
       });
     });
   });
@@ -326,8 +365,15 @@ describe("confidential machines", () => {
       await writeFile(device, encodeCbor(new Map([["Attestation", new Map([["document", evidence]])]])));
       const collected = await source(NONCE);
       expect([collected.kind, toHex(collected.evidence)]).to.deep.equal([kind.number, toHex(evidence)]);
-      const request = decodeCbor(new Uint8Array(await readFile(device)), "request") as Map<string, Map<string, CborValue>>;
-      expect(Object.fromEntries(request.get("Attestation") ?? [])).to.deep.equal({ nonce: NONCE, user_data: null, public_key: null });
+      const request = decodeCbor(new Uint8Array(await readFile(device)), "request") as Map<
+        string,
+        Map<string, CborValue>
+      >;
+      expect(Object.fromEntries(request.get("Attestation") ?? [])).to.deep.equal({
+        nonce: NONCE,
+        user_data: null,
+        public_key: null,
+      });
 
       await writeFile(device, encodeCbor(new Map([["Error", "InputTooLarge"]])));
       expect((await expectFailure(source(NONCE), "nitro-failed")).message).to.contain("InputTooLarge");

@@ -73,13 +73,21 @@ describe("endorsement of a TPM", function () {
     const device = await makeDevice(mesh);
     devices.push(device);
     await device.agent.adoptBundle(mesh.bundle);
-    await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "tpm2", tcti: machine.tpm.tcti, ...settings });
+    await storeEvidenceSettings(join(device.path, "evidence.json"), {
+      kind: "tpm2",
+      tcti: machine.tpm.tcti,
+      ...settings,
+    });
     return device;
   }
 
   /** Expects that the TPM finds this key, and decrypts a member's challenge with it. */
   async function expectActivated(key: ReturnType<typeof createPublicKey>): Promise<void> {
-    const [found, attestationKey, secret] = [await tpm.endorsementKey(key), await tpm.attestationKey(), randomBytes(32)];
+    const [found, attestationKey, secret] = [
+      await tpm.endorsementKey(key),
+      await tpm.attestationKey(),
+      randomBytes(32),
+    ];
     const { name } = parsePublicArea(attestationKey.area, "attestation key", "key");
     const challenge = makeCredential(parsePublicArea(found.area, "endorsement key", "key"), name, secret);
     expect(Buffer.from(await tpm.activate(found, attestationKey, challenge))).to.deep.equal(secret);

@@ -57,7 +57,10 @@ describe("a fleet of machines with TPMs", function () {
   const claims = async (from = source(), policy?: AttestationPolicy): Promise<Claims> =>
     TPM2.verify((await from(NONCE, undefined, policy)).evidence, 0);
   const withLog = () => source({ eventLog: machine.path("log") });
-  const policyOf = (measured: Readonly<Record<string, Uint8Array | undefined>>, more: Partial<KindPolicy> = {}): AttestationPolicy => {
+  const policyOf = (
+    measured: Readonly<Record<string, Uint8Array | undefined>>,
+    more: Partial<KindPolicy> = {},
+  ): AttestationPolicy => {
     const measurements = Object.entries(measured).map(([name, value]) => ({ name, values: [value as Uint8Array] }));
     const own = { kind: TPM2.number, measurements, versions: [], statuses: [], acceptsDebug: false, ...more };
     return { maximumAge: 3_600, kinds: [own] };
@@ -65,10 +68,14 @@ describe("a fleet of machines with TPMs", function () {
 
   async function enrolled(policy: AttestationPolicy, settings: Partial<EvidenceSettings> = {}): Promise<TestDevice> {
     mesh.appraisal = encodePolicy(policy);
-    const device = await makeDevice(mesh);
+    const device = await makeDevice(mesh, { base: 256 * (devices.length + 1) });
     devices.push(device);
     await device.agent.adoptBundle(mesh.bundle);
-    await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "tpm2", tcti: machine.tpm.tcti, ...settings });
+    await storeEvidenceSettings(join(device.path, "evidence.json"), {
+      kind: "tpm2",
+      tcti: machine.tpm.tcti,
+      ...settings,
+    });
     await device.agent.enrol();
     return device;
   }
@@ -117,7 +124,10 @@ describe("a fleet of machines with TPMs", function () {
         await machine.tpm.off(false);
         await machine.tpm.boot({});
       }
-      expect(await expectFailure(claims(updated, listing), "tpm-failed")).to.have.nested.property("details.reason", "lockout");
+      expect(await expectFailure(claims(updated, listing), "tpm-failed")).to.have.nested.property(
+        "details.reason",
+        "lockout",
+      );
       const { measurements } = await claims(updated, policyOf({ endorsementAuthority: NONCE }));
       expect(measurements.get("attestationKey")).not.to.deep.equal(await machine.read("name"));
     } finally {
@@ -173,16 +183,21 @@ describe("a fleet of machines with TPMs", function () {
     await machine.boot(bootedMachine().eventLog);
     await machine.tools("createek -G ecc -c @ek", "flushcontext -t");
     await machine.tools("createak -C @ek -c @ak -G rsa -g sha256 -s rsassa -u @tss -n @name", "flushcontext -t");
-    await machine.tools(...["pem", "der", "tpmt"].flatMap((form) => [`readpublic -c @ak -f ${form} -o @${form}`, "flushcontext -t"]));
+    await machine.tools(
+      ...["pem", "der", "tpmt"].flatMap((form) => [`readpublic -c @ak -f ${form} -o @${form}`, "flushcontext -t"]),
+    );
     const quote = "quote -c @ak -q 4e4e -l sha256:0,1,2,3,4,5,6,7,8,9,11 -m @message -s @signature -o @registers";
     for (const [format, keys] of Object.entries({ serialized: ["tss", "pem"], values: ["der", "tpmt"] })) {
       await machine.tools(`${quote} -F ${format}`, "flushcontext -t");
       for (const key of keys) {
-        const files = await Promise.all(["log", "registers", "name", key, "signature", "message"].map((name) => machine.read(name)));
+        const files = await Promise.all(
+          ["log", "registers", "name", key, "signature", "message"].map((name) => machine.read(name)),
+        );
         const { measurements } = TPM2.verify(tpmEvidenceFromFiles(files) as Uint8Array, 0);
         expect(measurements.get("attestationKey"), key).to.deep.equal(await machine.read("name"));
         expect(measurements.get("secureBoot"), format).to.deep.equal(Uint8Array.of(1));
-        for (const at of [1, 3, 4]) expect(codeOfCall(() => tpmEvidenceFromFiles(files.toSpliced(at, 1)))).to.equal("quote-files");
+        for (const at of [1, 3, 4])
+          expect(codeOfCall(() => tpmEvidenceFromFiles(files.toSpliced(at, 1)))).to.equal("quote-files");
         expect(tpmEvidenceFromFiles(files.slice(0, -1))).to.equal(undefined);
       }
     }
@@ -195,7 +210,10 @@ describe("a fleet of machines with TPMs", function () {
     };
     try {
       await allocate("sha1:all+sha256:all");
-      await machine.tools("quote -c 0x81010a7e -l sha1:0,1+sha256:7 -m @message -s @signature -o @registers", "readpublic -c 0x81010a7e -o @tss");
+      await machine.tools(
+        "quote -c 0x81010a7e -l sha1:0,1+sha256:7 -m @message -s @signature -o @registers",
+        "readpublic -c 0x81010a7e -o @tss",
+      );
       const files = await Promise.all(["message", "signature", "registers", "tss"].map((name) => machine.read(name)));
       const both = TPM2.verify(tpmEvidenceFromFiles(files) as Uint8Array, 0);
       expect([...both.measurements.keys()]).to.deep.equal(["attestationKey", "pcr7"]);
@@ -219,16 +237,22 @@ describe("a fleet of machines with TPMs", function () {
     it("stays in when the system extends the firmware's registers, unless a rule needs what the log does not explain", async () => {
       await machine.boot(logOf("cos-101-amd-sev"));
       const booted = await claims(withLog());
-      const rules = policyFor(TPM2, booted, 3_600, { rules: true });
-      const device = await enrolled(rules, { eventLog: machine.path("log") });
+      const rules = policyFor(TPM2, booted, 3_600, { rules: true }).kinds[0]?.rules ?? {};
+      const identifying = { attestationKey: booted.measurements.get("attestationKey"), secureBoot: Uint8Array.of(1) };
+      const device = await enrolled(policyOf(identifying, { rules }), { eventLog: machine.path("log") });
       const separators = [0, 1, 2, 3, 4, 5, 6, 7, 9].map((at) => `${at}:sha256=${digest("os-separator")}`);
       await machine.tools(`pcrextend ${separators.join(" ")}`);
       expect(await heartbeat(device)).to.deep.equal(GOOD);
 
       await machine.tools(`pcrextend 7:sha256=${digest("unknown")}`);
-      expect((await heartbeat(device)).reason).not.to.equal(ATTESTATION_REASON.accepted);
+      expect(await heartbeat(device))
+        .to.include({ reason: ATTESTATION_REASON.missing })
+        .and.property("detail")
+        .match(/^secureBoot/);
       const { measurements } = await claims(withLog());
-      mesh.appraisal = encodePolicy(policyOf({ attestationKey: measurements.get("attestationKey"), pcr7: measurements.get("pcr7") }));
+      mesh.appraisal = encodePolicy(
+        policyOf({ attestationKey: measurements.get("attestationKey"), pcr7: measurements.get("pcr7") }),
+      );
       expect(await heartbeat(device)).to.deep.equal(GOOD);
     });
 
@@ -245,7 +269,7 @@ describe("a fleet of machines with TPMs", function () {
         expect(await heartbeat(device), release).to.deep.equal(GOOD);
       }
       mesh.appraisal = encodePolicy(first);
-      expect((await heartbeat(device)).reason).not.to.equal(ATTESTATION_REASON.accepted);
+      expect((await heartbeat(device)).detail).to.match(/event \d+ of PCR \d+/);
     });
   });
 });

@@ -73,7 +73,8 @@ async function fetchOne(addresses: readonly string[], paths: Wanted, signal: Abo
   throw new SwarmkeepError(`no address has ${name} (${[...new Set(problems)].join("; ")})`, {
     kind: "network",
     code: "collateral-unavailable",
-    advice: "Give --collateral the address of AMD's or Intel's service, or of a cache of it, without its paths, and try again.",
+    advice:
+      "Give --collateral the address of AMD's or Intel's service, or of a cache of it, without its paths, and try again.",
   });
 }
 
@@ -87,7 +88,12 @@ async function loadCache(path: string | undefined): Promise<Cached | undefined> 
  * Only answers with which the evidence is valid are kept. They serve until they expire while no address has better ones.
  * @returns a function that throws SwarmkeepError `collateral-unavailable`, and the errors of invalid evidence
  */
-export function withCollateral({ addresses, cache, clock = systemClock, kindOf = evidenceKind }: CollateralOptions): MakeEvidence {
+export function withCollateral({
+  addresses,
+  cache,
+  clock = systemClock,
+  kindOf = evidenceKind,
+}: CollateralOptions): MakeEvidence {
   return async (own, signal) => {
     const sets = addresses.length === 0 ? [] : wantedFor(own);
     if (sets.length === 0) return evidenceFromFiles(own);

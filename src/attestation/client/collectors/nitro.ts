@@ -51,6 +51,8 @@ export function nitroSource({ program = "swarmkeep-nsm", device = "/dev/nsm" } =
     const document = fieldOf(fieldOf(response, "Attestation"), "document");
     if (document instanceof Uint8Array) return { kind: nitro().number, evidence: document };
     const code = fieldOf(response, "Error");
-    throw failed(typeof code === "string" ? `it reports ${JSON.stringify(code)}` : "its response has an unknown format");
+    throw failed(
+      typeof code === "string" ? `it reports ${JSON.stringify(code)}` : "its response has an unknown format",
+    );
   };
 }

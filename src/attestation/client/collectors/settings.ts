@@ -67,13 +67,30 @@ export function decodeEvidenceSettings(content: Uint8Array, path: string): Evide
       details: { path },
     });
   const { fields } = parseJsonObject(decodeText(content), refuse);
-  const { kind, registers = [], authorities, files, folder, tcti, command, certificate, eventLog, collateral = [] } = fields;
-  const isKnown = kind === "tpm2" || kind === "tsm" || kind === "nitro" || (kind === "software" && files !== undefined) || (kind === "command" && command);
+  const {
+    kind,
+    registers = [],
+    authorities,
+    files,
+    folder,
+    tcti,
+    command,
+    certificate,
+    eventLog,
+    collateral = [],
+  } = fields;
+  const isKnown =
+    kind === "tpm2" ||
+    kind === "tsm" ||
+    kind === "nitro" ||
+    (kind === "software" && files !== undefined) ||
+    (kind === "command" && command);
   const areRegisters =
     Array.isArray(registers) && registers.every((one) => Number.isInteger(one) && one >= 0 && one < 24);
   const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command, certificate, eventLog].every(isText);
   const areAddresses = isTexts(collateral) && (collateral as string[]).every(isServiceAddress);
-  if (!isKnown || !areRegisters || !areTexts || !areAddresses) throw refuse("does not describe how to collect evidence");
+  if (!isKnown || !areRegisters || !areTexts || !areAddresses)
+    throw refuse("does not describe how to collect evidence");
   return fields as unknown as EvidenceSettings;
 }
 
@@ -120,7 +137,8 @@ export async function machineEvidence(
 ): Promise<MachineEvidence> {
   const settings = await readEvidenceSettings(path);
   const { kind, tcti, authorities, certificate } = settings;
-  if (kind !== "tpm2" || authorities === undefined) return { source: sourceOf(settings, signer, join(dirname(path), "collateral.cbor")) };
+  if (kind !== "tpm2" || authorities === undefined)
+    return { source: sourceOf(settings, signer, join(dirname(path), "collateral.cbor")) };
   const endorsing = {
     authorities: authorities.map(fromBase64),
     certificate: certificate === undefined ? undefined : fromBase64(certificate),

@@ -69,16 +69,16 @@ export class Tpm {
   async #ensure(session: TpmSession, handle: string, use: "sign" | "restricted|sign"): Promise<Uint8Array> {
     const area = await session.publicArea(handle);
     if (area !== undefined) return area;
-      const [parent, key] = [session.path("parent"), session.path("key")];
-      const owner = ["-C", "o", "-P", OWNER_PASSWORD];
-      const storage = ["-G", "ecc", "-a", `${ATTRIBUTES}|restricted|decrypt`];
-      await session.load("tpm2_createprimary", ...owner, ...storage, "-c", parent);
-      const form = ["-G", "ecc256:ecdsa-sha256:null", "-a", `${ATTRIBUTES}|${use}`];
-      const files = ["-u", session.path("key.pub"), "-r", session.path("key.priv")];
-      // Not TPM2_CreateLoaded, which older TPMs lack.
-      await session.load("tpm2_create", "-C", parent, ...form, ...files);
-      await session.load("tpm2_load", "-C", parent, ...files, "-c", key);
-      await session.load("tpm2_evictcontrol", ...owner, "-c", key, handle);
+    const [parent, key] = [session.path("parent"), session.path("key")];
+    const owner = ["-C", "o", "-P", OWNER_PASSWORD];
+    const storage = ["-G", "ecc", "-a", `${ATTRIBUTES}|restricted|decrypt`];
+    await session.load("tpm2_createprimary", ...owner, ...storage, "-c", parent);
+    const form = ["-G", "ecc256:ecdsa-sha256:null", "-a", `${ATTRIBUTES}|${use}`];
+    const files = ["-u", session.path("key.pub"), "-r", session.path("key.priv")];
+    // Not TPM2_CreateLoaded, which older TPMs lack.
+    await session.load("tpm2_create", "-C", parent, ...form, ...files);
+    await session.load("tpm2_load", "-C", parent, ...files, "-c", key);
+    await session.load("tpm2_evictcontrol", ...owner, "-c", key, handle);
     return session.read("key.pub");
   }
 

@@ -21,7 +21,8 @@ export interface ConfigFiles {
   writeFile(path: string, content: Uint8Array | string): Promise<void>;
 }
 
-const NO_PROVIDER = "Run it in a confidential machine with Linux 6.7 or later, configfs mounted, and the module sev-guest or tdx-guest. On Azure use --collect.";
+const NO_PROVIDER =
+  "Run it in a confidential machine with Linux 6.7 or later, configfs mounted, and the module sev-guest or tdx-guest. On Azure use --collect.";
 const NO_ACCESS = `Run it as root. A systemd unit also needs ReadWritePaths=${REPORTS}.`;
 const ADVICE: Readonly<Record<string, string>> = {
   ENOENT: NO_PROVIDER,
@@ -35,7 +36,9 @@ function failed(problem: string, advice?: string, cause?: unknown): SwarmkeepErr
   return new SwarmkeepError(`configfs-tsm gives no report: ${problem}`, {
     kind: "environment",
     code: "tsm-failed",
-    advice: advice ?? "Look for the driver's errors with `dmesg`. With TDX, check that the host runs its quote generation service.",
+    advice:
+      advice ??
+      "Look for the driver's errors with `dmesg`. With TDX, check that the host runs its quote generation service.",
     cause,
   });
 }
@@ -44,7 +47,10 @@ function failed(problem: string, advice?: string, cause?: unknown): SwarmkeepErr
 async function report(files: ConfigFiles, nonce: Uint8Array): Promise<readonly Uint8Array[]> {
   const entry = join(REPORTS, `swarmkeep-${randomUUID()}`);
   const read = (name: string): Promise<Uint8Array> => files.readFile(join(entry, name));
-  const text = async (name: string): Promise<string> => Buffer.from(await read(name)).toString().trim();
+  const text = async (name: string): Promise<string> =>
+    Buffer.from(await read(name))
+      .toString()
+      .trim();
   await files.mkdir(entry);
   try {
     const provider = await text("provider");
@@ -76,7 +82,8 @@ export function tsmSource(make: MakeEvidence, files: ConfigFiles = fileSystem): 
     const blobs = await retry(() => report(files, nonce), {
       attempts: BUSY.attempts,
       signal,
-      delayAfter: (error, failures) => (BUSY.codes.has(systemCode(error)) ? (failures - 1) * BUSY.milliseconds : undefined),
+      delayAfter: (error, failures) =>
+        BUSY.codes.has(systemCode(error)) ? (failures - 1) * BUSY.milliseconds : undefined,
     }).catch((cause: unknown) => {
       signal?.throwIfAborted();
       if (cause instanceof SwarmkeepError) throw cause;

@@ -36,7 +36,8 @@ function generationsOf(report: Uint8Array): readonly string[] {
 function ofAmd(report: Uint8Array, files: readonly Uint8Array[]): readonly (readonly Wanted[])[] {
   const { signer, chip, versions } = parseSnpReport(report);
   // Only its cloud provider gets a VLEK, and the host has to supply the key of a masked chip.
-  const hasKey = signer === "VLEK" || chip === undefined || objectsIn(files).certificates.some((one) => !one.isAuthority);
+  const hasKey =
+    signer === "VLEK" || chip === undefined || objectsIn(files).certificates.some((one) => !one.isAuthority);
   return generationsOf(report).map((generation) => {
     const base = `${signer.toLowerCase()}/v1/${generation}`;
     const above = [[`${base}/cert_chain`], [`${base}/crl`]];
