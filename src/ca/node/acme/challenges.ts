@@ -11,11 +11,15 @@ import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
 import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
 import { withoutWildcard } from "../../../base/encoding/x509/name-spaces.js";
 import { SUBJECT_ALT_NAME, readAlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
+import { isWithin } from "../../../base/encoding/x509/x509-names.js";
+import { systemCode } from "../../../base/runtime/errors.js";
+import { NAME_SUFFIX } from "../../../base/statements/x509.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { AnswerTooLarge, type HttpAnswer, httpRequest } from "../../../base/net/http-request.js";
 import type { AcmeChallengeType } from "../../core/acme/acme.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { ChallengeAddresses } from "./addresses.js";
+import { expectCaaPermits } from "./caa.js";
 import { challengeTypesOf } from "./identifiers.js";
 
 /** For everything that one challenge needs; less than members wait for one another. */
@@ -40,6 +44,8 @@ export interface ChallengeNetwork {
   readonly addresses: ChallengeAddresses;
   /** `address:port` of name servers; those of the machine by default. */
   readonly resolvers?: readonly string[] | undefined;
+  /** The mesh's name in CAA records; without one, they are not read. */
+  readonly caaIssuer?: string | undefined;
 }
 
 const unreachable = (problem: string): SwarmkeepError =>
@@ -62,9 +68,30 @@ export class ChallengeVerifier {
     this.#network = network;
   }
 
-  /** @throws SwarmkeepError `challenge-dns`, `challenge-address`, `challenge-unreachable`, `challenge-failed` */
-  async verify({ name, type, token, thumbprint }: Challenge): Promise<void> {
+  /** @throws SwarmkeepError `challenge-dns`, `challenge-address`, `challenge-unreachable`, `challenge-failed`, `caa-forbids` */
+  async verify(challenge: Challenge): Promise<void> {
     const signal = AbortSignal.timeout(CHALLENGE_MILLISECONDS);
+    await this.#control(challenge, signal);
+    await this.#caa(challenge, signal);
+  }
+
+  /** Addresses and the mesh's own domain have no other holder. A failed look-up forbids the certificate. */
+  async #caa({ name, type }: Challenge, signal: AbortSignal): Promise<void> {
+    const { caaIssuer: issuer } = this.#network;
+    if (issuer === undefined || isIP(name) !== 0 || isWithin(name, NAME_SUFFIX)) return;
+    const resolver = this.#resolver(signal);
+    await expectCaaPermits({ name, method: type, issuer }, async (domain) => {
+      try {
+        if (!signal.aborted) return await resolver.resolveCaa(domain);
+      } catch (cause) {
+        if (["ENODATA", "ENOTFOUND"].includes(systemCode(cause) ?? "")) return [];
+        throw unresolved(`CAA of ${domain}`, cause);
+      }
+      throw unresolved(`CAA of ${domain}`, { code: "ECANCELLED" });
+    });
+  }
+
+  async #control({ name, type, token, thumbprint }: Challenge, signal: AbortSignal): Promise<void> {
     const authorization = `${token}.${thumbprint}`;
     const digest = createHash("sha256").update(authorization).digest();
     // A member must not rely on the validator that offered the challenge.

@@ -1,6 +1,7 @@
 /** Settings for the challenges of ACME, chosen by a validator's operator. */
 import { isIP } from "node:net";
 
+import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { ChallengeAddresses } from "./addresses.js";
@@ -11,10 +12,12 @@ export interface AcmeSettings {
   readonly acmeNetworks?: readonly string[];
   /** `address:port` of the name servers for challenges; by default those of the machine. */
   readonly acmeResolvers?: readonly string[];
+  /** The mesh's name in CAA records, such as `ca.example.com`; by default they are not read. */
+  readonly acmeCaa?: string;
 }
 
-/** @throws SwarmkeepError `bad-network`, `bad-resolver` */
-export function parseAcmeSettings({ acmeNetworks = [], acmeResolvers }: AcmeSettings): ChallengeNetwork {
+/** @throws SwarmkeepError `bad-network`, `bad-resolver`, `bad-domain` */
+export function parseAcmeSettings({ acmeNetworks = [], acmeResolvers, acmeCaa }: AcmeSettings): ChallengeNetwork {
   // People who edit the settings write a single value without brackets.
   const addresses = new ChallengeAddresses([acmeNetworks].flat());
   const resolvers = acmeResolvers === undefined ? undefined : [acmeResolvers].flat();
@@ -26,7 +29,14 @@ export function parseAcmeSettings({ acmeNetworks = [], acmeResolvers }: AcmeSett
       advice: "Write an address and a port, such as 10.20.0.53:53.",
     });
   }
-  return { addresses, resolvers };
+  if (acmeCaa !== undefined && (typeof acmeCaa !== "string" || !isHostName(acmeCaa))) {
+    throw new SwarmkeepError(`${JSON.stringify(acmeCaa).slice(0, 80)} is not a name for CAA records`, {
+      kind: "usage",
+      code: "bad-domain",
+      advice: "Write a DNS name in lower case, such as ca.example.com.",
+    });
+  }
+  return { addresses, resolvers, caaIssuer: acmeCaa };
 }
 
 function isResolver(text: string): boolean {

@@ -50,6 +50,7 @@ interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly p256Listen?: string;
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
+  readonly acmeCaa?: string;
   readonly announce?: string | false;
   readonly sidePort?: string;
   readonly crlListen?: string;
@@ -93,6 +94,7 @@ export function register(group: Command): void {
         "networks such as 10.20.0.0/16 to which it connects for ACME challenges, besides public addresses",
       )
       .option("--acme-resolver <address:port...>", "name servers for ACME challenges (default: those of this machine)")
+      .option("--acme-caa <name>", "the mesh's name in CAA records, which ACME then obeys (default: they are not read)")
       .option(
         "--announce <interfaces>",
         "answer devices by multicast DNS on these interfaces, such as eth0,wlan0, or all",
@@ -198,6 +200,7 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
     ...(options.p256Listen === undefined ? {} : { p256Listen: options.p256Listen }),
     ...(options.acmeNetwork === undefined ? {} : { acmeNetworks: options.acmeNetwork }),
     ...(options.acmeResolver === undefined ? {} : { acmeResolvers: options.acmeResolver }),
+    ...(options.acmeCaa === undefined ? {} : { acmeCaa: options.acmeCaa }),
     ...(announce === undefined ? {} : { announce: announce === false ? [] : parseInterfaces(announce) }),
     ...(sidePort === undefined ? {} : { sidePort }),
     ...(options.crlListen === undefined ? {} : { crlListen: options.crlListen }),

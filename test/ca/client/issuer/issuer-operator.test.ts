@@ -7,6 +7,7 @@ import { expect } from "chai";
 import { pem } from "../../../../src/base/encoding/pem.js";
 import type { X509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { createRootCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
+import { isPermittedBy } from "../../../../src/base/encoding/x509/x509-root-use.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { handoverWarnings } from "../../../../src/ca/client/issuer/issuer-key.js";
@@ -56,6 +57,25 @@ describe("the operator of the P-256 issuer", () => {
     expect(warnings()).to.deep.equal([]);
     const again = await world.operator().add({ confirm: () => Promise.reject(new Error("asked again")) });
     expect([again.isChanged, again.chain.sequence]).to.deep.equal([false, chain.sequence]);
+  });
+
+  it("certifies its key again for other own names, and a revocation lists each of these certificates", async () => {
+    const issuers = [(await world.operator().add()).chain.issuers[0]?.certificate as X509Certificate];
+    expect((await world.operator().constrain()).isChanged).to.equal(false);
+    for (const names of [["example.test"], ["10.20.0.0/16"]]) {
+      world.state.names = names;
+      expect((await world.operator().constrain()).isChanged).to.equal(true);
+      issuers.push(world.served().issuers[0]?.certificate as X509Certificate);
+    }
+    expect((await world.operator().constrain()).isChanged).to.equal(false);
+    expect(issuers.map((one) => isPermittedBy(one, "www.example.test"))).to.deep.equal([false, true, false]);
+    expect(issuers.map((one) => isPermittedBy(one, "10.20.3.4"))).to.deep.equal([false, false, true]);
+    expect(new Set(issuers.map(({ key, notAfter }) => `${key.bytes} ${notAfter}`)).size).to.equal(1);
+    expect(new Set(issuers.map(({ serial }) => serial.join())).size).to.equal(3);
+    await world.operator().revoke(1, "compromised");
+    expect(issuers.map((one) => isListed(world.served().rootCrl, one))).to.deep.equal([true, true, true]);
+    await world.operator().renew();
+    expect(isPermittedBy(world.served().issuers[0]?.certificate as X509Certificate, "10.20.3.4")).to.equal(true);
   });
 
   it("states the cost with the mesh's numbers", () => {

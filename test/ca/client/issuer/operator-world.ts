@@ -57,6 +57,7 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
     /** Receives each record that the operator sends to a validator, and refuses it by throwing. */
     onRecord: (_position: number, _record: Uint8Array): void => undefined,
     /** Called before each request, and before and after each signature of the first root. */
+    names: [] as readonly string[],
     onEffect: (): void => undefined,
   };
   const made = await (makeRoot?.(path) ?? createRoot(path, sealer, "First root", state.now - DAY));
@@ -121,7 +122,7 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
       hasOpenAdmission,
       crlLifetime: CRL_LIFETIME,
       holders,
-      keys: async () => ({ generation, keys, externalAad: EXTERNAL_AAD, hosts, crlUrl }),
+      keys: async () => ({ generation, keys, externalAad: EXTERNAL_AAD, hosts, names: state.names, crlUrl }),
       crossCertificates: async (wanted) => (wanted > generation ? [] : [await crossCertificate(wanted)]),
     };
   };

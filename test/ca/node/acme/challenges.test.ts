@@ -218,21 +218,86 @@ describe("challenges", function () {
     await verify("dns-01", { networks: [] });
   });
 
+  it("a wildcard is proven by dns-01 of its domain alone, and an address never by dns-01", async () => {
+    names.texts.set(`_acme-challenge.${NAME}`, DIGEST.toString("base64url"));
+    names.texts.set(`_acme-challenge.${ADDRESS}`, DIGEST.toString("base64url"));
+    answer = (_, response) => response.end(ANSWER);
+    await verify("dns-01", { name: `*.${NAME}` });
+    for (const type of ["http-01", "tls-alpn-01"] as const) {
+      expect(await codeOf(verify(type, { name: `*.${NAME}` }))).to.equal("challenge-failed");
+    }
+    expect(await codeOf(verify("dns-01", { name: ADDRESS }))).to.equal("challenge-failed");
+    expect(requests).to.deep.equal([]);
+  });
+
+  it("http-01 of an address has it as the host, and needs its network permitted", async () => {
+    answer = (_, response) => response.end(ANSWER);
+    expect(await codeOf(verify("http-01", { name: ADDRESS, networks: [] }))).to.equal("challenge-address");
+    await verify("http-01", { name: ADDRESS });
+    expect(requests).to.deep.equal([`${ADDRESS} /.well-known/acme-challenge/${TOKEN}`]);
+  });
+
+  it("http-01 follows a redirect with a long page, and names the status of a long error page", async () => {
+    const page = "x".repeat(100_000);
+    answer = ({ url }, response) =>
+      url === "/there" ? response.end(ANSWER) : response.writeHead(301, { location: "/there" }).end(page);
+    await verify("http-01");
+    answer = (_, response) => response.writeHead(404).end(page);
+    expect(await verify("http-01").catch(String)).to.include("status 404");
+  });
+
+  it("obeys CAA records only with a name for them", async () => {
+    const [domain, us] = ["example.test", "ca.example.test"];
+    const name = `www.${domain}`;
+    names.texts.set(`_acme-challenge.${name}`, DIGEST.toString("base64url"));
+    const network = parseAcmeSettings({ acmeResolvers: [names.endpoint], acmeCaa: us });
+    const challenge = { type: "dns-01", token: TOKEN, thumbprint: THUMBPRINT } as const;
+    const verdict = (wanted: string) => codeOf(new ChallengeVerifier(network).verify({ ...challenge, name: wanted }));
+    const [yes, no] = ["done", "caa-forbids"];
+    // prettier-ignore
+    const cases: [records: [number, string, string][], plain: string, wildcard: string][] = [
+      [[], yes, yes],
+      [[[0, "iodef", "mailto:a@example.test"], [0, "new", "x"]], yes, yes],
+      [[[0, "issue", "public.test"]], no, no],
+      [[[0, "issue", ";"]], no, no],
+      [[[0, "issue", "public.test"], [0, "ISSUE", ` ${us} ; note=1`]], yes, yes],
+      [[[0, "issue", us], [0, "issuewild", ";"]], yes, no],
+      [[[0, "issue", ";"], [0, "issuewild", us]], no, yes],
+      [[[0, "issue", us], [128, "new", "x"]], no, no],
+      [[[0, "issue", `${us}; validationmethods=http-01,dns-01`]], yes, yes],
+      [[[0, "issue", `${us}; validationmethods=http-01`]], no, no],
+      [[[0, "issue", `${us}; accounturi=https://ca.example.test/1`]], no, no],
+    ];
+    for (const [records, ...wanted] of cases) {
+      names.caa.set(domain, records);
+      expect([await verdict(name), await verdict(`*.${name}`)], JSON.stringify(records)).to.deep.equal(wanted);
+    }
+    await verify("dns-01", { name });
+    names.caa.set(name, [[0, "issue", us]]);
+    expect(await verdict(name), "the closest records count").to.equal(yes);
+    names.caa.set(name, "fails");
+    expect(await verdict(name)).to.equal("challenge-dns");
+    expect(() => parseAcmeSettings({ acmeCaa: "CA example" })).to.throw(/not a name for CAA records/);
+  });
+
   it("tls-alpn-01 requires the protocol, the name and the critical extension", async () => {
     const folder = await scratchFolder();
     const certificateFor = (name: string, value: Uint8Array, critical = "critical,"): { cert: Buffer; key: Buffer } => {
       const [key, cert] = [join(folder, "key"), join(folder, "cert")];
       const made = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=x"];
       const hex = Buffer.from([4, 32, ...value]).toString("hex");
-      const extensions = [`subjectAltName=DNS:${name}`, `1.3.6.1.5.5.7.1.31=${critical}DER:${hex}`];
+      const extensions = [
+        `subjectAltName=${name.includes(":") ? name : `DNS:${name}`}`,
+        `1.3.6.1.5.5.7.1.31=${critical}DER:${hex}`,
+      ];
       const added = extensions.flatMap((one) => ["-addext", one]);
       execFileSync("openssl", [...made, "-keyout", key, "-out", cert, ...added], { stdio: "pipe" });
       return { cert: readFileSync(cert), key: readFileSync(key) };
     };
-    let protocol = "acme-tls/1";
-    const server = createTlsServer(
-      { ...certificateFor(NAME, DIGEST), ALPNCallback: () => protocol } as object,
-      (socket: TLSSocket) => socket.on("error", () => undefined),
+    let [protocol, asked] = ["acme-tls/1", ""];
+    const ALPNCallback = ({ servername }: { servername: string }): string => ((asked = servername), protocol);
+    const server = createTlsServer({ ...certificateFor(NAME, DIGEST), ALPNCallback } as object, (socket: TLSSocket) =>
+      socket.on("error", () => undefined),
     );
     others.push(server);
     await new Promise<void>((resolve) => server.listen(443, ADDRESS, resolve));
@@ -246,6 +311,13 @@ describe("challenges", function () {
       server.setSecureContext(credentials);
       expect(await codeOf(verify("tls-alpn-01"))).to.equal("challenge-failed");
     }
+    for (const shown of [`DNS:${ADDRESS}`, `IP:${INNER}`, `IP:${ADDRESS},DNS:${NAME}`]) {
+      server.setSecureContext(certificateFor(shown, DIGEST));
+      expect(await codeOf(verify("tls-alpn-01", { name: ADDRESS })), shown).to.equal("challenge-failed");
+    }
+    server.setSecureContext(certificateFor(`IP:${ADDRESS}`, DIGEST));
+    await verify("tls-alpn-01", { name: ADDRESS });
+    expect(asked).to.equal("1.80.41.127.in-addr.arpa");
     server.setSecureContext(certificateFor(NAME, DIGEST));
     protocol = "http/1.1";
     expect(await codeOf(verify("tls-alpn-01"))).to.be.oneOf(["challenge-failed", "challenge-unreachable"]);

@@ -7,6 +7,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../../../base/collections/bounded-map.js";
 import { fromHex0x, toHex0x } from "../../../../base/encoding/hex.js";
+import { addressText } from "../../../../base/encoding/ip-address.js";
+import { isPermittedBy } from "../../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../../base/crypto/bytes.js";
 import { subjectPublicKeyInfo } from "../../../../base/encoding/public-key-info.js";
 import { expectToken } from "../../../../base/net/server-errors.js";
@@ -17,7 +19,8 @@ import { when } from "../../../../base/statements/time.js";
 import { checkGeneration } from "../../../../committee/core/succession.js";
 import { checkValidity } from "../../../core/certificate.js";
 import { expectDevice } from "../../../core/issuance-rules.js";
-import { leafIssuer } from "../../../core/issuer/chain.js";
+import { type CertifiedIssuer, leafIssuer } from "../../../core/issuer/chain.js";
+import { nameRefused } from "../../../core/names/name-grants.js";
 import { decodeLeafOrder } from "../../../core/issuer/twin-api.js";
 import { type MeshLeaf, decodeOriginal, twinToSign } from "../../../core/issuer/twin.js";
 import { checkSignedBySwarm } from "../../../core/x509/x509-authority.js";
@@ -103,6 +106,7 @@ export class Originals {
       );
     }
     const original = await this.judge(certificate);
+    expectPermittedNames(original, issuer);
     const serial = bytesToHex(original.leaf.serial);
     expectToken(this.#orders.take(`${owner} ${serial}`), `of seat ${owner} for a twin of serial ${serial}`);
     if (names.uriName === this.keepsUriName(original)) return twinToSign(original, issuer, names);
@@ -113,4 +117,16 @@ export class Originals {
       "Try again in a moment: members now compare the choices that they have.",
     );
   };
+}
+
+/** The second root signs own names after the first, perhaps days later. Until then TLS software would refuse the twin. */
+function expectPermittedNames({ holder, leaf }: MeshLeaf, { number, certificate }: CertifiedIssuer): void {
+  if (holder.kind === "member") return;
+  const name = [...leaf.names.dns, ...leaf.names.ip.map(addressText)].find((one) => !isPermittedBy(certificate, one));
+  if (name === undefined) return;
+  throw nameRefused(
+    name,
+    `it is outside the name constraints of P-256 issuer ${number}`,
+    "The mesh's operator can repeat `swarmkeep mesh names permit`, which certifies that issuer again.",
+  );
 }
