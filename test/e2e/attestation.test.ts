@@ -1,5 +1,5 @@
 /** Scenario: machines attest, and their records reach the ledger although a validator is killed. */
-import { rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -20,9 +20,10 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
 import { bootEvents, claimsAfter, logOf, registersAfter } from "../attestation/evidence/made-boot.js";
 import { tpmMachine } from "../attestation/evidence/made-evidence.js";
-import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
+import { type Device, type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
+import { snpVendor } from "./snp-vendor.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 describe("attestation in a swarm of processes", function () {
@@ -128,5 +129,33 @@ describe("attestation in a swarm of processes", function () {
     );
     expect(code).to.equal(4);
     expect(await succeed(["attest", "policy", "set", ...asRegistrar])).to.match(/changed +true/);
+  });
+
+  it("certifies a machine with SEV-SNP by its report, only where the code pins its root", async () => {
+    const { environment, collect } = await snpVendor(mesh.folder);
+    const [evidence, policy] = ["snp.evidence", "snp.json"].map((name) => join(mesh.folder, name)) as [string, string];
+    await succeed(["attest", "evidence", "--collect", collect(24), "--out", evidence], environment);
+    const init = ["attest", "policy", "init", "--from", evidence, "--out", policy];
+    const { TEST_ROOT = "" } = environment;
+    expect((await command(init, { TEST_ROOT }).ended).stderr).to.contain("(evidence-untrusted)");
+    await succeed(init, environment);
+
+    const confidential = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
+    const encoded = encodePolicy(parsePolicyFile(await readFile(policy), policy));
+    const receipt = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
+      setAppraisalPolicy(mesh.ledger, sender, confidential.fleetId, encoded),
+    );
+    await untilRead(mesh, receipt?.blockNumber ?? 0);
+    const { agent, path } = await openFrom(confidential, 0);
+    await agent.close();
+    const run = (firmware: number, ...words: readonly string[]) =>
+      command([...words, "--data", path, "--collect", collect(firmware)], environment).ended;
+    expect((await run(24, "device", "enroll")).stderr, "members pin AMD's roots").to.contain("evidence-untrusted");
+
+    await Promise.all(mesh.validators.map((validator) => validator.restart({ environment })));
+    await mesh.untilNewHead(mesh.validator(1));
+    const enrolled = await run(24, "device", "enroll");
+    expect(enrolled.code, enrolled.stderr).to.equal(0);
+    expect((await run(23, "attest")).stderr).to.match(/milan\.snp.*\(not-attested\)/);
   });
 });

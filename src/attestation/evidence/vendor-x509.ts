@@ -44,7 +44,7 @@ export interface SignatureAlgorithm {
 
 const key = (dotted: string): string => bytesToHex(derOid(dotted));
 const RSASSA_PSS = key("1.2.840.113549.1.1.10");
-/** With SHA-1, since authorities for TPMs of ST and Infineon that are still valid have used it. */
+/** With SHA-1, since authorities for TPMs of Infineon and Nuvoton that are still valid have used it. */
 const ALGORITHMS = new Map<string, SignatureAlgorithm>([
   [key("1.2.840.10045.4.3.2"), { hash: "sha256", form: "der" }],
   [key("1.2.840.10045.4.3.3"), { hash: "sha384", form: "der" }],
