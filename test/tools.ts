@@ -1,9 +1,9 @@
 /** Tests with third-party software, skipped with a message if it is not installed. */
 import { execFile, spawnSync } from "node:child_process";
 
-/** Runs `define` if `command` can be started. `what` names the tests. */
-export function withTool(command: string, what: string, define: () => void): void {
-  if (spawnSync(command, ["--version"]).error !== undefined) it.skip(`${what}: install ${command} to run these`);
+/** Runs `define` if `command` can be started. `what` names the tests. @param probe if `--version` would ask a server */
+export function withTool(command: string, what: string, define: () => void, probe = "--version"): void {
+  if (spawnSync(command, [probe]).error !== undefined) it.skip(`${what}: install ${command} to run these`);
   else define();
 }
 

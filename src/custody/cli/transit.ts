@@ -3,8 +3,14 @@ import type { Command } from "commander";
 
 import { withCustodians } from "../client/choosing.js";
 import { type KeyAccess, createKey } from "../client/custody-keys.js";
+import { newKeyOf } from "../client/new-key.js";
 import { type KeyMaker, TransitKeys } from "../vault/keys.js";
+import { DEFAULT_MOUNT, mountProblem } from "../vault/mounts.js";
+import { SCHEMES } from "../vault/schemes.js";
 import { startTransitServer } from "../vault/server.js";
+import type { TlsFiles } from "../vault/tls-files.js";
+import { formatEndpoint, parseListen } from "../../base/net/endpoint.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
@@ -13,6 +19,9 @@ const TOKENS = "vault-tokens";
 
 export interface TransitOptions extends NewKeyOptions {
   readonly vault?: string;
+  readonly vaultCert?: string;
+  readonly vaultKey?: string;
+  readonly vaultMount?: readonly string[];
 }
 
 export interface ServedTransit {
@@ -26,7 +35,14 @@ export interface ServedTransit {
 /** Adds the server's options, and those of `keys create` for the keys that programs create. */
 export function withTransitOptions(command: Command): Command {
   return withNewKeyOptions(
-    command.option("--vault <port>", "also serve Vault's transit API, on this port of 127.0.0.1"),
+    command
+      .option(
+        "--vault <[host:]port>",
+        "also serve Vault's transit API, by default on 127.0.0.1; the options below concern it",
+      )
+      .option("--vault-cert <file>", "certificate chain in PEM, to serve it by TLS; required beyond loopback")
+      .option("--vault-key <file>", "private key of that certificate")
+      .option("--vault-mount <path...>", `where it serves the keys of this folder (default: ${DEFAULT_MOUNT})`),
   );
 }
 
@@ -37,11 +53,14 @@ export async function serveTransit(
   log: Logger,
 ): Promise<ServedTransit | undefined> {
   if (options.vault === undefined) return undefined;
-  const port = parseCount(options.vault, "--vault", 65_535);
+  const { host, port } = options.vault.includes(":")
+    ? parseListen(options.vault)
+    : { host: "127.0.0.1", port: parseCount(options.vault, "--vault", 65_535) };
+  const [tls, mounts] = [tlsOf(options, host), mountsOf(options)];
   const tokens = `${access.folder.path}/${TOKENS}`;
   const keys = new TransitKeys(access, await keyMaker(options, access));
-  const server = await startTransitServer({ port, keys, tokens, log });
-  const address = `http://127.0.0.1:${server.port}`;
+  const server = await startTransitServer({ host, port, tls, mounts, keys, tokens, log });
+  const address = `${tls ? "https" : "http"}://${formatEndpoint({ host, port: server.port })}`;
   return {
     vault: { address, tokens },
     lines: [`export VAULT_ADDR=${address}`, `export VAULT_TOKEN=$(head -n 1 '${tokens}')`],
@@ -49,10 +68,41 @@ export async function serveTransit(
   };
 }
 
+function tlsOf({ vaultCert: certificate, vaultKey: key }: TransitOptions, host: string): TlsFiles | undefined {
+  if (certificate !== undefined && key !== undefined) return { certificate, key };
+  const isLoopback = /^(localhost|::1|127(\.[0-9]{1,3}){3})$/.test(host);
+  if (isLoopback && (certificate ?? key) === undefined) return undefined;
+  const problem = isLoopback
+    ? "TLS takes a certificate and its key"
+    : `tokens and plaintexts would reach ${host} unencrypted`;
+  throw new SwarmkeepError(`the transit API cannot be served: ${problem}`, {
+    kind: "usage",
+    code: "transit-without-tls",
+    advice: "Give both --vault-cert and --vault-key, or neither and a port of 127.0.0.1.",
+  });
+}
+
+function mountsOf({ vaultMount }: TransitOptions): string[] | undefined {
+  const paths = vaultMount?.map((path) => path.replace(/\/$/, ""));
+  const problem = paths?.map((path, i) => mountProblem(path, paths.slice(0, i))).find((one) => one !== undefined);
+  if (problem === undefined) return paths;
+  throw new SwarmkeepError(`--vault-mount is wrong: ${problem}`, {
+    kind: "usage",
+    code: "transit-mount",
+    advice: "Name paths such as transit or team/sops, of which none is below another.",
+  });
+}
+
 async function keyMaker(options: TransitOptions, access: KeyAccess): Promise<KeyMaker | undefined> {
   if (options.custodian === undefined && options.custodians === undefined) return undefined;
-  await parseNewKey(options);
-  // Parsed again for each key: its lifetime begins now, and the file of candidates may have changed.
-  return async (name, kind) =>
-    withCustodians(access, name, { ...(await parseNewKey(options)), kind }, (key) => createKey(access, name, key));
+  const { custodians, ...first } = await parseNewKey(options);
+  // Wrong custodians are reported now, and not to the first program that creates a key.
+  if (typeof custodians !== "number") newKeyOf({ ...first, custodians }, access.folder.identity.pin);
+  return async (name, kind) => {
+    // Parsed again for each key: its lifetime begins now, and the file of candidates may have changed.
+    const { operations, ...settings } = await parseNewKey(options);
+    // `--allow` limits what a key signs.
+    const allowed = SCHEMES[kind] && operations && { operations };
+    return withCustodians(access, name, { ...settings, ...allowed, kind }, (key) => createKey(access, name, key));
+  };
 }

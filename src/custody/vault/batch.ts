@@ -1,13 +1,14 @@
-/** Batches of the transit API: `batch_input` has the fields of each item, and `batch_results` the result or error of each, in the same order. */
-import { statusOf } from "../../base/net/error-body.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+/**
+ * Operations that take a batch: `batch_input` has the fields of each item, and `batch_results` the result or error of each, in the same
+ * order. A parameter beside `batch_input` holds for the items that do not have it themselves.
+ */
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { isJsonObject } from "../../base/statements/json.js";
-import type { Operation, Perform } from "./operations.js";
-import { type Fields, TransitError, integerOf, textOf } from "./values.js";
+import { ConversionError, type Reader, type Shape, type Values, integer, readParameters, text } from "./parameters.js";
+import { type Address, type Call, type Route, answerWith, describeFailure, route } from "./route.js";
+import { type Fields, ListedError, TransitError, quoted } from "./values.js";
 
-export const MAXIMUM_BATCH = 1_024;
 /** Of all requests together: custodians serve 64 shares of one client at a time. */
 const AT_ONCE = 4;
 
@@ -16,58 +17,105 @@ export function operationQueue(): WorkQueue {
   return new WorkQueue(AT_ONCE, () => new TransitError("too many operations are waiting: try again later", 503));
 }
 
-export interface Answer {
-  readonly status: number;
-  readonly data: Fields;
+export interface Operation<S extends Shape> extends Omit<Address, "method"> {
+  readonly parameters: S;
+  /** The parameters that each item needs for itself. */
+  readonly payload: readonly (keyof S & string)[];
+  /** Vault's `encrypt` and `decrypt`: an item without its payload fails the batch, and the error of an item decides the status. */
+  readonly strict?: "encrypt" | "decrypt";
+  /** The fields that a result in a batch has even if it has no value for them. */
+  readonly defaults?: Fields;
+  /** Checks what concerns the whole request, and returns the function for one item. A request that is no batch is one item. */
+  open(call: Call, items: readonly Values<S>[], isBatch: boolean): Promise<(item: Values<S>) => Promise<Fields>>;
 }
 
-/** The status and message of an error in the API's form, which has no field for advice. */
-export function describeFailure(error: unknown): { readonly status: number; readonly message: string } {
-  if (error instanceof TransitError) return { status: error.status, message: error.message };
-  if (!(error instanceof SwarmkeepError)) return { status: 500, message: "internal error" };
-  return { status: statusOf(error), message: `${error.message} (${error.code}). ${error.advice}` };
+function unreadable(problem: string): TransitError {
+  return new ListedError(`failed to parse batch input: ${problem}`, 500);
 }
 
-/** @throws TransitError and SwarmkeepError of a request that is no batch */
-export async function performAll(
-  perform: Perform,
-  operation: Operation,
-  fields: Fields,
-  queue: WorkQueue,
-): Promise<Answer> {
-  const items = fields["batch_input"] ?? undefined;
-  if (items === undefined) return { status: 200, data: await queue.run(() => perform(operation, fields)) };
-  if (!Array.isArray(items) || !items.every(isJsonObject)) {
-    throw new TransitError("failed to parse batch input: it must be a list of objects");
-  }
-  if (items.length === 0) throw new TransitError("missing batch input to process");
-  if (items.length > MAXIMUM_BATCH) {
-    throw new TransitError(`batch input has ${items.length} items, more than ${MAXIMUM_BATCH}`, 413);
-  }
-  const partial = integerOf(fields, "partial_failure_response_code", 0);
-  const statuses: number[] = [];
-  const results = await inParallel(items, AT_ONCE, async (item): Promise<Fields> => {
-    operation.signal.throwIfAborted();
+/** The name of a JSON type in Vault's errors. */
+function typeName(value: unknown): string {
+  if (typeof value === "object") return Array.isArray(value) ? "[]interface {}" : "map[string]interface {}";
+  return typeof value === "number" ? "json.Number" : typeof value === "boolean" ? "bool" : "string";
+}
+
+const batch: Reader<readonly Fields[]> = (value) => {
+  if (!Array.isArray(value)) throw unreadable(`source data must be an array or slice, got ${typeName(value)}`);
+  const wrong = value.findIndex((item) => !isJsonObject(item));
+  if (wrong !== -1) throw unreadable(`[${wrong}] expected a map, got '${typeName(value[wrong])}'`);
+  if (value.length === 0) throw new TransitError("missing batch input to process");
+  return value as Fields[];
+};
+
+const responseCode: Reader<number> = (value, name) => {
+  const code = integer(value, name) || undefined;
+  if (code === undefined || (code >= 200 && code <= 599)) return code;
+  throw new TransitError(`${name} must be a status from 200 to 599`);
+};
+
+interface BatchValues {
+  readonly batch_input?: readonly Fields[];
+  readonly partial_failure_response_code?: number;
+}
+
+export function batchRoute<S extends Shape>(operation: Operation<S>): Route {
+  const { path, needs, parameters, strict, defaults } = operation;
+  const shape: Shape = {
+    ...parameters,
+    batch_input: batch,
+    ...(strict && { partial_failure_response_code: responseCode }),
+  };
+  return route({ method: "POST", path, needs }, shape, async (call: Call, values) => {
+    const { batch_input: given, partial_failure_response_code: partial, ...rest } = values as BatchValues;
+    const shared = rest as Values<S>;
+    if (given === undefined) {
+      const perform = await operation.open(call, [shared], false);
+      return answerWith(await call.queue.run(() => perform(shared)));
+    }
+    const items = itemsOf(operation, shared, given);
+    const perform = await operation.open(call, items, true);
+    const failures: number[] = [];
+    const results = await inParallel(items, AT_ONCE, async (item): Promise<Fields> => {
+      call.signal.throwIfAborted();
+      const { reference = "" } = item;
+      try {
+        return { ...defaults, ...(await call.queue.run(() => perform(item))), reference };
+      } catch (error) {
+        const { status, message } = describeFailure(error);
+        failures.push(status);
+        return { ...defaults, error: message, reference };
+      }
+    });
+    if (strict === undefined || failures.length === 0) return answerWith({ batch_results: results });
+    // Errors of the request come before those that a repetition may solve.
+    const status = (failures.length < items.length ? partial : undefined) ?? Math.min(...failures);
+    return answerWith({ batch_results: results }, { status, type: "" });
+  });
+}
+
+function itemsOf<S extends Shape>(
+  { parameters, payload, strict }: Operation<S>,
+  shared: Values<S>,
+  given: readonly Fields[],
+): (Values<S> & { readonly reference?: string })[] {
+  const stray = payload.find((name) => shared[name]);
+  if (stray !== undefined) throw new TransitError(`${quoted(stray)} cannot stand beside batch_input: make it an item`);
+  const inherited = Object.fromEntries(Object.entries(shared).filter(([name]) => !payload.includes(name)));
+  const problems = given.flatMap((item, i) =>
+    payload.flatMap((name) => {
+      const value = item[name] ?? undefined;
+      if (strict === undefined || typeof value === "string") return [];
+      const wrongType = `expected type 'string', got unconvertible type '${typeName(value)}'`;
+      return `* '[${i}].${name}' ${value === undefined ? `missing ${name} to ${strict}` : wrongType}`;
+    }),
+  );
+  if (problems.length > 0) throw unreadable(`${problems.length} error(s) decoding:\n\n${problems.join("\n")}`);
+  return given.map((item, i) => {
     try {
-      const reference = textOf(item, "reference") ?? "";
-      return { ...(await queue.run(() => perform(operation, withAlgorithm(item, fields)))), reference };
+      return { ...inherited, ...readParameters({ ...parameters, reference: text }, item) } as Values<S>;
     } catch (error) {
-      const { status, message } = describeFailure(error);
-      statuses.push(status);
-      return { error: message, reference: typeof item["reference"] === "string" ? item["reference"] : "" };
+      if (error instanceof ConversionError) throw unreadable(`[${i}] ${error.problem}`);
+      throw error instanceof TransitError ? new TransitError(`batch_input[${i}]: ${error.message}`) : error;
     }
   });
-  const isPartial = statuses.length > 0 && statuses.length < items.length;
-  const status = isPartial && partial >= 200 && partial <= 599 ? partial : statusOfBatch(statuses);
-  return { status, data: { batch_results: results } };
-}
-
-/** Errors of the request come before those that a repetition may solve. */
-function statusOfBatch(statuses: readonly number[]): number {
-  return statuses.length === 0 ? 200 : Math.min(...statuses);
-}
-
-/** The algorithm is a field of the request, not of its items. */
-function withAlgorithm(item: Fields, { algorithm }: Fields): Fields {
-  return algorithm === undefined ? item : { ...item, algorithm };
 }

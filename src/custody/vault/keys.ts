@@ -1,26 +1,42 @@
 /** Keys of the transit API in a client's folder. Names with `@`, which subkeys have, cannot collide with others of the API. */
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
-import { type KeyAccess, isCustomerOf, usableRecord } from "../client/custody-keys.js";
+import { type KeyAccess, isCustomerOf, newestRecord, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
 import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import { isInferred } from "../client/whole-key/inferred.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../client/whole-key/names.js";
-import { TransitError, shortened } from "./values.js";
+import { DEFAULT_SETTINGS, type KeySettings, readSettings, removeSettings, writeSettings } from "./settings.js";
+import { TransitError, type VersionedKind, shortened } from "./values.js";
 
+export const DEFAULT_TYPE = "aes256-gcm96";
 /** Types of the API by kind of custody key. Data is encrypted with AES-256-GCM, by a key that is encrypted to the custody key. */
 const TYPE: Readonly<Record<KeyKind, string>> = {
-  x25519: "aes256-gcm96",
+  x25519: DEFAULT_TYPE,
   ed25519: "ed25519",
   prf: "hmac",
   bls: "bls12-381",
   p256: "ecdsa-p256",
   secp256k1: "ecdsa-secp256k1",
 };
-export const DEFAULT_TYPE = TYPE.x25519;
+/** Time after which a user that is not a key's customer asks custodians for new versions again. */
+export const FOLLOW_MILLISECONDS = 10_000;
+
+/** @throws TransitError for an unknown type */
+export function kindOf(type: string): KeyKind {
+  const kind = (Object.keys(TYPE) as KeyKind[]).find((one) => TYPE[one] === type);
+  if (kind !== undefined) return kind;
+  const advice = /^(aes|rsa|ecdsa|chacha|managed|ml-|slh-|hybrid)/.test(type)
+    ? `: use ${Object.values(TYPE).join(", ")}`
+    : "";
+  throw new TransitError(`unknown key type ${shortened(type)}${advice}`);
+}
 
 /** Has custodians create the first version of a key. The caller has the folder's lock. */
 export type KeyMaker = (name: string, kind: KeyKind) => Promise<KeyRecord>;
@@ -33,20 +49,42 @@ export interface TransitKey {
   readonly record: KeyRecord;
   /** Of version 1, whose terms all versions have. */
   readonly main: KeyRecord;
+  readonly settings: KeySettings;
+}
+
+/** A search at the custodians for the versions of a key. */
+interface Look {
+  readonly done: Promise<void>;
+  /** Infinity while it lasts. */
+  until: number;
+  /** False while custodians are away. */
+  isAnswered: boolean;
 }
 
 export class TransitKeys {
   readonly access: KeyAccess;
   readonly #make: KeyMaker | undefined;
+  readonly clock: Clock;
+  readonly #looks = new BoundedMap<string, Look>(4_096);
+  /** The latest version after another look, which each request gets once. */
+  readonly #newest = new WeakMap<TransitKey, Promise<number>>();
 
   /** @param make undefined if no key may be created here */
-  constructor(access: KeyAccess, make: KeyMaker | undefined) {
+  constructor(access: KeyAccess, make: KeyMaker | undefined, clock: Clock = systemClock) {
     this.access = access;
     this.#make = make;
+    this.clock = clock;
   }
 
-  async names(): Promise<string[]> {
-    return (await presentKeys(this.access, "noted")).map(({ name }) => name).filter((name) => !name.includes("@"));
+  get creates(): boolean {
+    return this.#make !== undefined;
+  }
+
+  /** The keys whose names in the folder begin with the prefix of a mount, without it. */
+  async names(prefix = ""): Promise<string[]> {
+    const all = await presentKeys(this.access, "noted");
+    const names = all.filter(({ name }) => name.startsWith(prefix)).map(({ name }) => name.slice(prefix.length));
+    return names.filter((name) => !name.includes("@"));
   }
 
   /** The latest version that all custodians have stored; undefined for an unknown key. */
@@ -64,40 +102,119 @@ export class TransitKeys {
       break;
     }
     const record = await usableRecord(folder, latest.name);
-    return { name, type: TYPE[main.plan.kind], latest: latest.version, record, main };
+    const settings = await readSettings(folder, name, main);
+    return { name, type: TYPE[main.plan.kind], latest: latest.version, record, main, settings };
   }
 
-  /** As `find`, once the key has left the folder if it is known to be deleted. */
-  async findPresent(name: string): Promise<TransitKey | undefined> {
-    return (await this.names()).includes(name) ? this.find(name) : undefined;
-  }
-
-  /** @throws TransitError for an unknown key */
-  async read(name: string): Promise<TransitKey> {
+  /** As `find`, with the versions that another client has added as the key's customer. Can take the folder's lock. */
+  async current(name: string): Promise<TransitKey | undefined> {
     const key = await this.find(name);
-    if (key !== undefined) return key;
-    throw new TransitError("encryption key not found");
+    if (key === undefined || isCustomerOf(this.access, key.main)) return key;
+    const last = this.#looks.get(name);
+    if (last !== undefined && last.until !== Infinity && last.until > this.clock.now()) return key;
+    const look = this.#look(key);
+    // While custodians are away, only the first request waits for them.
+    if (!look.isAnswered) return key;
+    await look.done;
+    return this.find(name);
   }
 
-  /** The numbers of the versions in the folder. */
-  async versions({ name }: TransitKey): Promise<number[]> {
+  #look({ name }: TransitKey): Look {
+    const last = this.#looks.get(name);
+    if (last?.until === Infinity) return last;
+    const end = (isAnswered: boolean): void => {
+      Object.assign(look, { isAnswered, until: this.clock.now() + FOLLOW_MILLISECONDS });
+    };
+    const search = newestRecord(this.access, name).then((newest) => findSubkeys(this.access, name, newest));
+    const done = search.then(
+      ({ isSure }) => end(isSure),
+      () => end(false),
+    );
+    const look: Look = { done, until: Infinity, isAnswered: last?.isAnswered ?? true };
+    this.#looks.set(name, look);
+    return look;
+  }
+
+  /** Whether a version is beyond the latest one, also after a look for new ones. */
+  async #isTooNew(key: TransitKey, version: number): Promise<boolean> {
+    if (version <= key.latest || isCustomerOf(this.access, key.main)) return version > key.latest;
+    const newest =
+      this.#newest.get(key) ?? this.#look(key).done.then(async () => (await this.find(key.name))?.latest ?? 0);
+    this.#newest.set(key, newest);
+    return version > (await newest);
+  }
+
+  /** As `current`, once the key has left the folder if it is known to be deleted. */
+  async findPresent(name: string): Promise<TransitKey | undefined> {
+    return (await presentKeys(this.access, "noted")).some((one) => one.name === name) ? this.current(name) : undefined;
+  }
+
+  /** As `current`. @throws TransitError with the message for an unknown key */
+  async read(name: string, missing = "encryption key not found"): Promise<TransitKey> {
+    return expectKey(await this.current(name), missing);
+  }
+
+  /** The numbers of the versions in the folder that may be used. */
+  async versions({ name, settings }: TransitKey): Promise<number[]> {
     const subkeys = await subkeysIn(this.access.folder, name);
     const first = subkeys.filter((one) => one.name === slotName(name, { ...one, isMac: false }));
-    return [1, ...first.map(({ version }) => version)];
+    return [1, ...first.map(({ version }) => version)].filter((version) => version >= settings.minDecryption);
   }
 
-  /** @param what `ciphertext`, `signature` or `HMAC`, for the error. @throws TransitError for a version that does not exist */
-  async version({ name, latest, record }: TransitKey, version: number, what: string): Promise<KeyRecord> {
-    if (version > latest) throw new TransitError(`invalid ${what}: version is too new`);
+  /** @throws SwarmkeepError as `usableRecord` */
+  async version({ name, latest, record }: TransitKey, version: number): Promise<KeyRecord> {
     return version === latest ? record : usableRecord(this.access.folder, slotName(name, { version, isMac: false }));
+  }
+
+  /** The version for a new ciphertext, signature or code: the latest if the request names none. @throws the error of `refuse` */
+  async versionFor(key: TransitKey, named: number | undefined, refuse: (problem: string) => Error): Promise<number> {
+    if (named === undefined) return key.latest;
+    if (named < 0) throw refuse("is negative");
+    if (await this.#isTooNew(key, named)) throw refuse("is higher than the latest key version");
+    const { minEncryption, minDecryption } = key.settings;
+    // The result of a version that may not decrypt or verify would be useless.
+    if (named < Math.max(minEncryption, minDecryption)) throw refuse("is less than the minimum encryption key version");
+    return named;
+  }
+
+  /**
+   * Decrypts or verifies: returns the first result of a version's custody key, or else of its alternatives.
+   * @throws TransitError for a version that does not exist or is too old
+   */
+  async firstResult<T>(
+    key: TransitKey,
+    version: number,
+    what: VersionedKind,
+    attempt: (record: KeyRecord) => Promise<T | undefined>,
+  ): Promise<T | undefined> {
+    const isCode = what === "HMAC";
+    if (await this.#isTooNew(key, version)) throw new TransitError(`invalid ${what}: version is too new`);
+    if (version < key.settings.minDecryption) {
+      throw new TransitError(
+        isCode
+          ? "cannot verify HMAC: version is too old (disallowed by policy)"
+          : "ciphertext or signature version is disallowed by policy (too old)",
+      );
+    }
+    const result = await attempt(await (isCode ? this.macKey(key, version) : this.version(key, version)));
+    if (result !== undefined) return result;
+    for (const other of await this.#alternatives(key, version, isCode)) {
+      const found = await attempt(other).catch((error: unknown) => {
+        // An alternative that was deleted, or that is another customer's, says nothing about the input.
+        if (error instanceof SwarmkeepError && error.kind === "refused") return undefined;
+        throw error;
+      });
+      if (found !== undefined) return found;
+    }
+    return undefined;
   }
 
   /**
    * The version to which new data can be encrypted.
-   * @throws SwarmkeepError `key-deleted`; TransitError as `version` and `expectChecked`, and for a version that a previous customer still has
+   * @throws SwarmkeepError `key-deleted`; TransitError as `expectChecked`, and for a version that a previous customer still has
    */
   async recipient(key: TransitKey, version: number): Promise<KeyRecord> {
-    const record = await this.version(key, version, "key_version");
+    const record = await this.version(key, version);
     await expectKept(this.access, key.name, key.main);
     if (version === 1) return record;
     await expectKept(this.access, slotName(key.name, { version, isMac: false }), record);
@@ -121,7 +238,7 @@ export class TransitKeys {
 
   /** The custody key that makes a version's authentication codes. @throws TransitError if there is none */
   async macKey(key: TransitKey, version: number): Promise<KeyRecord> {
-    const record = await this.version(key, version, "HMAC");
+    const record = await this.version(key, version);
     if (record.plan.kind === "prf") return record;
     const name = slotName(key.name, { version, isMac: true });
     const { folder } = this.access;
@@ -133,7 +250,7 @@ export class TransitKeys {
    * Other custody keys that may have made something with a version's number: those that a copy of the client has put in the same slot, and
    * unmarked ones that were refreshed, whose numbers a new client can only infer.
    */
-  async alternatives({ name, main }: TransitKey, version: number, forCodes: boolean): Promise<KeyRecord[]> {
+  async #alternatives({ name, main, settings }: TransitKey, version: number, forCodes: boolean): Promise<KeyRecord[]> {
     const isMac = forCodes && main.plan.kind !== "prf";
     if (version === 1 && !isMac) return [];
     const others = (await subkeysIn(this.access.folder, name)).filter(
@@ -141,56 +258,106 @@ export class TransitKeys {
     );
     const isRefreshed = ({ plan }: KeyRecord): boolean => roleOf(plan.keyId) === "unmarked" && plan.version > 1;
     return others
-      .filter((one) => one.version === version || isRefreshed(one.record))
+      .filter((one) => one.version === version || (isRefreshed(one.record) && one.version >= settings.minDecryption))
       .toSorted((a, b) => Math.abs(a.version - version) - Math.abs(b.version - version))
       .map(({ record }) => record);
   }
 
-  /** Seconds since 1970 at which this client stored its present record of a version. */
-  time(name: string, version: number): Promise<number> {
+  /** Seconds since 1970 at which a version was added, if that is noted; else at which this client stored its present record. */
+  async time({ name, settings }: TransitKey, version: number): Promise<number> {
+    if (version === settings.timedVersion) return settings.timedSince;
     return this.access.folder.time(slotName(name, { version, isMac: false }));
   }
 
   /**
-   * Creates a key unless it exists. Can be repeated after an interruption.
+   * Creates a key unless it exists, in which case it keeps its type and settings. Can be repeated after an interruption.
    * @throws TransitError for an unknown type, or if this agent creates no keys; SwarmkeepError `key-deleted`, and as `createKey`
    */
-  async create(name: string, type: string): Promise<{ readonly key: TransitKey; readonly isNew: boolean }> {
-    const kind = (Object.keys(TYPE) as KeyKind[]).find((one) => TYPE[one] === type);
-    if (kind === undefined) {
-      throw new TransitError(`unknown key type ${shortened(type)}: use ${Object.values(TYPE).join(", ")}`);
-    }
+  async create(name: string, type: string, chosen: Partial<KeySettings> = {}): Promise<TransitKey> {
+    const kind = kindOf(type);
     const { access } = this;
-    const make = this.#make;
     return access.folder.alone(async () => {
       await releaseName(access, name);
       const known = (await this.find(name))?.main;
       if (known !== undefined) await expectKept(access, name, known);
-      else if (make === undefined) {
-        throw new TransitError(
-          "this agent creates no keys: start it with --custodian, or run `swarmkeep keys create`",
-          403,
-        );
-      }
-      if (make !== undefined) {
-        const main = known ?? (await make(name, kind));
-        // An unmarked key may have codes that this folder lacks.
-        if (roleOf(main.plan.keyId) === "main" && isCustomerOf(access, main)) await addCodes(access, name, main, 1);
-      }
-      return { key: await this.read(name), isNew: known === undefined };
+      const main = known ?? (await this.#first(name, kind, chosen));
+      // An unmarked key may have codes that this folder lacks.
+      const mayAdd = this.creates && roleOf(main.plan.keyId) === "main" && isCustomerOf(access, main);
+      if (mayAdd) await addCodes(access, name, main, 1);
+      return expectKey(await this.find(name));
     });
   }
 
-  /** Creates the next version with the key's custodians and policy. @throws SwarmkeepError `key-deleted`, and as `addVersion` */
-  async rotate(name: string): Promise<TransitKey> {
+  async #first(name: string, kind: KeyKind, chosen: Partial<KeySettings>): Promise<KeyRecord> {
+    const { folder } = this.access;
+    if (this.#make === undefined) {
+      throw new TransitError(
+        "this agent creates no keys: start it with --custodian or --custodians, or run `swarmkeep keys create`",
+        403,
+      );
+    }
+    const settings = { ...DEFAULT_SETTINGS, ...chosen, timedVersion: 1, timedSince: seconds(this.clock) };
+    await writeSettings(folder, name, undefined, settings);
+    const main = await this.#make(name, kind).catch(async (error: unknown) => {
+      if ((await folder.find(name)) === undefined) await removeSettings(folder, name);
+      throw error;
+    });
+    await writeSettings(folder, name, main, settings);
+    return main;
+  }
+
+  /** @param change throws to leave the settings as they are. @throws TransitError with the message for an unknown key */
+  async configure(name: string, missing: string, change: (key: TransitKey) => KeySettings): Promise<TransitKey> {
+    await this.read(name, missing);
+    return this.access.folder.alone(async () => {
+      const key = expectKey(await this.find(name), missing);
+      const settings = { ...change(key), timedVersion: key.latest, timedSince: await this.time(key, key.latest) };
+      if (settings.rotationPeriod > 0 && !isCustomerOf(this.access, key.main)) {
+        throw new TransitError("auto_rotate_period can be set only at the agent of the key's customer");
+      }
+      await writeSettings(this.access.folder, name, key.main, settings);
+      return { ...key, settings };
+    });
+  }
+
+  /**
+   * Creates the next version with the key's custodians and policy.
+   * @param isWanted is asked with the folder's lock
+   * @throws SwarmkeepError `key-deleted`, and as `addVersion`
+   */
+  async rotate(name: string, isWanted = async (_key: TransitKey): Promise<boolean> => true): Promise<TransitKey> {
     const { access } = this;
-    const { main } = await this.read(name);
+    const { main } = await this.read(name, "key not found");
     await expectKept(access, name, main);
     // The folder may be an older backup.
     await findSubkeys(access, name, main);
     return access.folder.alone(async () => {
+      const before = expectKey(await this.find(name));
+      if (!(await isWanted(before))) return before;
       await addVersion(access, name);
-      return this.read(name);
+      const key = expectKey(await this.find(name));
+      const settings = { ...key.settings, timedVersion: key.latest, timedSince: seconds(this.clock) };
+      await writeSettings(access.folder, name, key.main, settings);
+      return { ...key, settings };
     });
   }
+
+  /** Returns whether the latest version was older than the key's period. @throws as `rotate` */
+  async rotateIfDue(name: string): Promise<boolean> {
+    const main = (await this.access.folder.find(name))?.record;
+    // Keys without a period take no request to the ledger.
+    if (main === undefined || (await readSettings(this.access.folder, name, main)).rotationPeriod === 0) return false;
+    const isDue = async (key: TransitKey): Promise<boolean> => {
+      const period = key.settings.rotationPeriod;
+      return period > 0 && seconds(this.clock) >= (await this.time(key, key.latest)) + period;
+    };
+    if (!(await isDue(expectKey(await this.find(name))))) return false;
+    await this.rotate(name, isDue);
+    return true;
+  }
+}
+
+function expectKey(key: TransitKey | undefined, missing = "key not found"): TransitKey {
+  if (key !== undefined) return key;
+  throw new TransitError(missing);
 }

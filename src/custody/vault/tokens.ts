@@ -1,6 +1,6 @@
 /**
- * Tokens of applications that use the transit API: one a line, and after it the names of the keys that it may use, or nothing for all
- * keys. Only its owner can read the file, and changes count at once.
+ * Tokens of applications that use the transit API, one a line: `<token> [<key> ...] [allow=<operation>,...]`. Only its owner can read
+ * the file, and changes count at once.
  */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { stat } from "node:fs/promises";
@@ -13,10 +13,39 @@ const OTHERS = 0o077;
 /** Shorter ones can be guessed. */
 const MINIMUM_LENGTH = 24;
 
-export interface Grant {
-  /** Undefined for all keys, and for creating them. */
-  readonly keys: ReadonlySet<string> | undefined;
+const USES = ["read", "encrypt", "decrypt", "rewrap", "datakey", "sign", "verify", "hmac"] as const;
+const PERMISSIONS = [...USES, "create", "rotate", "config", "mount"] as const;
+export type Permission = (typeof PERMISSIONS)[number];
+const ALLOW = "allow=";
+
+export class Grant {
+  /** Names, or their beginnings followed by `*`; undefined for all keys. */
+  readonly keys: readonly string[] | undefined;
+  readonly operations: readonly Permission[];
+  /** Seconds since 1970 at which the file was last changed. */
+  readonly since: number;
+
+  /** @param operations by default all; for some keys, those that do not change them */
+  constructor(keys: readonly string[], operations: readonly Permission[] | undefined, since: number) {
+    this.keys = keys.length === 0 ? undefined : keys;
+    this.operations = operations ?? (keys.length === 0 ? PERMISSIONS : USES);
+    this.since = since;
+  }
+
+  get isRoot(): boolean {
+    return this.keys === undefined && PERMISSIONS.every((one) => this.operations.includes(one));
+  }
+
+  /** @param key with the scope of its mount; undefined for a request that concerns no single key */
+  permits(operation: Permission, key?: string): boolean {
+    if (!this.operations.includes(operation)) return false;
+    if (this.keys === undefined) return true;
+    if (key === undefined) return operation === "read";
+    return this.keys.some((one) => (one.endsWith("*") ? key.startsWith(one.slice(0, -1)) : key === one));
+  }
 }
+
+export const NO_GRANT = new Grant([], [], 0);
 
 /** Creates the file with one token for all keys, unless it exists. @throws SwarmkeepError as `grantOf`, and those of files */
 export async function prepareTokens(path: string): Promise<void> {
@@ -28,12 +57,13 @@ export async function prepareTokens(path: string): Promise<void> {
 
 /**
  * What a token permits; undefined for an unknown one. Every line is compared, in constant time.
- * @throws SwarmkeepError `token-file-shared` if others can read the file, `token-short`
+ * @throws SwarmkeepError `token-file-shared` if others can read the file, `token-short`, `token-operation`
  */
 export async function grantOf(path: string, token: string): Promise<Grant | undefined> {
   const content = await readIfPresent(path, MAXIMUM_BYTES);
   if (content === undefined) return undefined;
-  if (process.platform !== "win32" && ((await stat(path)).mode & OTHERS) !== 0) {
+  const { mode, mtimeMs } = await stat(path);
+  if (process.platform !== "win32" && (mode & OTHERS) !== 0) {
     throw new SwarmkeepError(`other users of this machine have access to the tokens in ${path}`, {
       kind: "environment",
       code: "token-file-shared",
@@ -44,7 +74,7 @@ export async function grantOf(path: string, token: string): Promise<Grant | unde
   const given = digest(token);
   let found: Grant | undefined;
   for (const line of Buffer.from(content).toString("utf8").split("\n")) {
-    const [known = "", ...names] = line.trim().split(/\s+/);
+    const [known = "", ...words] = line.trim().split(/\s+/);
     if (known === "" || known.startsWith("#")) continue;
     if (known.length < MINIMUM_LENGTH) {
       throw new SwarmkeepError(`a token in ${path} has fewer than ${MINIMUM_LENGTH} characters`, {
@@ -54,10 +84,23 @@ export async function grantOf(path: string, token: string): Promise<Grant | unde
         details: { path },
       });
     }
-    const isSame = timingSafeEqual(digest(known), given);
-    if (isSame) found = { keys: names.length === 0 ? undefined : new Set(names) };
+    const operations = operationsIn(words, path);
+    const names = words.filter((word) => !word.startsWith(ALLOW));
+    if (timingSafeEqual(digest(known), given)) found = new Grant(names, operations, Math.floor(mtimeMs / 1_000));
   }
   return found;
+}
+
+function operationsIn(words: readonly string[], path: string): Permission[] | undefined {
+  const named = words.flatMap((word) => (word.startsWith(ALLOW) ? word.slice(ALLOW.length).split(",") : []));
+  const unknown = named.find((one) => !PERMISSIONS.includes(one as Permission));
+  if (unknown === undefined) return named.length === 0 ? undefined : (named as Permission[]);
+  throw new SwarmkeepError(`a token in ${path} allows the unknown operation ${JSON.stringify(unknown.slice(0, 20))}`, {
+    kind: "environment",
+    code: "token-operation",
+    advice: `Write allow= and some of these, with commas and no spaces: ${PERMISSIONS.join(",")}`,
+    details: { path },
+  });
 }
 
 function digest(token: string): Buffer {

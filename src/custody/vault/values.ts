@@ -1,6 +1,6 @@
 /** Values in requests to the transit API, with the errors of HashiCorp Vault for invalid ones. */
 
-/** An error of the API: its body is `{"errors": [message]}`. */
+/** An error of the API: its body is `{"errors": [message]}`, with an empty list for an empty message. */
 export class TransitError extends Error {
   override readonly name = "TransitError";
   readonly status: number;
@@ -11,52 +11,38 @@ export class TransitError extends Error {
   }
 }
 
-/** The fields of a request, or of one item of a batch. */
-export type Fields = Readonly<Record<string, unknown>>;
+/** An error that Vault reports as a list with one entry, unless it concerns an item of a batch. */
+export class ListedError extends TransitError {}
 
-/** Returns undefined if the field is missing or null. @throws TransitError */
-export function textOf(fields: Fields, name: string): string | undefined {
-  const value = fields[name] ?? undefined;
-  if (value === undefined || typeof value === "string") return value;
-  throw new TransitError(`field "${name}" must be a string`);
+export function permissionDenied(): TransitError {
+  return new ListedError("permission denied", 403);
 }
+
+/** The fields of a request, of an answer, or of one item of a batch. */
+export type Fields = Readonly<Record<string, unknown>>;
 
 /** A value of the request as an error message repeats it: a batch repeats it for each item. */
 export function shortened(value: string): string {
   return value.length > 40 ? `${value.slice(0, 40)}...` : value;
 }
 
-/** Also takes a number or text, as Vault does, whose own command sends only text. @throws TransitError */
-export function isSet(fields: Fields, name: string): boolean {
-  const value = String(fields[name] ?? false).toLowerCase();
-  if (["true", "t", "1"].includes(value)) return true;
-  if (["false", "f", "0", ""].includes(value)) return false;
-  throw new TransitError(`field "${name}" must be true or false`);
+export function quoted(value: string): string {
+  return JSON.stringify(shortened(value));
 }
 
-/** Also takes a number written as text, as Vault does. @throws TransitError */
-export function integerOf(fields: Fields, name: string, otherwise: number): number {
-  const value = fields[name] ?? otherwise;
-  const number = typeof value === "string" && /^[0-9]{1,9}$/.test(value) ? Number(value) : value;
-  if (Number.isSafeInteger(number) && (number as number) >= 0) return number as number;
-  throw new TransitError(`field "${name}" must be a whole number`);
-}
-
-/** Base64 as Go's standard encoding reads it: padded, line breaks ignored. @throws TransitError naming the position */
-export function decodeBase64(text: string): Buffer {
+/**
+ * Base64 as Go's standard encoding reads it: padded, line breaks ignored.
+ * @param prefix of the error's message
+ * @throws TransitError naming the position
+ */
+export function decodeBase64(text: string, prefix = ""): Buffer {
   const digits = text.replaceAll(/[\r\n]/g, "");
-  const [valid = ""] = /^[A-Za-z0-9+/]*/.exec(digits) ?? [];
-  const padding = digits.slice(valid.length);
+  const end = digits.search(/[^A-Za-z0-9+/]/);
+  const padding = end === -1 ? "" : digits.slice(end);
   const isWhole = digits.length % 4 === 0 && ["", "=", "=="].includes(padding);
   if (isWhole) return Buffer.from(digits, "base64");
-  const at = padding === "" ? valid.length - (valid.length % 4) : valid.length;
-  throw new TransitError(`illegal base64 data at input byte ${at}`);
-}
-
-/** The field in base64; undefined if it is missing. @throws TransitError */
-export function bytesOf(fields: Fields, name: string): Buffer | undefined {
-  const text = textOf(fields, name);
-  return text === undefined ? undefined : decodeBase64(text);
+  const at = end === -1 ? digits.length - (digits.length % 4) : end;
+  throw new TransitError(`${prefix}illegal base64 data at input byte ${at}`);
 }
 
 /** `vault:v<version>:<base64>`: a ciphertext, signature or code, and the version of the key that made it. */
@@ -65,20 +51,38 @@ export interface Versioned {
   readonly bytes: Uint8Array;
 }
 
-export function formatVersioned({ version, bytes }: Versioned): string {
-  return `vault:v${version}:${Buffer.from(bytes).toString("base64")}`;
+/** `base64url` is the form of JWS, without padding. */
+export type Encoding = "base64" | "base64url";
+
+export function formatVersioned({ version, bytes }: Versioned, encoding: Encoding = "base64"): string {
+  return `vault:v${version}:${Buffer.from(bytes).toString(encoding)}`;
 }
 
-/** @param what `ciphertext`, `signature` or `HMAC`. @throws TransitError */
-export function parseVersioned(text: string, what: string): Versioned {
+export type VersionedKind = "ciphertext" | "signature" | "HMAC";
+
+/** @throws TransitError */
+export function parseVersioned(text: string, what: VersionedKind, encoding: Encoding = "base64"): Versioned {
   const refuse = (problem: string): TransitError => new TransitError(`invalid ${what}: ${problem}`);
-  if (!text.startsWith("vault:v")) throw refuse("no prefix");
-  const [version = "", encoded, ...others] = text.slice("vault:v".length).split(":");
-  if (encoded === undefined || others.length > 0) throw refuse("wrong number of fields");
-  if (!/^[1-9][0-9]{0,5}$/.test(version)) throw refuse("version number could not be decoded");
-  try {
-    return { version: Number(version), bytes: decodeBase64(encoded) };
-  } catch (error) {
-    throw refuse(`could not decode base64: ${(error as Error).message}`);
+  if (!text.startsWith("vault:v")) {
+    throw what === "HMAC" ? new TransitError("invalid HMAC to verify: no prefix") : refuse("no prefix");
   }
+  const colon = text.indexOf(":", "vault:v".length);
+  if (colon === -1) throw refuse("wrong number of fields");
+  const [digits, encoded] = [text.slice("vault:v".length, colon), text.slice(colon + 1)];
+  if (!/^[0-9]{1,9}$/.test(digits)) throw refuse("version number could not be decoded");
+  // Vault's first releases counted from 0.
+  const version = Number(digits) || 1;
+  if (what === "HMAC")
+    return { version, bytes: decodeBase64(encoded, "unable to decode verification HMAC as base64: ") };
+  try {
+    return { version, bytes: decodeBase64(encoding === "base64" ? encoded : standardForm(encoded)) };
+  } catch {
+    throw what === "signature" ? new TransitError("invalid base64 signature value") : refuse("could not decode base64");
+  }
+}
+
+/** Converts base64url. Characters that only the standard form has become invalid ones. */
+function standardForm(text: string): string {
+  const digits = text.replaceAll(/[\r\n]/g, "").replaceAll(/[+/=]/g, "!");
+  return digits.replaceAll("-", "+").replaceAll("_", "/") + "=".repeat(-digits.length & 3);
 }

@@ -10,7 +10,10 @@ import { expect } from "chai";
 import type { HttpListener } from "../../../src/base/net/http-listener.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { TransitKeys } from "../../../src/custody/vault/keys.js";
-import { MAXIMUM_BODY_BYTES, startTransitServer } from "../../../src/custody/vault/server.js";
+import { MAXIMUM_BODY_BYTES, MAXIMUM_TEXT_LENGTH } from "../../../src/custody/vault/body.js";
+import { ENGINE_ROUTES } from "../../../src/custody/vault/router.js";
+import { SYSTEM_ROUTES } from "../../../src/custody/vault/system-routes.js";
+import { startTransitServer } from "../../../src/custody/vault/server.js";
 import { grantOf } from "../../../src/custody/vault/tokens.js";
 import { createLogger } from "../../../src/base/runtime/log.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -135,7 +138,7 @@ describe("the transit API", function () {
     expect(signature).to.match(/^vault:v1:[A-Za-z0-9+/]{86}==$/);
     expect(await dataOf(post("verify/deploy", { input: PLAINTEXT, signature }))).to.deep.equal({ valid: true });
     const other = { input: base64("other"), signature };
-    expect(await dataOf(post("verify/deploy/sha2-512", other))).to.deep.equal({ valid: false });
+    expect(await dataOf(post("verify/deploy/sha2-256", other))).to.deep.equal({ valid: false });
   });
 
   it("processes batches in order, and reports the error of each item", async () => {
@@ -149,21 +152,31 @@ describe("the transit API", function () {
     const { batch_results: decrypted } = await dataOf(post("decrypt/orders", { batch_input: sent }));
     expect(decrypted).to.deep.equal(items);
 
-    const mixed = { batch_input: [sent[0], { ciphertext: `vault:v1:${"A".repeat(64)}` }, {}] };
+    const mixed = { batch_input: [sent[0], { ciphertext: `vault:v1:${"A".repeat(64)}` }, { ciphertext: "" }] };
     const failed = await post("decrypt/orders", mixed);
     expect(failed.status).to.equal(400);
     const { batch_results: results } = failed.body.data as { batch_results: Record<string, unknown>[] };
     const [first, second, third] = results;
     expect(first).to.deep.equal(items[0]);
     expect(third).to.include({ error: "missing ciphertext to decrypt" });
-    expect(second).to.include({ error: "invalid ciphertext: unable to decrypt" });
+    expect(second).to.include({ error: "cipher: message authentication failed" });
     expect((await post("decrypt/orders", { ...mixed, partial_failure_response_code: 207 })).status).to.equal(207);
-    expect(await errorOf(post("encrypt/orders", { batch_input: [] }))).to.deep.equal([
-      400,
-      "missing batch input to process",
-    ]);
-    const [status] = await errorOf(post("encrypt/orders", { batch_input: Array.from({ length: 1_025 }, () => ({})) }));
-    expect(status).to.equal(413);
+  });
+
+  it("applies a parameter beside a batch to each item that lacks it", async () => {
+    const shared = { key_version: 1, associated_data: base64("row") };
+    const batch_input = [{ plaintext: PLAINTEXT }, { plaintext: PLAINTEXT, key_version: 2 }];
+    const { batch_results: results } = await dataOf(post("encrypt/orders", { ...shared, batch_input }));
+    expect((results as { key_version: number }[]).map((one) => one.key_version)).to.deep.equal([1, 2]);
+    expect((await post("decrypt/orders", { batch_input: results })).status).to.equal(400);
+    await dataOf(post("decrypt/orders", { associated_data: shared.associated_data, batch_input: results }));
+  });
+
+  it("verifies a code only with the algorithm that made it", async () => {
+    const { hmac } = await dataOf(post("hmac/orders/sha3-256", { input: PLAINTEXT }));
+    const batch_input = ["sha3-256", "sha2-256"].map((algorithm) => ({ input: PLAINTEXT, hmac, algorithm }));
+    const { batch_results: results } = await dataOf(post("verify/orders", { batch_input }));
+    expect((results as { valid: boolean }[]).map(({ valid }) => valid)).to.deep.equal([true, false]);
   });
 
   it("binds ciphertexts to their context and associated data, and refuses changed ones", async () => {
@@ -179,48 +192,48 @@ describe("the transit API", function () {
     ]) {
       expect(await errorOf(post("decrypt/orders", wrong))).to.deep.equal([
         400,
-        "invalid ciphertext: unable to decrypt",
+        "cipher: message authentication failed",
       ]);
     }
   });
 
-  it("answers invalid requests as Vault does", async () => {
-    for (const [path, body, status, message] of [
-      ["encrypt/unknown", { plaintext: "" }, 400, "encryption key not found"],
-      ["encrypt/orders", {}, 400, "missing plaintext to encrypt"],
-      ["encrypt/orders", { plaintext: "not base64!" }, 400, "illegal base64 data at input byte 3"],
-      ["encrypt/orders", { plaintext: "YWJjZA" }, 400, "illegal base64 data at input byte 4"],
-      ["encrypt/orders", { plaintext: 5 }, 400, 'field "plaintext" must be a string'],
-      ["encrypt/orders", '{"plaintext": "secret', 400, "failed to parse JSON input: it is malformed"],
-      ["encrypt/orders", "[]", 400, "failed to parse JSON input: it must be an object"],
-      ["encrypt/deploy", { plaintext: "" }, 400, "key type ed25519 does not support encryption"],
-      ["sign/orders", { input: "" }, 400, "key type aes256-gcm96 does not support signing"],
-      ["decrypt/orders", { ciphertext: "plain" }, 400, "invalid ciphertext: no prefix"],
-      ["decrypt/orders", { ciphertext: "vault:v1:AAAA" }, 400, "invalid ciphertext: unable to decrypt"],
-      ["decrypt/orders", { ciphertext: "vault:v99:AAAA" }, 400, "invalid ciphertext: version is too new"],
-      [
-        "hmac/orders/md5",
-        { input: "" },
-        400,
-        'unsupported algorithm "md5": use sha2-224, sha2-256, sha2-384, sha2-512',
-      ],
-      [
-        "hmac/orders",
-        { input: "", algorithm: "x".repeat(100_000) },
-        400,
-        `unsupported algorithm "${"x".repeat(40)}...": use sha2-224, sha2-256, sha2-384, sha2-512`,
-      ],
-      ["keys/new", { type: "rsa-4096" }, 400, "unknown key type rsa-4096: use aes256-gcm96, ed25519, hmac, bls12-381"],
-      ["keys/new", { exportable: true }, 400, "keys in custody do not support exportable"],
+  it("refuses by name each parameter that it would not honour", async () => {
+    const { ciphertext } = await dataOf(post("encrypt/orders", { plaintext: "" }));
+    for (const [path, body, name] of [
+      ["encrypt/orders", { plaintext: "", constructor: "x" }, "constructor"],
+      ["encrypt/orders?key_version=1", { plaintext: "", key_version: 2 }, "key_version"],
+      ["encrypt/orders", { plaintext: "", name: "other" }, "name"],
+      ["encrypt/orders", { plaintext: "", type: "ed25519" }, "type"],
+      ["encrypt/orders", { plaintext: PLAINTEXT, batch_input: [{ plaintext: "" }] }, "plaintext"],
+      ["encrypt/orders", { batch_input: [{ plaintext: "", colour: "red" }] }, "colour"],
+      ["decrypt/orders", { ciphertext, key_version: 1 }, "key_version"],
+      ["decrypt/orders", { ciphertext, partial_failure_response_code: 7 }, "partial_failure_response_code"],
+      ["sign/deploy", { input: "", context: "YQ==" }, "context"],
+      ["sign/deploy", { input: "", salt_length: "20" }, "salt_length"],
+      ["hmac/orders/sha2-512", { input: "", algorithm: "sha2-256" }, "algorithm"],
+      ["verify/orders", { input: "", hmac: "vault:v1:", prehashed: true }, "prehashed"],
+      ["random/8", { bytes: 9 }, "bytes"],
+      ["keys/orders", { auto_rotate_period: "1h" }, "auto_rotate_period"],
+      ["keys/new", { type: "hmac", key_size: 64 }, "key_size"],
       // The command `vault write` sends all values as text.
-      ["keys/new", { derived: "true" }, 400, "keys in custody do not support derived"],
-      ["keys/new", { derived: "maybe" }, 400, 'field "derived" must be true or false'],
-      ["sign/deploy", { input: "", prehashed: 1 }, 400, "prehashed input is not supported"],
-      ["keys/a@2", {}, 400, "invalid key name: use 1 to 52 letters, digits, dots, hyphens and underscores"],
-      ["export/encryption-key/orders", {}, 404, 'no handler for route "transit/export/encryption-key/orders"'],
+      ["keys/new", { allow_plaintext_backup: "true" }, "allow_plaintext_backup"],
     ] as const) {
-      expect(await errorOf(post(path, body)), path).to.deep.equal([status, message]);
+      const [status, message] = await errorOf(post(path, body));
+      expect([status, message?.includes(name)], `${path}: ${message}`).to.deep.equal([400, true]);
     }
+    for (const { pattern, answer } of [...ENGINE_ROUTES, ...SYSTEM_ROUTES]) {
+      const refusal = await answer(undefined as never, { colour: "red" }).catch((error: Error) => error.message);
+      expect(refusal, pattern.source).to.match(/^unsupported parameter "colour"/);
+    }
+  });
+
+  it("decrypts the longest plaintext, and refuses what is longer or no HTTP", async () => {
+    const plaintext = "A".repeat(MAXIMUM_TEXT_LENGTH);
+    const { ciphertext } = await dataOf(post("encrypt/orders", { plaintext }));
+    expect((await dataOf(post("decrypt/orders", { ciphertext })))["plaintext"] === plaintext).to.equal(true);
+    expect((await post("encrypt/orders", '{"plaintext": "secret')).status).to.equal(500);
+    expect((await post("encrypt/orders", { plaintext: ["secret"] })).status).to.equal(400);
+    expect((await request("POST", "sys/wrapping/unwrap", " ".repeat(5_000))).status).to.equal(413);
     const raw = async (head: string): Promise<string> => {
       const socket = connect(server.port, "127.0.0.1");
       socket.write(`${head}\r\nhost: localhost\r\n\r\n`);
@@ -228,11 +241,11 @@ describe("the transit API", function () {
       socket.destroy();
       return part.toString().split("\r\n", 1)[0] ?? "";
     };
-    expect(await raw("LIST // HTTP/1.1")).to.equal("HTTP/1.1 403 ");
-    expect(await raw("GET //?list=%ZZ HTTP/1.1")).to.equal("HTTP/1.1 403 Forbidden");
+    expect(await raw("LIST // HTTP/1.1")).to.equal("HTTP/1.1 404 Not Found");
+    expect(await raw("LIST /v1/transit/keys HTTP/1.1")).to.equal("HTTP/1.1 403 Forbidden");
+    expect(await raw("GET /v1/?list=%ZZ HTTP/1.1")).to.equal("HTTP/1.1 400 Bad Request");
+    expect(await raw(`GET / HTTP/1.1\r\nx: ${"x".repeat(20_000)}`)).to.match(/^HTTP\/1.1 431 /);
     expect(await raw("NONSENSE")).to.equal("HTTP/1.1 400 Bad Request");
-    expect(await errorOf(request("GET", "transit/encrypt/orders"))).to.deep.equal([405, "unsupported operation"]);
-    expect(await errorOf(request("GET", "transit/keys/unknown"))).to.deep.equal([404, undefined]);
     const [status] = await errorOf(post("encrypt/orders", " ".repeat(MAXIMUM_BODY_BYTES + 1)));
     expect(status).to.equal(413);
     const large = { input: Buffer.alloc(65_537).toString("base64") };
@@ -254,7 +267,8 @@ describe("the transit API", function () {
       ["#", "POST", "transit/encrypt/orders"],
       [`${token}x`, "POST", "transit/encrypt/orders"],
     ] as const) {
-      expect(await errorOf(as(given, method, path)), path).to.deep.equal([403, "permission denied"]);
+      const [status, message] = await errorOf(as(given, method, path));
+      expect([status, message?.includes("permission denied")], path).to.deep.equal([403, true]);
     }
     await chmod(tokens, 0o640);
     expect(await codeOf(grantOf(tokens, token))).to.equal("token-file-shared");

@@ -208,7 +208,8 @@ describe("a transit key as one key", function () {
     await approve("gone");
     await whole(owner, "gone").delete(false);
     for (const route of ["encrypt/gone", "datakey/wrapped/gone", "keys/gone/rotate", "keys/gone"]) {
-      expect(await refusal(app.post(route, { plaintext: PLAINTEXT })), route).to.contain("is being deleted");
+      const fields = route.startsWith("encrypt") ? { plaintext: PLAINTEXT } : {};
+      expect(await refusal(app.post(route, fields)), route).to.contain("is being deleted");
     }
     expect(await refusal(app.encrypt("gone", 1))).to.contain("(key-deleted)");
     for (const one of servers) await one.stop();

@@ -1,0 +1,103 @@
+/** Response wrapping: the agent keeps an answer in memory, and gives it once to the holder of a new token. */
+import { createHash, randomBytes } from "node:crypto";
+
+import type { Clock } from "../../base/runtime/clock.js";
+import { secondsOf } from "./parameters.js";
+import { type Answer, answerWith } from "./route.js";
+import { type Fields, TransitError, quoted } from "./values.js";
+
+/** The longest life of a token in Vault's default configuration: 32 days. */
+export const MAXIMUM_TTL = 2_764_800;
+/** Characters of all answers that are kept. */
+const MAXIMUM_KEPT = 32 << 20;
+
+interface Wrapped {
+  /** JSON. */
+  readonly body: string;
+  readonly path: string;
+  /** Milliseconds since 1970. */
+  readonly created: number;
+  readonly ttl: number;
+}
+
+/** Seconds for which a request wants its answer wrapped; 0 for not at all. @throws TransitError */
+export function wrappingTtl({ "x-vault-wrap-ttl": header = "", "x-vault-wrap-format": format }: Fields): number {
+  const refuse = (problem: string): TransitError =>
+    new TransitError(`error parsing X-Vault-Wrap-TTL header: ${problem}`);
+  const ttl = secondsOf(String(header));
+  if (ttl === undefined) throw refuse(`time: invalid duration ${quoted(String(header))}`);
+  if (ttl < 0) throw refuse("requested wrap ttl cannot be negative");
+  if (ttl > MAXIMUM_TTL) throw refuse(`the limit is ${MAXIMUM_TTL} s`);
+  if (format) throw new TransitError("unsupported header X-Vault-Wrap-Format: wrapping tokens are opaque");
+  return ttl;
+}
+
+export class WrappedAnswers {
+  readonly #clock: Clock;
+  /** By the digest of the token, so that the time of a search tells nothing about tokens. */
+  readonly #kept = new Map<string, Wrapped>();
+  #size = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @throws TransitError if there is no room: an answer that was promised is never dropped */
+  wrap({ status, body }: Answer, path: string, ttl: number): Answer {
+    const wrapped = { body: JSON.stringify(body), path, created: this.#clock.now(), ttl };
+    if (this.#size + wrapped.body.length > MAXIMUM_KEPT) this.sweep();
+    if (this.#size + wrapped.body.length > MAXIMUM_KEPT) {
+      throw new TransitError("too many wrapped responses are waiting: unwrap some, or let them expire", 503);
+    }
+    const token = `hvs.${randomBytes(32).toString("base64url")}`;
+    this.#kept.set(idOf(token), wrapped);
+    this.#size += wrapped.body.length;
+    const info = { token, accessor: idOf(token).slice(0, 24), ttl, ...originOf(wrapped) };
+    return { status, body: { ...answerWith(null, { type: "" }).body, request_id: "", wrap_info: info } };
+  }
+
+  has(token: string): boolean {
+    const wrapped = this.#kept.get(idOf(token));
+    return wrapped !== undefined && !this.#isExpired(wrapped);
+  }
+
+  /** @throws TransitError */
+  lookup(token: string): Answer {
+    const wrapped = this.#read(token);
+    return answerWith({ ...originOf(wrapped), creation_ttl: wrapped.ttl }, { type: "" });
+  }
+
+  /** @throws TransitError */
+  unwrap(token: string): Answer {
+    const wrapped = this.#read(token);
+    this.#drop(idOf(token), wrapped);
+    return { status: 200, body: JSON.parse(wrapped.body) as Fields };
+  }
+
+  /** Forgets expired answers. */
+  sweep(): void {
+    for (const [id, wrapped] of this.#kept) if (this.#isExpired(wrapped)) this.#drop(id, wrapped);
+  }
+
+  #read(token: string): Wrapped {
+    if (this.has(token)) return this.#kept.get(idOf(token)) as Wrapped;
+    throw new TransitError("wrapping token is not valid or does not exist");
+  }
+
+  #isExpired({ created, ttl }: Wrapped): boolean {
+    return this.#clock.now() >= created + 1_000 * ttl;
+  }
+
+  #drop(id: string, { body }: Wrapped): void {
+    this.#kept.delete(id);
+    this.#size -= body.length;
+  }
+}
+
+function originOf({ path, created }: Wrapped): Fields {
+  return { creation_path: path, creation_time: new Date(created).toISOString() };
+}
+
+function idOf(token: string): string {
+  return createHash("sha256").update(token).digest("base64url");
+}
