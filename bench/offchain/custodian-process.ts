@@ -1,6 +1,7 @@
 /** Custodians in a process of their own, with keys from a trusted dealer: each message asks for something, and gets one answer. */
+import { isEcdsa } from "../../src/custody/core/plan.js";
 import { type KeyRecord, decodeRecord } from "../../src/custody/core/record.js";
-import { sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
+import { sharedEcdsaKey, sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
 import { type CustodianServer, startCustodians } from "../../test/custody/client/custodian-servers.js";
 
 /** Starts custodians in a folder for a client. */
@@ -34,9 +35,12 @@ async function start({ folder, shares, client }: StartRequest): Promise<StartedC
 
 async function keep(record: KeyRecord): Promise<null> {
   const { blsShares, edShares } = sharedKeys(servers.length, SEED, record.plan.threshold);
+  const { kind, threshold } = record.plan;
+  const ecdsa = isEcdsa(kind) ? sharedEcdsaKey(kind, servers.length, SEED, threshold) : undefined;
   const shareOf = (seat: number) => ({
     g1: blsShares.get(seat) as Uint8Array,
     ed25519: edShares.get(seat) as Uint8Array,
+    ...(ecdsa && { ecdsa: ecdsa.shares.get(seat) as Uint8Array }),
   });
   await Promise.all(servers.map((one, i) => one.keep({ record, shares: new Map([[i + 1, shareOf(i + 1)]]) })));
   return null;

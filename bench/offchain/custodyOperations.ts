@@ -1,6 +1,6 @@
 /**
  * Operations with keys in custody by their client, as multiples of the least time that they can take: two round trips to the slowest of the
- * t fastest custodians. All custodians share one thread, and the client has another.
+ * fastest custodians that it needs: t, or 2t - 1 with ECDSA. All custodians share one thread, and the client has another.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -8,13 +8,13 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import type { Custodian, KeyKind } from "../../src/custody/core/plan.js";
+import { type Custodian, type KeyKind, isEcdsa, signersOf } from "../../src/custody/core/plan.js";
 import { type KeyRecord, encodeRecord } from "../../src/custody/core/record.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import type { CustodianClient } from "../../src/custody/client/custodian-client.js";
 import { newKeyOf } from "../../src/custody/client/new-key.js";
 import { openData, sealData } from "../../src/custody/client/sealed-data.js";
-import { sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
+import { sharedEcdsaKey, sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
 import { recordKeys } from "../../test/custody/core/custodians.js";
 import { keysClient } from "../../test/custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../test/base/runtime/scratch.js";
@@ -24,15 +24,21 @@ import { type KeepRequest, SEED, type StartRequest, type StartedCustodian } from
 import { type Link, openLink } from "./delayed-link.js";
 import { processorTime } from "./processor-time.js";
 
+/** Operations of one size take the same number of shares. ECDSA cannot have 14 of 21: with 7, it takes 13. */
 const SIZES = [
-  { threshold: 3, shares: 5 },
-  { threshold: 14, shares: 21 },
+  { threshold: 3, shares: 5, operations: ["Sign", "Decrypt", "Derive"] },
+  { threshold: 14, shares: 21, operations: ["Sign", "Decrypt", "Derive"] },
+  { threshold: 3, shares: 5, operations: ["P256Sign", "Secp256k1Sign"] },
+  { threshold: 7, shares: 21, operations: ["P256Sign", "Secp256k1Sign"] },
 ] as const;
 type Size = (typeof SIZES)[number];
 
+const neededOf = ({ threshold, operations }: Size): number =>
+  signersOf({ kind: OPERATIONS[operations[0]].kind, threshold });
+
 /** Prepares an operation that can be repeated. The client verifies each result. */
 const OPERATIONS: Record<
-  "Sign" | "Decrypt" | "Derive",
+  "Sign" | "Decrypt" | "Derive" | "P256Sign" | "Secp256k1Sign",
   { readonly kind: KeyKind; prepare(client: CustodianClient, record: KeyRecord): Promise<() => Promise<unknown>> }
 > = {
   Sign: { kind: "ed25519", prepare: async (client, record) => () => client.sign(record, randomBytes(32)) },
@@ -44,6 +50,15 @@ const OPERATIONS: Record<
     },
   },
   Derive: { kind: "prf", prepare: async (client, record) => () => client.evaluate(record, randomBytes(32)) },
+  P256Sign: {
+    kind: "p256",
+    prepare: async (client, record) => () => client.signEcdsa(record, { message: randomBytes(32) }),
+  },
+  // As for Ethereum, whose digests OpenSSL cannot verify through Node.
+  Secp256k1Sign: {
+    kind: "secp256k1",
+    prepare: async (client, record) => () => client.signEcdsa(record, { digest: randomBytes(32) }),
+  },
 };
 type Operation = keyof typeof OPERATIONS;
 
@@ -56,8 +71,8 @@ const CUSTODIANS = fileURLToPath(new URL("custodian-process.js", import.meta.url
 
 interface Setting {
   readonly client: CustodianClient;
-  readonly records: Readonly<Record<Operation, KeyRecord>>;
-  /** A bare request to the slowest of the t fastest custodians. */
+  readonly records: ReadonlyMap<Operation, KeyRecord>;
+  /** A bare request to the slowest of the fastest custodians that an operation needs. */
   request(): Promise<unknown>;
   /** Of the client and all custodians, in milliseconds. */
   processorTime(): Promise<number>;
@@ -73,11 +88,8 @@ async function ask<Answer>(child: ChildProcess, request: StartRequest | KeepRequ
 }
 
 /** @param isDelayed whether custodians are far away, in an order that the client has to find out */
-async function withCustodians<T>(
-  { threshold, shares }: Size,
-  isDelayed: boolean,
-  work: (setting: Setting) => Promise<T>,
-): Promise<T> {
+async function withCustodians<T>(size: Size, isDelayed: boolean, work: (setting: Setting) => Promise<T>): Promise<T> {
+  const { threshold, shares } = size;
   const folder = await scratchFolder();
   const access = await keysClient(join(folder, "client"));
   const { custodians: client, pin } = access;
@@ -104,12 +116,14 @@ async function withCustodians<T>(
       const fresh = { keyId: randomBytes(16), version: 1, nonce: randomBytes(16), previous: null, customer };
       const approvers = [1, 2].map((byte) => new Uint8Array(32).fill(byte));
       const { policy } = newKeyOf({ custodians: [], approvers }, customer);
-      const record = { plan: { kind, threshold, custodians, policy, ...fresh }, keys };
+      const ecdsa = isEcdsa(kind) && { ecdsa: sharedEcdsaKey(kind, shares, SEED, threshold).commitments };
+      const record = { plan: { kind, threshold, custodians, policy, ...fresh }, keys: { ...keys, ...ecdsa } };
       await ask(child, { record: Buffer.from(encodeRecord(record)).toString("hex") });
       return record;
     };
-    const records = { Sign: await give("ed25519"), Decrypt: await give("x25519"), Derive: await give("prf") };
-    const last = custodians[places.indexOf(threshold - 1)] as Custodian;
+    const records = new Map<Operation, KeyRecord>();
+    for (const name of size.operations) records.set(name, await give(OPERATIONS[name].kind));
+    const last = custodians[places.indexOf(neededOf(size) - 1)] as Custodian;
     return await work({
       client,
       records,
@@ -139,8 +153,8 @@ const RATE_COUNT = 40;
 async function measure(size: Size, isDelayed: boolean): Promise<Record<string, number>> {
   return withCustodians(size, isDelayed, async ({ client, records, request, processorTime: used }) => {
     const values: Record<string, number> = {};
-    for (const name of Object.keys(OPERATIONS) as Operation[]) {
-      const once = await OPERATIONS[name].prepare(client, records[name]);
+    for (const [name, record] of records) {
+      const once = await OPERATIONS[name].prepare(client, record);
       const ratio = await timeRatio({
         measured: (count) => repeat(count, once),
         unit: (count) => repeat(ROUND_TRIPS * count, request),
@@ -158,20 +172,26 @@ async function measure(size: Size, isDelayed: boolean): Promise<Record<string, n
 }
 
 const common = { best: undefined, source: undefined } as const;
-const WORDS = { Sign: "an Ed25519 signature", Decrypt: "an X25519 decryption", Derive: "a derived key" } as const;
+const WORDS = {
+  Sign: "an Ed25519 signature",
+  Decrypt: "an X25519 decryption",
+  Derive: "a derived key",
+  P256Sign: "an ECDSA signature on P-256",
+  Secp256k1Sign: "an ECDSA signature on secp256k1",
+} as const;
 
 export const custodyOperations: readonly OffchainFigure[] = SIZES.flatMap((size) =>
   [true, false].flatMap((isDelayed) =>
-    (Object.keys(OPERATIONS) as Operation[]).flatMap((operation): OffchainFigure[] => {
+    size.operations.flatMap((operation: Operation): OffchainFigure[] => {
       const { threshold, shares } = size;
-      const by = `${WORDS[operation]} by ${threshold} of ${shares} custodians`;
+      const by = `${WORDS[operation]} by ${neededOf(size)} of ${shares} custodians${neededOf(size) === threshold ? "" : `, with a threshold of ${threshold}`}`;
       const where = isDelayed
         ? `${NEAREST_MILLISECONDS} to ${FARTHEST_MILLISECONDS} ms away`
         : "on loopback, all custodians on one thread";
       const floor: OffchainFigure = {
         ...common,
         operation: floorName(operation, size, isDelayed),
-        unit: `x two bare requests to the slowest of the ${threshold} nearest: ${by}, ${where}`,
+        unit: `x two bare requests to the slowest of the ${neededOf(size)} nearest: ${by}, ${where}`,
         goal: isDelayed ? 1.3 : undefined,
         measure: () => measure(size, isDelayed),
       };

@@ -127,9 +127,7 @@ export class CustodianClient {
   /** Has a custodian erase shares that are older than the record's. */
   async finish(target: Target, record: KeyRecord, receipts: readonly Uint8Array[]): Promise<void> {
     const body = encodeFinishRequest({ record: encodeRecord(record), receipts });
-    await this.#connections.post(target, CUSTODY_PATH.finish, { body }).catch((error: unknown) => {
-      throw withoutKind(target, record.plan, error);
-    });
+    await this.#connections.post(target, CUSTODY_PATH.finish, { body });
   }
 
   /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */

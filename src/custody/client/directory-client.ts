@@ -17,6 +17,7 @@ import {
   shortRecord,
 } from "../core/directory.js";
 import { KeyTree } from "../core/key-tree.js";
+import { isEcdsa } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { type CompleteRecord, isWithinMandate } from "../core/succession.js";
 import { LedgerError } from "../../base/ledger/errors.js";
@@ -148,7 +149,9 @@ export class DirectoryClient {
     const version = state.version + 1;
     await this.#post(changeOf(this.#options.identity.pin, version, changes), CUSTODY_PATH.directory, (signed) =>
       encodeDirectoryUpdate({ ...signed, version, changes }),
-    );
+    ).catch((error: unknown) => {
+      throw withoutKind(complete.record, error);
+    });
     return complete;
   }
 
@@ -222,6 +225,18 @@ export class DirectoryClient {
       endpoint.close();
     }
   }
+}
+
+/** Explains the refusal of validators whose release has no ECDSA keys, and so cannot read their records. */
+function withoutKind({ plan: { kind } }: KeyRecord, error: unknown): unknown {
+  if (!isEcdsa(kind) || !(error instanceof SwarmkeepError) || error.code !== "malformed") return error;
+  return new SwarmkeepError(`validators in office run a release that cannot list keys of the kind ${kind}`, {
+    kind: "refused",
+    code: "custody-kind-unknown",
+    advice: "Run the command again after their operators have updated Swarmkeep, or use a client without a mesh.",
+    details: { kind },
+    cause: error,
+  });
 }
 
 function updateCall(change: DirectoryChange, signature: Uint8Array): string {

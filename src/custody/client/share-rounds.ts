@@ -3,7 +3,6 @@ import { decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
 import { ECDSA_BODY_BYTES, decodeStepAnswer, encodeShareStep } from "../core/ecdsa-requests.js";
 import type { Target } from "../core/mandate.js";
 import { CUSTODY_PATH } from "../core/paths.js";
-import { signersOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { selectCustodians } from "../core/selection.js";
 import type { ShareHolder } from "../core/share-holders.js";
@@ -36,7 +35,7 @@ export async function prepareRounds(
   const { plan } = record;
   const version = { keyId: plan.keyId, record: recordDigest(record) };
   const standings = await trust?.standings(plan.custodians.map(({ pin }) => pin));
-  const selection = standings && selectCustodians({ ...plan, threshold: signersOf(plan) }, standings, bytes);
+  const selection = standings && selectCustodians(plan, standings, bytes);
   const watch = trust && new PartWatch(trust, selection);
   const inputs = new Map<number, Uint8Array>();
   const signed = new Map<number, PartProof>();

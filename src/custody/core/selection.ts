@@ -2,7 +2,7 @@
  * Which custodians take part in an operation: the smallest set with enough shares that is expected to answer first, above a floor of trust
  * and bandwidth (docs/protocol.md, section 21.7). Others are asked when one of them takes longer than usual.
  */
-import type { KeyPlan } from "./plan.js";
+import { type KeyPlan, signersOf } from "./plan.js";
 import { TRUST_FLOOR } from "./trust.js";
 
 /** What a client knows of a custodian. */
@@ -56,20 +56,21 @@ export function isAboveFloor({ trust, bandwidth = Infinity }: Standing): boolean
  * @param bytes length of the message that each of them is sent
  */
 export function selectCustodians(
-  { custodians, threshold }: Pick<KeyPlan, "custodians" | "threshold">,
+  plan: Pick<KeyPlan, "custodians" | "threshold"> & Partial<Pick<KeyPlan, "kind">>,
   standings: readonly Standing[],
   bytes: number,
 ): Selection {
-  const all = custodians.map(({ shares }, position) => {
+  const needed = signersOf({ kind: "ed25519", ...plan });
+  const all = plan.custodians.map(({ shares }, position) => {
     const standing = standings[position] ?? { trust: 1 };
     return { position, shares, standing, time: expectedTime(standing, bytes), isGood: isAboveFloor(standing) };
   });
   const byTime = all.toSorted((a, b) => Number(b.isGood) - Number(a.isGood) || a.time - b.time);
   // The answer is complete when the slowest of the set has answered: nothing is gained by asking only faster ones.
-  const slowest = byTime[countUntil(byTime, threshold) - 1];
+  const slowest = byTime[countUntil(byTime, needed) - 1];
   const fastest = byTime.filter(({ isGood, time }) => isGood !== slowest?.isGood || time <= slowest.time);
   const bySize = fastest.toSorted((a, b) => Number(b.isGood) - Number(a.isGood) || b.shares - a.shares);
-  const chosen = bySize.slice(0, countUntil(bySize, threshold));
+  const chosen = bySize.slice(0, countUntil(bySize, needed));
   const rest = byTime.filter((one) => !chosen.includes(one));
   return {
     order: [...chosen, ...rest].map(({ position }) => position),

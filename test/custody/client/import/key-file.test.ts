@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { bech32 } from "@scure/base";
 import { expect } from "chai";
+import { Wallet, encryptKeystoreJsonSync, getBytes } from "ethers";
 
 import { SshReader } from "../../../../src/custody/core/ssh-format.js";
 import { readKeyFile } from "../../../../src/custody/client/import/key-file.js";
@@ -88,6 +89,12 @@ describe("files of keys to import", function () {
       }
     });
 
+    it("on P-256 are read", async () => {
+      const { text } = await generate("p256", "-t", "ecdsa", "-N", PASSPHRASE, "-a", "1");
+      const blob = Buffer.from(String((await readFile(join(folder, "p256.pub"), "utf8")).split(" ")[1]), "base64");
+      await expectKey(text, blob.subarray(-65), PASSPHRASE);
+    });
+
     it("of other kinds are refused by name, without their passphrase", async () => {
       for (const [type, name] of [
         ["rsa", "an RSA key"],
@@ -149,6 +156,28 @@ describe("files of keys to import", function () {
       "MHICAQEwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhCoB8wHQYKKoZIhvcNAQkJFDEPDA1DdXJkbGUgQ2hhaXJzgSEAGb9ECWmEzf6FQbrBZ9w7lshQhqowtrbLDFw4rXAxZuE=";
     const { publicKey } = await read(`-----BEGIN PRIVATE KEY-----\n${second}\n-----END PRIVATE KEY-----\n`);
     expect(Buffer.from(publicKey).toString("base64")).to.equal("Gb9ECWmEzf6FQbrBZ9w7lshQhqowtrbLDFw4rXAxZuE=");
+  });
+
+  it("of ECDSA are read from PKCS#8, SEC 1 and keystores of Ethereum", async () => {
+    for (const [kind, namedCurve] of [
+      ["p256", "P-256"],
+      ["secp256k1", "secp256k1"],
+    ] as const) {
+      const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve });
+      const point = publicKey.export({ format: "der", type: "spki" }).subarray(-65);
+      const sec1 = privateKey.export({ format: "pem", type: "sec1" });
+      const curve = "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n";
+      const locked = { format: "pem", cipher: "aes-256-cbc", passphrase: PASSPHRASE } as const;
+      await expectKey(`${curve}${sec1}`, point);
+      await expectKey(String(privateKey.export({ ...locked, type: "pkcs8" })), point, PASSPHRASE);
+      expect((await read(sec1)).kind).to.equal(kind);
+      expect(await codeOf(read(privateKey.export({ ...locked, type: "sec1" })))).to.equal("key-format");
+    }
+    const wallet = new Wallet(Wallet.createRandom().privateKey);
+    const keystore = encryptKeystoreJsonSync(wallet, PASSPHRASE, { scrypt: { N: 16 } });
+    await expectKey(keystore, getBytes(wallet.signingKey.publicKey), PASSPHRASE);
+    expect(await codeOf(read(keystore, "wrong"))).to.equal("wrong-key-passphrase");
+    expect(await codeOf(read('{ "version": 3, "crypto": {} }', PASSPHRASE))).to.equal("key-unreadable");
   });
 
   it("of any other kind are refused by name, with what to do", async () => {
