@@ -4,6 +4,9 @@ import { parseDcapQuote } from "../../../src/attestation/evidence/dcap-quote.js"
 import { decodeEvidenceFile, encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
 import { decodeSevSnp, encodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
 import { TPM2, decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
+import { parseEndorsementTemplate } from "../../../src/attestation/client/collectors/endorsement-templates.js";
+import { wantedFor } from "../../../src/attestation/client/collectors/vendor-services.js";
+import { tpmEvidenceFromFiles } from "../../../src/attestation/evidence/tpm/tool-files.js";
 import { parseQuote } from "../../../src/attestation/evidence/tpm/quote.js";
 import { decodePolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
@@ -51,6 +54,10 @@ const CHALLENGED: ActivationRequest = {
   attestationKey: new Uint8Array(90),
   secret: null,
 };
+/** TPMT_PUBLIC of a storage key on P-256. */
+const TEMPLATE = Buffer.from("0023000b000300b2000201010006008000430010000300100002aaaa0002bbbb", "hex");
+/** One register as `tpm2_quote` writes it in the format `marshaled`. */
+const MARSHALED = Buffer.from(`00000001000b0301000000000001000000010020${"01".repeat(32)}`, "hex");
 const SETTINGS = { kind: "tpm2", registers: [0, 7], tcti: "swtpm:port=2321", authorities: ["MAA="] };
 
 export function attestationTargets(): readonly FuzzTarget[] {
@@ -92,6 +99,7 @@ export function attestationTargets(): readonly FuzzTarget[] {
     fuzzTarget("decodeEvidenceSettings", [Buffer.from(JSON.stringify(SETTINGS))], (bytes) =>
       decodeEvidenceSettings(bytes, "evidence.json"),
     ),
+    fuzzTarget("parseEndorsementTemplate", [TEMPLATE], parseEndorsementTemplate),
     fuzzTarget("parseTpmSignature", [signature], (bytes) => parseTpmSignature(bytes, "signature")),
     fuzzTarget("decodeSevSnp", [snpMachine().evidence], decodeSevSnp, encodeSevSnp),
     fuzzTarget("decodeDcap", intel, decodeDcap, encodeDcap),
@@ -103,8 +111,11 @@ export function attestationTargets(): readonly FuzzTarget[] {
 export function innerTargets(): readonly FuzzTarget[] {
   const authority = issue("Manufacturer", "P-256", undefined, { isAuthority: true });
   const { report, certificates } = decodeSevSnp(snpMachine().evidence);
+  const { quote, signature, key } = decodeTpm2(tpmMachine().evidence);
   return [
     ...innerBootTargets(),
+    fuzzTarget("tpmEvidenceFromFiles", [MARSHALED], (bytes) => tpmEvidenceFromFiles([quote, signature, key, bytes])),
+    fuzzTarget("wantedFor", [report], (bytes) => wantedFor([bytes])),
     fuzzTarget("verifyEndorsementChain", [issue("TPM", "P-256", authority).certificate], (bytes) =>
       verifyEndorsementChain([bytes, authority.certificate], NOW),
     ),
