@@ -162,8 +162,8 @@ export function policyWith(policy: AttestationPolicy, kind: EvidenceKind, claims
   if (known === undefined)
     return { ...policy, kinds: [...policy.kinds, ...policyFor(kind, claims, policy.maximumAge).kinds] };
   const own = new Map(measurementsOf(kind, claims).map(({ name, values }) => [name, values]));
-  // Both states together would switch the check off.
-  own.delete("secureBoot");
+  // Adding the state "off" would end the requirement.
+  if (claims.measurements.get("secureBoot")?.[0] !== 1) own.delete("secureBoot");
   const measurements = known.measurements.map(({ name, values }) => ({ name, values: union(values, own.get(name)) }));
   const widened = known.rules && claims.boot ? rulesWith(known.rules, claims.boot, measurements) : known.rules;
   const rules = claims.usesSha1 ? { ...widened, acceptsSha1: true } : widened;

@@ -63,7 +63,7 @@ describe("rules over the event log", () => {
       [{ revoked: ["old shim"] }, /^revocations: event 4 of PCR 7 \(dbx, .* lacks the entry/],
       [{ kernel: "linux-2" }, /^bootChains: event 14 of PCR 4 \(\\EFI\\linux-2.efi, /],
       [{ initrd: "initrd 2" }, /^files: event 16 of PCR 9 \(\/initrd.img, /],
-      [{ line: `${LINE} init=/bin/sh` }, /^commandLines: event 15 of PCR 8 .* has init=\/bin\/sh$/],
+      [{ line: `${LINE} init=/bin/sh` }, /^commandLines: event 15 of PCR 8 .* differs at init=\/bin\/sh$/],
       [{ line: "/vmlinuz root=/dev/sda1 ro" }, /^commandLines: .* ends early$/],
     ] as const;
     for (const [change, detail] of cases) expect(detailAfter(bootEvents(change))).to.match(detail);
@@ -115,7 +115,7 @@ describe("rules over the event log", () => {
     const image = GOOD.filter(({ register }) => register !== 8);
     const policy = rulesPolicy(image);
     expect(detailAfter(image, policy)).to.equal("");
-    expect(detailAfter([...image, passed("rd.break")], policy)).to.match(/PCR 12 .* has rd.break$/);
+    expect(detailAfter([...image, passed("rd.break")], policy)).to.match(/PCR 12 .* differs at rd.break$/);
     expect(detailAfter([...image, { ...passed("rd.break"), data: "Credentials initrd" }], policy)).to.match(
       /PCR 12 .* not approved$/,
     );
@@ -145,7 +145,7 @@ describe("rules over the event log", () => {
     const lines = (count: number, length: number): MadeEvent[] =>
       Array<MadeEvent>(count).fill(grub(`/${"a".repeat(length - 1)}`));
     expect(detailAfter(lines(8, 4_096), only({ commandLines })))
-      .to.match(/ has \/a+$/)
+      .to.match(/ differs at \/a+$/)
       .and.have.length(128);
     for (const events of [lines(9, 9), lines(1, 4_097)])
       expect(detailAfter(events, only({ commandLines }))).to.match(/exceeds the limits/);
@@ -213,6 +213,11 @@ describe("the default policy of a TPM", () => {
     expect(verdictInWords({ ...verdict, kind: 1 })).to.match(
       /^the measurement pcr9 does not have an approved value: event 16 of PCR 9 \(\/initrd.img, /,
     );
+  });
+
+  it("keeps its requirement of Secure Boot when a machine without it is added", () => {
+    const off = claimsAfter(bootEvents({ secureBoot: 0 }));
+    expect(detailOf(off, policyWith(policy(), TPM2, off))).to.equal("secureBoot");
   });
 
   it("tells devices what to quote", () => {

@@ -85,7 +85,7 @@ function ofCommandLines(boot: Boot, { commandLines: patterns = [], addOns: appro
   const unmatched = found.lines.flatMap(({ event, text }) => {
     const word = unmatchedWord(patterns, text);
     if (word === undefined) return [];
-    return [{ event, problem: word === "" ? "ends early" : `has ${word}`, value: exactPattern(text) }];
+    return [{ event, problem: word === "" ? "ends early" : `differs at ${word}`, value: exactPattern(text) }];
   });
   const isAbsent = found.lines.length === 0 && unmatchedWord(patterns, "") !== undefined;
   const absence = isAbsent ? [{ problem: "no command line was measured" }] : [];
