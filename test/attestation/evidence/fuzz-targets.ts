@@ -32,6 +32,7 @@ import { bootTargets, innerBootTargets } from "./boot-fuzz-targets.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { bootedMachine, intelMachine, snpMachine, tpmMachine } from "./made-evidence.js";
 import { NOW, issue } from "./test-vendor.js";
+import { innerVendorTargets, vendorTargets } from "./vendor-fuzz-targets.js";
 
 const COLLATERAL = {
   tcb_info: "{}",
@@ -101,6 +102,7 @@ export function attestationTargets(): readonly FuzzTarget[] {
     ),
     fuzzTarget("parseEndorsementTemplate", [TEMPLATE], parseEndorsementTemplate),
     fuzzTarget("parseTpmSignature", [signature], (bytes) => parseTpmSignature(bytes, "signature")),
+    ...vendorTargets(),
     fuzzTarget("decodeSevSnp", [snpMachine().evidence], decodeSevSnp, encodeSevSnp),
     fuzzTarget("decodeDcap", intel, decodeDcap, encodeDcap),
     fuzzTarget("parseDcapQuote", [decodeDcap(intel[1] as Uint8Array).quote], (bytes) => parseDcapQuote(bytes, "tdx")),
@@ -116,6 +118,7 @@ export function innerTargets(): readonly FuzzTarget[] {
     ...innerBootTargets(),
     fuzzTarget("tpmEvidenceFromFiles", [MARSHALED], (bytes) => tpmEvidenceFromFiles([quote, signature, key, bytes])),
     fuzzTarget("wantedFor", [report], (bytes) => wantedFor([bytes])),
+    ...innerVendorTargets(),
     fuzzTarget("verifyEndorsementChain", [issue("TPM", "P-256", authority).certificate], (bytes) =>
       verifyEndorsementChain([bytes, authority.certificate], NOW),
     ),
