@@ -1,8 +1,11 @@
 /** The explorer's verification of X.509 with the verifier's code, under the keys of the ledger. */
+import { generateKeyPairSync } from "node:crypto";
+
 import { expect } from "chai";
 
 import { decodeDrlProof } from "../../src/ca/core/drl.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
+import { serverCertificateToSign } from "../../src/ca/core/acme/server-certificate.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import type { Trust } from "../../src/explorer/views/certificates/view.js";
@@ -112,6 +115,18 @@ describe("verification of X.509 in the browser", () => {
       expect([verdict.accepted, verdict.code]).to.deep.equal([false, code]);
       expect(verdict.checks.at(-1)?.state, "what comes after the failure is not looked at").to.equal("open");
     }
+  });
+
+  it("certificates with a P-384 key are valid, and a server's own revocation is reported as open", async () => {
+    const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-384" });
+    const key = { type: "p384", bytes: publicKey.export({ format: "der", type: "spki" }) } as const;
+    const fields = { ...certificateFields(), key, account: new Uint8Array(32) };
+    expect(await judge(signX509(deviceCertificateToSign(fields, [], authority)))).to.include({ accepted: true });
+    const server = signX509(serverCertificateToSign(fields, ["shop.example"], authority));
+    const verdict = await judge(server);
+    expect(verdict).to.include({ accepted: true, kind: "X.509 certificate of a server" });
+    expect(states(verdict)).to.include("This serial open");
+    expect(await judge(server.with(-1, (server.at(-1) as number) ^ 1))).to.include({ code: "bad-signature" });
   });
 
   it("certificates of a validator, the mesh, the root and the keys are distinguished", async () => {

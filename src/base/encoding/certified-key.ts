@@ -5,10 +5,15 @@
 import { p384 } from "@noble/curves/nist.js";
 import { bytesToNumberBE } from "@noble/curves/utils.js";
 
-import { KEY_TYPE } from "../statements/cose.js";
-import type { DeviceKey } from "./cose-key.js";
+import { KEY_TYPE, type KeyType } from "../statements/cose.js";
 import { DER, type DerReader, derOid, derSequence, readSequence } from "./der.js";
 import { Refusal } from "./refusal.js";
+
+export interface DeviceKey {
+  readonly type: KeyType;
+  /** Ed25519: 32 bytes (RFC 8032). P-256: 33 bytes, compressed (SEC 1, section 2.3.3). */
+  readonly bytes: Uint8Array;
+}
 
 export interface TlsOnlyKey {
   readonly type: "p384" | "rsa";

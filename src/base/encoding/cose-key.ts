@@ -1,19 +1,15 @@
 /**
  * Public keys of devices: as COSE_Key (RFC 9052, section 7; RFC 9053, section 7), and in the form of manifest leaves.
  */
-import { COSE_ALG, type DeviceAlgorithm, KEY_TYPE, type KeyType } from "../statements/cose.js";
+import { COSE_ALG, type DeviceAlgorithm, KEY_TYPE } from "../statements/cose.js";
 import type { CborValue } from "./cbor.js";
-import type { CertifiedKey } from "./certified-key.js";
+import type { CertifiedKey, DeviceKey } from "./certified-key.js";
 import { type SignedObject, bytesToSign } from "./cose.js";
 import { type Reader, boolean, bytes, entry, map, oneOf, optional } from "./reader.js";
 import { malformed } from "./refusal.js";
 import type { DeviceSignatures } from "./signatures.js";
 
-export interface DeviceKey {
-  readonly type: KeyType;
-  /** Ed25519: 32 bytes (RFC 8032). P-256: 33 bytes, compressed (SEC 1, section 2.3.3). */
-  readonly bytes: Uint8Array;
-}
+export type { DeviceKey };
 
 /** Labels and values of COSE_Key that the two types of keys use. */
 const LABEL = { keyType: 1, curve: -1, x: -2, ySign: -3 } as const;

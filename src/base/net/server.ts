@@ -26,6 +26,7 @@ import { addressKey } from "./addresses.js";
 import { channelBinding } from "./channel-binding.js";
 import { formatEndpoint } from "./endpoint.js";
 import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
+import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
 import { LoopDelay } from "./loop-delay.js";
 import { RequestSlots, type Slot } from "./request-slots.js";
@@ -49,6 +50,8 @@ export interface Peer {
   readonly channelBinding: Uint8Array;
   /** The certificate (DER) that the client has shown and whose key it used in the handshake. Not verified yet. */
   readonly certificate: Uint8Array | undefined;
+  /** Returns the handshake that the client has signed, if the server records them (`handshake-recorder.ts`). */
+  readonly handshake?: () => Uint8Array | undefined;
 }
 
 export interface Exchange {
@@ -166,6 +169,8 @@ export interface ServerOptions {
   readonly explain?: (error: unknown) => SwarmkeepError | undefined;
   /** TLS settings; TLS 1.3 only if not given. */
   readonly profile?: TlsProfile;
+  /** For `Peer.handshake`. All traffic then passes through JavaScript. */
+  readonly recordsHandshakes?: boolean;
   /** Encoding of errors; CBOR (docs/protocol.md, section 9) if not given. */
   readonly errors?: ErrorFormat;
 }
@@ -211,6 +216,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   };
   const shed = (): void => measures.shed("connections");
   const { server, connections } = tlsServer({ ...limits, headerBytes: 8_192, silenceMilliseconds }, tls, shed);
+  if (options.recordsHandshakes === true) recordHandshakes(server);
   server.on("tlsClientError", (error, socket) => {
     log.debug({ address: socket.remoteAddress, code: systemCode(error) }, "handshake failed");
   });
@@ -232,6 +238,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     pskIdentity: socket.isSessionReused() ? pskIdentities.get(socket) : undefined,
     channelBinding: channelBinding(socket),
     certificate: peerCertificate(socket),
+    ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
   });
   giveSlots(app, limits, measures, (socket) => options.memberOf?.(peerOf(socket)));
   refuseWhileDelayed(app, limits, measures);

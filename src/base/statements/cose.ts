@@ -33,6 +33,7 @@ export const COSE_TYP = {
   credentialPeriod: 65026,
   claimCommitments: 65027,
   issuerRecord: 65040,
+  revokedCertificate: 65050,
 } as const;
 
 /**

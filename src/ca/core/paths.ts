@@ -17,6 +17,8 @@ export const CA_PATH = {
   /** Between members (`issued-serials.ts`, src/committee/core/member-messages.ts). */
   abilities: "/v1/abilities",
   counters: "/v1/counters",
+  /** `revoked-certificates.ts`. */
+  revokedCertificates: "/v1/revoked-certificates",
   frostResult: "/v1/frost/result",
   /** `acme/acme.ts`. */
   acmeChallenge: "/v1/acme/challenge",

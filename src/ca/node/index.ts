@@ -4,6 +4,7 @@ import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { AcmeService } from "./acme/service.js";
 import { AcmeRecords } from "./acme/records/index.js";
 import type { AcmeSettings } from "./acme/settings.js";
+import { expectSubscriber } from "./acme/subscriber.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import {
   type DaemonHost,
@@ -13,6 +14,7 @@ import {
 } from "../../committee/node/published.js";
 import { EstService } from "./est/service.js";
 import { FleetIssuers } from "./issuer/fleet-issuers.js";
+import { RevokedBook } from "./revocation/revoked-book.js";
 import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
 import { type MemberCertificates, memberTopic } from "./issuing/member-certificates.js";
@@ -44,7 +46,6 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const office = (): InOfficeParts => term().expectOffice();
   const est = await EstService.open({ ...issuing, folder, files, rootCertificate, office });
   atEnd(() => est.close());
-  const revoking = { context, signingStatus, checks: issuing.checks, bls, sender, submitted: new Map(), nowSeconds };
   const records = await AcmeRecords.open({
     ...issuing,
     folder: await folder.folder("acme"),
@@ -55,6 +56,15 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     log: host.log,
   });
   atEnd(() => records.close());
+  const revoked = await RevokedBook.open({
+    path: folder.file("revoked-certificates.cbor"),
+    externalAad: context.separators.anchor,
+    keys: () => signingStatus.committee,
+    signatures: issuing.checks.device,
+    nowSeconds,
+  });
+  const signerOf = (account: Uint8Array) => expectSubscriber(account, records.checks);
+  const revoking = { revoked, signerOf, context, signingStatus, checks: issuing.checks, bls, sender, submitted: new Map(), nowSeconds };
   const acme = new AcmeService({ ...issuing, records, revoking, channel, settings, office, clock });
   atEnd(() => acme.close());
   const fleetIssuers = await FleetIssuers.open({
@@ -71,8 +81,9 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
     [FROST_KIND.est]: est.topic,
     [FROST_KIND.acme]: acme.proofs.topic,
+    [FROST_KIND.revocation]: acme.revocationTopic,
   };
-  const inTerm = caTerm(host, member, { stores, inheritance, topics, postEvery: settings.postEvery ?? 1 });
+  const inTerm = caTerm(host, member, { stores, inheritance, revoked, signal, topics, postEvery: settings.postEvery ?? 1 });
   return {
     est,
     acme,

@@ -12,16 +12,22 @@ import {
   type MemberHost,
   type TermHooks,
   expectValidator,
+  registeredPeers,
 } from "../../committee/node/published.js";
 import { CA_PATH } from "../core/paths.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import { Following } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
+import type { RevokedBook } from "./revocation/revoked-book.js";
+import { RevokedLearning } from "./revocation/revoked-learning.js";
 import type { Stores } from "./stores.js";
 
 export interface CaTermOptions {
   readonly stores: Pick<Stores, "heads" | "files" | "listPath">;
   readonly inheritance: Inheritance;
+  readonly revoked: RevokedBook;
+  /** Aborted when the validator stops. */
+  readonly signal: AbortSignal;
   /** Messages that a member signs on others' request, in addition to the objects that are due at ticks. */
   readonly topics: FrostTopics;
   /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
@@ -40,7 +46,13 @@ export interface CaTerm {
 
 export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHost, options: CaTermOptions): CaTerm {
   const { context, signingStatus, source, sender, channel, checks, term } = member;
-  const { stores, inheritance, topics, postEvery } = options;
+  const { stores, inheritance, revoked, signal, topics, postEvery } = options;
+  const learning = new RevokedLearning({
+    book: revoked,
+    connect: (accounts) => registeredPeers(projection, accounts, undefined, channel),
+    nowSeconds: member.nowSeconds,
+    signal,
+  });
   const { heads, files, listPath } = stores;
   const common = { context, projection, heads, listPath, checks, log };
   let maker: HeadMaker | undefined;
@@ -54,7 +66,8 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
     hooks: {
       prepare: ({ office, before, time, holdsSeat }) => inheritance.begin(office, before, time, holdsSeat),
       serve(seat) {
-        maker = new HeadMaker({ ...common, ...seat, signingStatus, source, sender, files, clock, postEvery });
+        const single = { revoked, learned: learning.keepUp(seat.committee.accounts) };
+        maker = new HeadMaker({ ...common, ...seat, ...single, signingStatus, source, sender, files, clock, postEvery });
         return { ...maker.frost.topics, ...topics };
       },
       follow(committee) {
@@ -67,6 +80,16 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       },
     },
     routes: [
+      ...revoked.routes,
+      {
+        method: "GET",
+        path: `${CA_PATH.revokedCertificates}/:digest`,
+        handle: ({ parameters }, caller) => {
+          expectValidator(caller);
+          term().expectOffice();
+          return { body: (maker as HeadMaker).frost.agreement.proposal(parameters["digest"] ?? "") };
+        },
+      },
       {
         method: "POST",
         path: CA_PATH.frostResult,
@@ -86,6 +109,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       },
     ],
     async advance(finalised) {
+      if (signingStatus.committee !== undefined) void learning.keepUp(signingStatus.committee.accounts);
       if (term().speaking !== undefined) await maker?.advance(finalised);
       following?.advance(finalised);
     },

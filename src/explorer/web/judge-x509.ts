@@ -1,5 +1,5 @@
 /**
- * Verifies X.509 objects of a mesh: certificates of devices, members, the mesh and its root, and revocation lists. The
+ * Verifies X.509 objects of a mesh: certificates of devices, servers, members, the mesh and its root, and revocation lists. The
  * type of a certificate is determined by its extensions; one without Swarmkeep's extensions can only be the root's.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -20,6 +20,8 @@ import {
   decodeDeviceCertificate,
   decodeMemberCertificate,
 } from "../../ca/core/x509/x509-leaf.js";
+import { type MeshLeaf, decodeOriginal } from "../../ca/core/issuer/twin.js";
+import { addressText } from "../../base/encoding/ip-address.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { GROUP_KEYS, readMeshFacts, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { when } from "../../base/statements/time.js";
@@ -35,6 +37,7 @@ export async function judgeX509(encoded: Uint8Array, trust: Trust, mesh: Mesh, t
   const has = (oid: Uint8Array): boolean => extensions.has(bytesToHex(oid));
   if (has(derOid(X509_OID.device))) return judgeDevice(decodeDeviceCertificate(encoded), mesh, time);
   if (has(derOid(X509_OID.member))) return judgeMember(decodeMemberCertificate(encoded), mesh, time);
+  if (has(derOid(X509_OID.server))) return judgeServer(decodeOriginal(encoded), mesh, time);
   return has(GROUP_KEYS) ? judgeAuthority(encoded, trust, time) : judgeRoot(encoded, trust, time);
 }
 
@@ -46,8 +49,8 @@ function x509Facts({ encoded, notBefore, notAfter }: X509Certificate): Facts {
   ];
 }
 
-/** Checks that certificates of devices and members have in common: mesh, keys, signature and validity. */
-function tryLeaf(trial: Trial, leaf: DeviceCertificate | MemberCertificate, mesh: Mesh, time: number): void {
+/** Checks that certificates of devices, servers and members have in common: mesh, keys, signature and validity. */
+function tryLeaf(trial: Trial, leaf: Pick<DeviceCertificate, "x509" | "authority" | "generation" | "notBefore" | "expires">, mesh: Mesh, time: number): void {
   const label = meshLabel(mesh.meshId);
   trial.try("Encoding", "the encoding that the protocol requires", () => undefined);
   trial.try("Mesh", `${label}, this one`, () => {
@@ -78,6 +81,23 @@ async function judgeDevice(device: DeviceCertificate, mesh: Mesh, time: number):
   ];
   const words = `Valid: signed by the swarm, and device ${index} is not revoked.`;
   return trial.verdict("X.509 certificate of a device", words, facts, index);
+}
+
+async function judgeServer({ holder, leaf, ...decoded }: MeshLeaf, mesh: Mesh, time: number): Promise<Verdict> {
+  if (holder.kind !== "server") throw new Refusal("wrong-kind", "the certificate is not that of a server");
+  const trial = new Trial();
+  tryLeaf(trial, { ...leaf, ...decoded }, mesh, time);
+  tryRevocation(trial, await proofFor(holder.index), holder.index, mesh, time);
+  trial.open("This serial", "not checked: only the revocation list for TLS software has single certificates");
+  const facts: Facts = [
+    ["Device", String(holder.index)],
+    ["Names", [...leaf.names.dns, ...leaf.names.ip.map(addressText)].join(", ")],
+    ["Serial", bytesToHex(leaf.serial)],
+    ["Generation of the keys", String(decoded.generation)],
+    ...x509Facts(decoded.x509),
+  ];
+  const words = "Signed by the swarm. Check a validator's revocation list for its serial.";
+  return trial.verdict("X.509 certificate of a server", words, facts, holder.index);
 }
 
 function judgeMember(member: MemberCertificate, mesh: Mesh, time: number): Verdict {

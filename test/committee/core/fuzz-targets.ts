@@ -22,6 +22,7 @@ import {
   decodeEnrolmentCodes,
   encodeEnrolmentCodes,
 } from "../../../src/ca/core/est/enrolment-codes.js";
+import * as revoked from "../../../src/ca/core/revoked-certificates.js";
 import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../src/ca/core/est/est-request.js";
 import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/est/host-name-rule.js";
 import * as serials from "../../../src/ca/core/names/serial-page.js";
@@ -256,11 +257,24 @@ export const protocolTargets: readonly FuzzTarget[] = [
     encodeEnrolmentCodes,
     decodeEnrolmentCodes,
   ),
+  target<revoked.RevokedCertificate[]>(
+    "decodeRevokedCertificates",
+    [[], [{ generation: 1, serial: new Uint8Array(16), index: 7, revoked: 9, until: 99, signature: new Uint8Array(64) }]],
+    revoked.encodeRevokedCertificates,
+    revoked.decodeRevokedCertificates,
+  ),
+  target<revoked.RevocationOrder>(
+    "decodeRevocationOrder",
+    [{ revoked: 9, request: word }],
+    revoked.encodeRevocationOrder,
+    revoked.decodeRevocationOrder,
+  ),
   target<EstRequest>(
     "decodeEstRequest",
     [
       { period: 1, k: 0, notBefore: 9, csr: word },
       { period: 1, k: 0, notBefore: 9, csr: word, certificate: partial },
+      { period: 1, k: 0, notBefore: 9, csr: word, certificate: partial, handshake: word },
       { period: 1, k: 0, notBefore: 9, csr: word, code: { index: 7, characters: "abc" } },
     ],
     encodeEstRequest,

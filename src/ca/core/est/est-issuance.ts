@@ -1,8 +1,8 @@
 /**
  * Certificates for EST clients (docs/protocol.md, section 14): the validator that a device contacts forwards its
  * PKCS#10 request to the others, and each of them checks it. Rules here determine every field that the contacted
- * validator could choose, and nothing that it sees enrols another key: it can only have the device's own key certified,
- * or refuse.
+ * validator could choose. It can only have the device's own key certified, or refuse, unless the device has shown it its
+ * certificate in a handshake (`handshake-proof.ts`).
  */
 import { certificateSerial } from "../certificate.js";
 import { readRequestedNames } from "../x509/csr-names.js";
@@ -30,6 +30,8 @@ export interface EstOrder<Code extends EnrolmentCode> {
   readonly code: Code | undefined;
   /** Identity of the checked request, 32 bytes (`requestIdentity`). */
   readonly identity: Uint8Array;
+  /** Handshake that has to be marked as used, like a code. */
+  readonly handshake: Subject<Code>["handshake"];
   /** The checked request. */
   readonly csr: CertificateRequest;
 }
@@ -55,7 +57,7 @@ export function judgeEst<Code extends EnrolmentCode>(request: EstRequest, rules:
 
 function orderFor<Code extends EnrolmentCode>(
   csr: CertificateRequest,
-  { context, deviceClass, names, code }: Subject<Code>,
+  { context, deviceClass, names, code, handshake }: Subject<Code>,
   { trust, hostNamesOf, namingOf }: EstRules<Code>,
 ): EstOrder<Code> {
   checkPolicy(context);
@@ -79,7 +81,7 @@ function orderFor<Code extends EnrolmentCode>(
   const device = { label: meshLabel(meshId), index, scope, names: current.requested };
   const wanted = certifiedNames({ ...asked, dns }, device, hostNames);
   const message = deviceCertificateToSign(fields, wanted, meshAuthority(trust));
-  return { serial: { index, period, k }, fields, message, code, identity: requestIdentity(csr), csr };
+  return { serial: { index, period, k }, fields, message, code, handshake, identity: requestIdentity(csr), csr };
 }
 
 /** Usefulness of an error for the client, by its subject; the first of equals is reported. */
@@ -93,20 +95,22 @@ const USE = { rules: 4, code: 3, manifest: 2, certificate: 1, nothing: 0 } as co
  * @throws the errors of `judgeEst` and `accept`: of several the most useful one
  */
 export function judgeProofs<Code extends EnrolmentCode>(
-  { certificate, code, ...request }: EstRequest,
+  { certificate, handshake, code, ...request }: EstRequest,
   rules: EstRules<Code>,
   accept: (order: EstOrder<Code>) => void,
 ): { readonly order: EstOrder<Code>; readonly proof: EstProof } {
   const csr = verifyCertificateRequest(request.csr, rules.signatures);
   let best: { readonly use: number; readonly error: unknown } | undefined;
-  for (const proof of proofsOf({ certificate, code }, rules.trust.meshId)) {
+  for (const proof of proofsOf({ certificate, handshake, code }, rules.trust.meshId)) {
     let isProven = false;
     try {
       const subject = subjectOf({ ...request, ...proof }, csr, rules);
       isProven = true;
       const order = orderFor(csr, subject, rules);
       accept(order);
-      return { order, proof };
+      // Members of the releases refuse a request with a handshake.
+      const { handshake: _, ...others } = proof;
+      return { order, proof: order.handshake === undefined ? others : proof };
     } catch (error) {
       const use = isProven ? USE.rules : useOf(proof, error);
       if (best === undefined || use > best.use) best = { use, error };

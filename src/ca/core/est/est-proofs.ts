@@ -2,7 +2,6 @@
  * Proofs of identity in a certificate request of an EST client (docs/protocol.md, section 14.2): each determines the
  * device, its scope and class.
  */
-import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { verifyByDevice } from "../../../base/encoding/cose-key.js";
 import { enrolmentOf, renewalProofOf, renewedKeyProof } from "../x509/csr-proofs.js";
 import { checkManifest } from "../manifest.js";
@@ -17,9 +16,10 @@ import { type DeviceCertificate, decodeDeviceCertificate } from "../x509/x509-le
 import { meshLabel } from "../../../base/encoding/x509/x509-names.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { JOIN_METHOD } from "../../../base/statements/cose.js";
-import { refused } from "../../../base/statements/errors.js";
+import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { type EnrolmentCode, hashOfKey } from "./enrolment-codes.js";
 import type { DeviceNaming } from "../names/device-names.js";
+import { type ProvenHandshake, verifyHandshake } from "./handshake-proof.js";
 import type { HostNames } from "./host-names.js";
 import {
   type IssuanceContext,
@@ -47,6 +47,8 @@ export interface EstRules<Code extends EnrolmentCode> {
   /** Returns the inputs of a device's own names and serial number; without it, devices have none. */
   readonly namingOf?: (index: number) => DeviceNaming;
   readonly nodes?: ManifestNodes;
+  /** SubjectPublicKeyInfo of the TLS key of the member that the client has contacted; without it, no handshake is a proof. */
+  readonly serverKey?: Uint8Array;
 }
 
 /** The requesting device, with the data that follows from its proof. */
@@ -56,16 +58,18 @@ export interface Subject<Code> {
   /** Its current names, used if the request contains none. */
   readonly names: readonly string[];
   readonly code: Code | undefined;
+  /** Set if only the handshake connects the new key with the current one. */
+  readonly handshake?: ProvenHandshake;
 }
 
 /**
  * Returns the proofs of a request separately, in the order in which they are tried. Certificates of other issuers, such
  * as a factory's, are ignored.
  */
-export function proofsOf({ certificate, code }: EstProof, meshId: Uint8Array): readonly EstProof[] {
+export function proofsOf({ certificate, handshake, code }: EstProof, meshId: Uint8Array): readonly EstProof[] {
   const isOwn = certificate !== undefined && isOfMesh(certificate, meshId);
   // The last one is the request itself, whose key may be in a manifest.
-  return [...(isOwn ? [{ certificate }] : []), ...(code === undefined ? [] : [{ code }]), {}];
+  return [...(isOwn ? [{ certificate, handshake }] : []), ...(code === undefined ? [] : [{ code }]), {}];
 }
 
 /** Returns whether a certificate names a device of this mesh as its subject. */
@@ -90,7 +94,7 @@ export function subjectOf<Code extends EnrolmentCode>(
   const { certificate, code, period, k, notBefore } = request;
   const contextOf: ContextOf = ({ index, scope }) =>
     issuanceContext({ index, scope, key: csr.key, period, k, notBefore, isX509: true }, rules.ledger, rules.now);
-  if (certificate !== undefined) return byCertificate(certificate, csr, rules, contextOf);
+  if (certificate !== undefined) return byCertificate(certificate, request.handshake, csr, rules, contextOf);
   if (code !== undefined) return byCode(code, csr, rules, contextOf);
   return byManifest(csr, rules, contextOf);
 }
@@ -119,35 +123,38 @@ export function signedCertificate(
   return certificate;
 }
 
-/** Renewal: the request is for the current certificate's key, or signed by it. */
+/** Renewal: the request is for the current certificate's key, signed by it, or sent after a handshake with it. */
 function byCertificate<Code extends EnrolmentCode>(
   encoded: Uint8Array,
+  handshake: Uint8Array | undefined,
   csr: CertificateRequest,
-  { trust, now, signatures }: EstRules<Code>,
+  { trust, now, signatures, serverKey }: EstRules<Code>,
   contextOf: ContextOf,
 ): Subject<Code> {
   const current = signedCertificate(encoded, trust, now, signatures);
   const { index, deviceClass, serial } = current;
-  checkRenewedKey(csr, current, renewedKeyProof(trust.meshId, index, serial, csr.key), signatures);
+  const agreed = renewalProofOf(csr);
+  const proof = renewedKeyProof(trust.meshId, index, serial, csr.key);
+  const isBound =
+    isSameKey(csr.key, current.key) || (agreed !== undefined && verifyByDevice(current.key, proof, agreed, signatures));
+  let proven: ProvenHandshake | undefined;
+  if (!isBound) {
+    if (agreed !== undefined || handshake === undefined || serverKey === undefined) throw unsignedKey();
+    proven = verifyHandshake(handshake, current.key, { serverKey, now, signatures });
+  }
   const context = contextOf(current);
+  // A registrar that leaves out this join method keeps its devices from trusting one validator with a key.
+  if (proven !== undefined) checkJoinMethod(JOIN_METHOD.csr, context);
   checkRenewal(current, context);
   // The first two names are standard for every device; the others were requested once, and remain.
-  return { context, deviceClass, names: current.names.slice(2), code: undefined };
+  return { context, deviceClass, names: current.names.slice(2), code: undefined, ...(proven && { handshake: proven }) };
 }
 
-function checkRenewedKey(
-  csr: CertificateRequest,
-  current: { readonly key: CertifiedKey },
-  proof: Uint8Array,
-  signatures: DeviceSignatures,
-): void {
-  if (isSameKey(csr.key, current.key)) return;
-  const agreed = renewalProofOf(csr);
-  if (agreed !== undefined && verifyByDevice(current.key, proof, agreed, signatures)) return;
-  throw refused(
+function unsignedKey(): SwarmkeepError {
+  return refused(
     "wrong-key",
     "the request is for another key than the current certificate's, but not signed by that one",
-    "Use the same key, or add the attribute `renewal` signed by the old key (docs/protocol.md, section 14.2).",
+    "Use the same key; or send the request to simplereenroll with the certificate in the TLS handshake; or add the attribute `renewal` signed by the old key (docs/protocol.md, section 14.2).",
   );
 }
 

@@ -3,6 +3,7 @@ import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../.
 import { MAXIMUM_CSR_LENGTH } from "../x509/pkcs10.js";
 import { bytes, entry, map, optional, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { malformed } from "../../../base/encoding/refusal.js";
+import { MAXIMUM_HANDSHAKE_LENGTH } from "../../../base/encoding/tls-handshake.js";
 import { MAXIMUM_X509_LENGTH } from "../../../base/encoding/x509/x509.js";
 import { MAXIMUM_SERIAL_PAGE_LENGTH } from "../names/serial-page.js";
 import { MAXIMUM_HOST_NAME_RULE_LENGTH } from "./host-name-rule.js";
@@ -15,6 +16,8 @@ const U32 = 0xffff_ffff;
 export interface EstProof {
   /** The client certificate of the handshake, or the one that a gateway forwards, DER. */
   readonly certificate?: Uint8Array | undefined;
+  /** The TLS handshake with that certificate, for a renewal with a new key (`handshake-proof.ts`). */
+  readonly handshake?: Uint8Array | undefined;
   readonly code?: { readonly index: number; readonly characters: string } | undefined;
 }
 
@@ -32,7 +35,7 @@ export interface EstRequest extends EstProof {
   readonly serials?: Uint8Array | undefined;
 }
 
-const LIMITS: CborLimits = { maximumLength: 24_576, maximumDepth: 3 };
+const LIMITS: CborLimits = { maximumLength: 28_672, maximumDepth: 3 };
 const readRequest = map({
   period: entry(1, uint()),
   k: entry(2, uint(U32)),
@@ -47,6 +50,7 @@ const readRequest = map({
     }),
   ),
   hostNames: optional(7, bytes(1, MAXIMUM_HOST_NAME_RULE_LENGTH)),
+  handshake: optional(8, bytes(1, MAXIMUM_HANDSHAKE_LENGTH)),
   serials: optional(9, bytes(1, MAXIMUM_SERIAL_PAGE_LENGTH)),
 });
 
@@ -60,6 +64,7 @@ export function encodeEstRequest(request: EstRequest): Uint8Array {
     [5, certificate],
     [6, code === undefined ? undefined : [code.index, code.characters]],
     [7, hostNames],
+    [8, request.handshake],
     [9, request.serials],
   ];
   return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));

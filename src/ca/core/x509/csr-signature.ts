@@ -51,11 +51,17 @@ export function readRequestSignature(key: CertifiedKey, request: DerReader): Req
   const scheme = named === undefined ? (family === "rsa" ? readPss(request) : undefined) : { hash: named.hash };
   if (scheme === undefined) throw otherAlgorithm(request, `${family.toUpperCase()} with SHA-256, SHA-384 or SHA-512`);
   if (key.type === "rsa") return { signature: request.bitString(), scheme };
-  const pair = readSequence(request.bitString(), field, "ecdsa");
+  const signature = readEcdsaSignature(key, request.bitString(), field);
+  return key.type === KEY_TYPE.p256 && scheme.hash === "sha256" ? { signature } : { signature, scheme };
+}
+
+/** Returns r | s of an Ecdsa-Sig-Value (RFC 3279). @throws Refusal `malformed` */
+export function readEcdsaSignature(key: CertifiedKey, encoded: Uint8Array, field: string): Uint8Array {
+  const pair = readSequence(encoded, field, "ecdsa");
   const length = key.type === "p384" ? 48 : 32;
   const signature = concatBytes(pair.integer(length), pair.integer(length));
   pair.end();
-  return key.type === KEY_TYPE.p256 && scheme.hash === "sha256" ? { signature } : { signature, scheme };
+  return signature;
 }
 
 /** Reads the identifier of RSASSA-PSS, if it has one hash for the message and the mask. */

@@ -71,6 +71,13 @@ export class Proofs {
     this.#remember(keyOf(subscriber, name), this.checks.now + PROOF_SECONDS);
   }
 
+  /** Returns whether this member has verified lately that an account controls all of these names. */
+  controls(account: Uint8Array, names: readonly string[]): boolean {
+    const { checks } = this;
+    const subscriber = expectSubscriber(account, checks);
+    return names.every((name) => (this.#proven.get(keyOf(subscriber, name)) ?? 0) > checks.now);
+  }
+
   /** Returns the time by which an account's certificate for these names has to end. @throws Refusal `name-not-allowed` */
   namesEnd({ index, scope }: Subscriber, names: readonly string[]): number {
     const { context, signingStatus, nowSeconds } = this.#options;

@@ -44,17 +44,17 @@ export class Renewals {
 
   /**
    * @param identifier key identifier of the authority and serial, in base64url
-   * @param keyId that of the issuer in office
+   * @param keyId returns that of the issuer that would renew a certificate of this device, or of an unknown one
    * @throws HttpError `bad-jws`, `certificate-unknown` (404); SwarmkeepError `too-few-validators`
    */
-  async windowOf(identifier: string, keyId: Uint8Array): Promise<RenewalWindow> {
+  async windowOf(identifier: string, keyId: (index: number | undefined) => Uint8Array): Promise<RenewalWindow> {
     const { certificates, sharing, checks } = this.#options.records;
     const { authority, id } = certificateNamed(identifier);
     const due = { start: checks.now - 60, end: checks.now };
-    if (authority !== Buffer.from(keyId).toString("base64url")) return due;
     const isComplete =
       certificates.get(id) !== undefined || (await sharing.lookUp(certificates, id, "stranger"))?.isComplete;
     const issued = certificates.get(id);
+    if (authority !== Buffer.from(keyId(issued?.index)).toString("base64url")) return due;
     if (issued !== undefined) return this.#isWithdrawn(issued) ? due : windowOf(issued);
     if (isComplete !== true) throw tooFew(undefined);
     throw new HttpError("validators know no valid certificate with this serial", {

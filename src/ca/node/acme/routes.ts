@@ -18,10 +18,10 @@ const RENEWAL_SECONDS = 3_600;
 
 /** The issuer whose certificates the clients of a directory get. */
 export interface AcmeIssuer {
-  /** Identifier of the key that signs now, 20 bytes. Certificates of other keys are due for renewal. */
-  readonly keyId: () => Uint8Array;
-  /** Throws while an order could not be completed. */
-  readonly expectReady?: () => void;
+  /** Identifier of the key that signs now for a device, 20 bytes. Certificates of other keys are due for renewal. */
+  readonly keyId: (index: number | undefined) => Uint8Array;
+  /** Throws while an order of a device could not be completed. */
+  readonly expectReady?: (index: number) => void;
   /** Returns the client's certificate for an Ed25519 one, and those between it and the root, DER. */
   readonly chainOf: (certificate: Uint8Array, signal: AbortSignal) => Promise<Uint8Array[]> | Uint8Array[];
 }
@@ -61,7 +61,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
       return empty(200);
     }),
     requests.get("renewal-info/:id", async ({ parameters }) => {
-      const { start, end } = await renewals.windowOf(parameters["id"] ?? "", issuer.keyId());
+      const { start, end } = await renewals.windowOf(parameters["id"] ?? "", issuer.keyId);
       const suggestedWindow = { start: timeText(start), end: timeText(end) };
       return json({ suggestedWindow }, { headers: { "retry-after": String(RENEWAL_SECONDS) } });
     }),
@@ -117,7 +117,7 @@ function orderRoutes(requests: Requests, orders: Orders, options: AcmeOptions): 
       if (!isRefusal(error, "quota-exceeded") || !isPlain || renewals.current(subscriber, names).length === 0)
         throw error;
     }
-    issuer.expectReady?.();
+    issuer.expectReady?.(subscriber.index);
     await accounts.adopt(subscriber, signed);
     const replaces = identifier === undefined ? undefined : { identifier: String(identifier), request: body };
     if (replaces !== undefined) {

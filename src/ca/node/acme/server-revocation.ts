@@ -1,9 +1,15 @@
 /**
  * A client's request to revoke a server's certificate (RFC 8555, section 7.6; docs/protocol.md, section 23.4), which each
- * member verifies before it signs the revocation of the device.
+ * member verifies before it signs the record of the certificate, or the revocation of the device.
  */
 import { createPublicKey } from "node:crypto";
 
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+
+import { addressText } from "../../../base/encoding/ip-address.js";
+import type { X509Certificate } from "../../../base/encoding/x509/x509.js";
+import { SUBJECT_ALT_NAME, readAlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
+import { serialName } from "../revocation/revoked-book.js";
 import { checkValidity } from "../../core/certificate.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
@@ -11,10 +17,10 @@ import { type GenerationTrust, keysOf } from "../../../committee/core/succession
 import { checkSignedBySwarm } from "../../core/x509/x509-authority.js";
 import { judgedCertificate } from "../../core/issuer/twin.js";
 import { decodeServerCertificate } from "../../core/acme/server-certificate.js";
-import { decodeAcmeAccount } from "../../core/acme/acme.js";
 import { REVOCATION_REASON, type RevocationReason } from "../../../base/statements/cose.js";
 import { refused } from "../../../base/statements/errors.js";
-import { accountIn, badRequest, canonicalKey, isSignedBy, parseJson, parseJws, thumbprintOf } from "./jws.js";
+import { accountIn, badRequest, canonicalKey, isSignedBy, parseJson, parseJws } from "./jws.js";
+import type { Subscriber } from "./subscriber.js";
 
 /** Holds are transactions of the registrar. */
 const REASONS = Object.values(REVOCATION_REASON).filter((reason) => reason !== REVOCATION_REASON.certificateHold);
@@ -23,16 +29,26 @@ export interface ServerTrust extends GenerationTrust {
   readonly externalAad: Uint8Array;
   /** Seconds since 1970. */
   readonly now: number;
+  /** Returns the current key of an account, and the thumbprint in its certificates. @throws as `expectSubscriber` */
+  readonly signerOf: (account: Uint8Array) => Pick<Subscriber, "key" | "owner">;
+  /** Returns whether an account has valid authorizations for all of these names; by default none has. */
+  readonly controls?: ((account: Uint8Array, names: readonly string[]) => boolean) | undefined;
 }
 
 export interface ServerRevocation {
   readonly index: number;
   readonly reason: RevocationReason;
+  /** 16 bytes. */
+  readonly serial: Uint8Array;
+  /** Seconds since 1970. */
+  readonly expires: number;
+  /** Whether the certificate's holder reports its key as compromised. Control of the names gives no right to the device. */
+  readonly endsDevice: boolean;
 }
 
 /**
- * Accepts a request signed by the account that ordered the certificate, or by the certificate's own key. Of a twin, only
- * the rebuilt original is judged.
+ * Accepts a request signed by the account that ordered the certificate, by one with authorizations for all its names, or by
+ * the certificate's own key. Of a twin, only the rebuilt original is judged.
  * @throws HttpError `bad-jws`; Refusal; SwarmkeepError `not-its-certificate`, `bad-reason`
  */
 export function expectServerRevocation(
@@ -50,24 +66,35 @@ export function expectServerRevocation(
   checkSignedBySwarm(x509, keysOf(generation, trust, trust.now).ed25519, signatures, "certificate");
 
   const { kid, jwk } = jws.header;
-  const key = kid === undefined ? canonicalKey(jwk) : decodeAcmeAccount(accountIn(kid)).key;
+  const { key, owner } = kid === undefined ? { key: canonicalKey(jwk), owner: undefined } : trust.signerOf(accountIn(kid));
   const spki = { key: Buffer.from(subjectPublicKeyInfo(x509.key)), format: "der", type: "spki" } as const;
   const isOwner =
     kid === undefined
       ? key === canonicalKey(createPublicKey(spki).export({ format: "jwk" }))
-      : thumbprintOf(key) === Buffer.from(account).toString("base64url");
-  if (!isOwner || !isSignedBy(key, jws)) {
+      : owner === Buffer.from(account).toString("base64url");
+  const isEntitled = (): boolean => isOwner || (kid !== undefined && trust.controls?.(accountIn(kid), namesOf(x509)) === true);
+  if (!isSignedBy(key, jws) || !isEntitled()) {
     throw refused(
       "not-its-certificate",
-      "the request is signed neither by the account that ordered the certificate nor by the certificate's key",
+      "the request is signed neither by the account that ordered the certificate, nor by one with authorizations for all its names, nor by the certificate's key",
       "Use the account or the private key of the certificate.",
     );
   }
   const known = REASONS.find((one) => one === reason);
-  if (known !== undefined) return { index, reason: known };
+  if (known !== undefined) {
+    const endsDevice = isOwner && known === REVOCATION_REASON.keyCompromise;
+    return { index, reason: known, serial: hexToBytes(serialName(x509.serial)), expires: x509.notAfter + 1, endsDevice };
+  }
   throw refused(
     "bad-reason",
     `the reason ${JSON.stringify(reason)} does not apply to a server`,
     `Use one of ${REASONS.join(", ")} (RFC 5280, section 5.3.1), or none.`,
   );
+}
+
+/** Returns the names as in orders. */
+function namesOf({ extensions }: X509Certificate): string[] {
+  const value = extensions.get(bytesToHex(SUBJECT_ALT_NAME)) ?? new Uint8Array();
+  const { dns, ip } = readAlternativeNames(value, "certificate.names");
+  return [...dns, ...ip.map(addressText)];
 }

@@ -1,16 +1,17 @@
 /** ACME on a validator (docs/protocol.md, section 23): its proofs and signatures for members, and its own directory. */
 import { setMaxListeners } from "node:events";
 
-import type { Bls } from "../../../base/crypto/bls.js";
 import { keyIdentifier } from "../../../base/encoding/x509/x509.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
 import { capsuleIdentity, decodeAcmeOpening } from "../../core/acme/credential.js";
+import { decodeServerCertificate } from "../../core/acme/server-certificate.js";
 import type { PartialAnswer } from "../../../committee/core/api.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import {
   type Caller,
+  type FrostTopic,
   type InOfficeParts,
   type MemberChannel,
   expectMember,
@@ -18,12 +19,11 @@ import {
 } from "../../../committee/node/published.js";
 import { neededAuthority } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
-import type { RevokingOptions } from "../revocation/revoking.js";
 import type { IssuerName } from "../../core/issuer/issuer-name.js";
 import { TWIN_PATH } from "../../core/issuer/twin-api.js";
 import { asX509Issuer } from "../../core/issuer/twin-frame.js";
 import { CA_PATH } from "../../core/paths.js";
-import { type TwinSource, patientTwinOf } from "../issuer/twins/twin-source.js";
+import { type TwinOffer, type TwinSource, patientTwinOf } from "../issuer/twins/twin-source.js";
 import { Accounts } from "./accounts.js";
 import { Bindings } from "./bindings.js";
 import { OrderingPlace } from "./place.js";
@@ -32,13 +32,13 @@ import { Ordering } from "./ordering.js";
 import { Proofs } from "./proofs.js";
 import type { AcmeRecords } from "./records/index.js";
 import { Renewals } from "./renewals.js";
-import { revokeServer } from "./revoking.js";
+import { type ServerRevokingOptions, revocationTopic, revokeServer } from "./revoking.js";
 import { type AcmeIssuer, type AcmeOptions, acmeRoutes } from "./routes.js";
 import { type AcmeSettings, parseAcmeSettings } from "./settings.js";
 
 export interface AcmeServiceOptions extends IssuingOptions {
   readonly settings: AcmeSettings;
-  readonly revoking: RevokingOptions & { readonly bls: Bls };
+  readonly revoking: Omit<ServerRevokingOptions, "controls">;
   readonly office: () => InOfficeParts;
   readonly clock: Clock;
   readonly channel: MemberChannel;
@@ -52,6 +52,8 @@ export class AcmeService {
   readonly #bases = new Map<IssuerName, () => string>();
   /** Shared by the directories of both issuers, with their limits. */
   #shared: Pick<AcmeOptions, "accounts" | "ordering" | "renewals"> | undefined;
+
+  #offer: TwinOffer | undefined;
 
   constructor(options: AcmeServiceOptions) {
     const verifier = new ChallengeVerifier(parseAcmeSettings(options.settings));
@@ -100,7 +102,7 @@ export class AcmeService {
       accounts: new Accounts(records, new Bindings({ checks, office, bls: revoking.bls, signal: this.#stop.signal })),
       renewals: new Renewals({
         records,
-        isRevoked: () => false,
+        isRevoked: (serial) => revoking.revoked.has(serial),
         generation: () => signingStatus.committee?.generation,
       }),
       ordering: new Ordering({ ...this.#options, proofs: this.proofs }),
@@ -110,10 +112,34 @@ export class AcmeService {
       orderingAt: () => place.find(base()),
       nowSeconds,
       ...this.#shared,
-      issuer: twins === undefined ? this.#groupIssuer : twinIssuer(twins),
-      revoke: (request, signal) => revokeServer(this.#options.revoking, this.#options.office(), request, signal),
+      issuer: twins === undefined ? this.#fleetsIssuer : twinIssuer(twins),
+      revoke: (request, signal) => revokeServer(this.#revoking, this.#options.office(), request, signal),
       signal: this.#stop.signal,
     });
+  }
+
+  /** Signs the record of a revoked certificate on another member's request. */
+  get revocationTopic(): FrostTopic {
+    return revocationTopic(this.#revoking);
+  }
+
+  get #revoking(): ServerRevokingOptions {
+    return { ...this.#options.revoking, controls: (account, names) => this.proofs.controls(account, names) };
+  }
+
+  /** Makes the first directory follow each fleet's default issuer. */
+  offerTwins(offer: TwinOffer): void {
+    this.#offer = offer;
+  }
+
+  get #fleetsIssuer(): AcmeIssuer {
+    const group = this.#groupIssuer;
+    const of = (index: number): AcmeIssuer => (this.#offer?.isDefault(index) === true ? twinIssuer(this.#offer.source) : group);
+    return {
+      keyId: (index) => (index === undefined ? group : of(index)).keyId(index),
+      expectReady: (index) => of(index).expectReady?.(index),
+      chainOf: (certificate, signal) => of(decodeServerCertificate(certificate).index).chainOf(certificate, signal),
+    };
   }
 
   get #groupIssuer(): AcmeIssuer {

@@ -4,6 +4,8 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { isDeviceKey } from "../../../base/encoding/certified-key.js";
+import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
@@ -15,7 +17,7 @@ import { type EstOrder, judgeProofs, judgeEst, repeatableFrom } from "../../core
 import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../../core/est/est-request.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
-import { abilitiesFor } from "../issuing/abilities.js";
+import { type Ability, abilitiesFor } from "../issuing/abilities.js";
 import { neededAuthority } from "../issuing/authority.js";
 import {
   type FrostTopic,
@@ -43,14 +45,14 @@ export interface EnrollingOptions extends IssuingOptions {
 
 /** Returns the message that this member signs for an EST client of this or another validator. */
 export function estTopic(options: EnrollingOptions): FrostTopic {
-  return async ({ request }): Promise<FrostTopicAnswer> => {
+  return async ({ request, tlsKey }): Promise<FrostTopicAnswer> => {
     const { signingStatus, prover, devices, issued, inheritance, terms, hostNames, naming, nowSeconds } = options;
     const decoded = decodeEstRequest(request ?? new Uint8Array());
     const checks = { projection: signingStatus.projection, now: nowSeconds() };
     const hostNamesOf = (fleetId: number): HostNames =>
       decoded.hostNames === undefined ? REFUSED : hostNames.expectNewest(decoded.hostNames, fleetId, checks);
     const namingOf = (index: number) => naming.ofForwarded(index, decoded);
-    const order = judgeEst(decoded, { ...rulesOf(options, hostNamesOf), namingOf });
+    const order = judgeEst(decoded, { ...rulesOf(options, hostNamesOf), namingOf, serverKey: tlsKey });
     const { serial, message } = order;
     expectUnused(options, order);
     expectToken(devices.take(String(serial.index)), `for device ${serial.index}`);
@@ -74,7 +76,7 @@ function rulesOf(
   { context, signingStatus, checks, nodes, codes, nowSeconds }: EnrollingOptions,
   hostNamesOf: EstRules<OpenCode>["hostNamesOf"] = () => REFUSED,
 ): EstRules<OpenCode> {
-  const { committee, projection, finalised } = signingStatus.inOffice();
+  const { committee, signer, projection, finalised } = signingStatus.inOffice();
   const now = nowSeconds();
   return {
     trust: {
@@ -91,22 +93,25 @@ function rulesOf(
     findCode: (index, characters) => codes.find(index, characters, now),
     hostNamesOf,
     nodes,
+    serverKey: signer.tlsKey,
   };
 }
 
 function expectUnused({ uses, nowSeconds }: EnrollingOptions, order: Order): void {
-  const { code, identity } = order;
+  const { code, handshake, identity } = order;
   const now = nowSeconds();
   if (code !== undefined && uses.isUsed(code.codeHash, identity, now)) throw codeUsed(order);
+  if (handshake !== undefined && uses.isUsed(handshake.identity, identity, now)) throw handshakeUsed();
   if (uses.isUsed(identity, identity, now)) throw requestUsed();
 }
 
 type Order = EstOrder<OpenCode>;
 
 async function use({ uses, nowSeconds }: EnrollingOptions, order: Order): Promise<void> {
-  const { code, fields, identity } = order;
+  const { code, handshake, fields, identity } = order;
   const now = nowSeconds();
   if (code !== undefined && !(await uses.use(code.codeHash, identity, code.expiry, now))) throw codeUsed(order);
+  if (handshake !== undefined && !(await uses.use(handshake.identity, identity, handshake.until, now))) throw handshakeUsed();
   if (!(await uses.use(identity, identity, repeatableFrom(fields), now))) throw requestUsed();
 }
 
@@ -118,12 +123,25 @@ function codeUsed({ serial }: Order): SwarmkeepError {
   );
 }
 
+function handshakeUsed(): SwarmkeepError {
+  return refused(
+    "handshake-used",
+    "the handshake of this connection was already used to certify another key",
+    "Send the request on a new connection. If the device has sent no other request, revoke it and report this validator.",
+  );
+}
+
 function requestUsed(): SwarmkeepError {
   return refused(
     "request-used",
     "this request was already used for a certificate that is not due for renewal",
     "Create a new request, for instance with another challenge password, or try again later.",
   );
+}
+
+function needsOf({ csr, handshake }: Order, { certificate }: EstProof): Ability[] {
+  const hasOtherKey = certificate !== undefined && !isDeviceKey(decodeX509Certificate(certificate, "certificate").key);
+  return [...(hasOtherKey ? ["key-types" as const] : abilitiesFor(csr)), ...(handshake ? ["new-key" as const] : [])];
 }
 
 function atWork(): HttpError {
@@ -182,7 +200,7 @@ export class EstEnrolment {
       const chosen = earlier?.period === period ? earlier : fresh;
       const encode = (k: number): Uint8Array => encodeEstRequest({ ...chosen, k, csr, ...proof, ...forwarded });
       const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
-      const needs = [...abilitiesFor(order.csr), ...(isNamed ? (["own-names"] as const) : [])];
+      const needs = [...needsOf(order, proof), ...(isNamed ? (["own-names"] as const) : [])];
       const wanted = { kind: FROST_KIND.est, k: chosen.k, encode, needs };
       const certificate = await collectCertificate(this.#office().signing, wanted, signal);
       this.#recent.set(name, { certificate, until: now + RETRY_SECONDS });

@@ -49,9 +49,9 @@ const PREFIX = "/.well-known/est";
 export interface EstOptions {
   readonly meshId: Uint8Array;
   /** Returns the certificate authorities, DER, issuer first. @throws SwarmkeepError `no-bundle` */
-  readonly authorities: () => readonly Uint8Array[];
+  readonly authorities: (issuer: IssuerLabel | undefined) => readonly Uint8Array[];
   /** Has a request checked with each of its proofs and signed by the swarm. Returns the certificate, DER. */
-  readonly enrol: (csr: Uint8Array, proofs: EstProof, signal: AbortSignal) => Promise<Uint8Array>;
+  readonly enrol: (csr: Uint8Array, proofs: EstProof, signal: AbortSignal, issuer: IssuerLabel | undefined) => Promise<Uint8Array>;
   /**
    * Returns an identifier for a client that has proven its identity; undefined for others. By default no client is
    * known.
@@ -59,7 +59,16 @@ export interface EstOptions {
   readonly nameOf?: (proofs: EstProof) => string | undefined;
 }
 
-/** Label, alone or after the mesh's, for clients that accept only base64 with line breaks. */
+/** `fleet` stands for the default of the device's fleet. Without such a label, the port decides. */
+const ISSUER_LABELS = ["ed25519", "p256", "fleet"] as const;
+export type IssuerLabel = (typeof ISSUER_LABELS)[number];
+
+interface Label {
+  readonly issuer: IssuerLabel | undefined;
+  readonly inLines: boolean;
+}
+
+/** Label for clients that accept only base64 with line breaks. */
 const LINES = "lines";
 
 export function estRoutes(options: EstOptions): Route[] {
@@ -68,8 +77,8 @@ export function estRoutes(options: EstOptions): Route[] {
   const label = meshLabel(options.meshId);
   const attributes = encodeCsrAttributes(WANTED_ATTRIBUTES);
 
-  async function enrol(exchange: Exchange, renews: boolean): Promise<Answer> {
-    const { peer, authorization, clientCert, body, signal, parameters } = exchange;
+  async function enrol(exchange: Exchange, { issuer, inLines }: Label, renews: boolean): Promise<Answer> {
+    const { peer, authorization, clientCert, body, signal } = exchange;
     const address = addressKey(peer.address);
     expectToken(asking.take(address), TOO_MANY);
     const { code, problem } = codeOf(authorization);
@@ -81,8 +90,10 @@ export function estRoutes(options: EstOptions): Route[] {
     for (const one of who) expectToken(failing.wait(one), TOO_MANY);
     try {
       const current = clientCert === undefined ? presented : judgedCertificate(certificateOfHeader(clientCert));
-      const certificate = await options.enrol(parseBase64Body(body), { certificate: current, code }, signal);
-      return estAnswer(encodeCertsOnly([certificate]), EST_TYPE.certsOnly, inLines(parameters));
+      const handshake = renews && clientCert === undefined && name !== undefined ? peer.handshake?.() : undefined;
+      const proofs = { certificate: current, code, ...(handshake && { handshake }) };
+      const certificate = await options.enrol(parseBase64Body(body), proofs, signal, issuer);
+      return estAnswer(encodeCertsOnly([certificate]), EST_TYPE.certsOnly, inLines);
     } catch (error) {
       const isUnproven = error instanceof SwarmkeepError && error.code === "no-proof";
       const answer = isUnproven ? (problem ?? (renews ? withoutCertificate() : answered(error))) : answered(error);
@@ -101,45 +112,47 @@ export function estRoutes(options: EstOptions): Route[] {
   }
 
   const paths = (operation: string): string[] => [`${PREFIX}/${operation}`, `${PREFIX}/:label/${operation}`];
-  const inLines = (parameters: Exchange["parameters"]): boolean => parameters["label"]?.endsWith(LINES) === true;
-  const route = (method: Route["method"], operation: string, handle: Route["handle"]): Route[] =>
+  type Handle = (exchange: Exchange, label: Label) => Promise<Answer> | Answer;
+  const route = (method: Route["method"], operation: string, handle: Handle): Route[] =>
     paths(operation).map((path) => ({
       method,
       path,
       ...(method === "POST" ? { consumes: EST_TYPE.request } : {}),
-      handle: (exchange) => {
-        expectLabel(exchange.parameters["label"], label);
-        return handle(exchange);
-      },
+      handle: (exchange) => handle(exchange, readLabel(exchange.parameters["label"], label)),
     }));
-  const file = (operation: string, type: string, maximumAge: number, der: () => Uint8Array): Route[] =>
-    route("GET", operation, ({ parameters }) => {
+  const file = (operation: string, type: string, maximumAge: number, der: (issuer: Label["issuer"]) => Uint8Array): Route[] =>
+    route("GET", operation, (_exchange, { issuer, inLines }) => {
       try {
-        return { ...estAnswer(der(), type, inLines(parameters)), maximumAge };
+        return { ...estAnswer(der(issuer), type, inLines), maximumAge };
       } catch (error) {
         throw answered(error);
       }
     });
 
   return [
-    ...file("cacerts", EST_TYPE.certificates, 60, () => encodeCertsOnly(options.authorities())),
+    ...file("cacerts", EST_TYPE.certificates, 60, (issuer) => encodeCertsOnly(options.authorities(issuer))),
     ...file("csrattrs", EST_TYPE.attributes, 3_600, () => attributes),
-    ...route("POST", "simpleenroll", (exchange) => enrol(exchange, false)),
-    ...route("POST", "simplereenroll", (exchange) => enrol(exchange, true)),
+    ...route("POST", "simpleenroll", (exchange, named) => enrol(exchange, named, false)),
+    ...route("POST", "simplereenroll", (exchange, named) => enrol(exchange, named, true)),
   ];
 }
 
 /**
- * Checks the label (RFC 7030, section 3.2.2): a client that specifies one makes sure that it contacts the intended
- * mesh.
+ * Reads the label (RFC 7030, section 3.2.2): the mesh's, by which a client makes sure that it contacts the intended
+ * one, an issuer, and `lines`; each optional, in this order and joined by `-`.
  */
-function expectLabel(found: string | undefined, label: string): void {
-  if (found === undefined || [label, LINES, `${label}-${LINES}`].includes(found)) return;
-  throw new HttpError(`unknown label ${JSON.stringify(found.slice(0, 40))}`, {
+function readLabel(found: string | undefined, mesh: string): Label {
+  const parts = found?.split("-") ?? [];
+  const take = <Part extends string>(...known: readonly Part[]): Part | undefined =>
+    known.some((one) => one === parts[0]) ? (parts.shift() as Part) : undefined;
+  take(mesh);
+  const label = { issuer: take(...ISSUER_LABELS), inLines: take(LINES) !== undefined };
+  if (parts.length === 0) return label;
+  throw new HttpError(`unknown label ${JSON.stringify(found?.slice(0, 40))}`, {
     status: 404,
     kind: "usage",
     code: "unknown-label",
-    advice: `Omit the label, or use that of this mesh: ${label}, or ${LINES} for base64 with line breaks.`,
+    advice: `Omit the label, or use that of this mesh: ${mesh}, an issuer (${ISSUER_LABELS.join(", ")}), or ${LINES} for base64 with line breaks.`,
   });
 }
 

@@ -21,12 +21,12 @@ import type { FrostTopic, InOfficeParts } from "../../../committee/node/publishe
 import { parseListen } from "../../../base/net/endpoint.js";
 import type { X509Files } from "../revocation/x509-files.js";
 import type { IssuerName } from "../../core/issuer/issuer-name.js";
-import { type TwinSource, enrolWithTwin, twinAuthorities } from "../issuer/twins/twin-source.js";
+import { type Enrol, type TwinOffer, type TwinSource, enrolWithTwin, twinAuthorities } from "../issuer/twins/twin-source.js";
 import { CodeBook } from "./code-book.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { Naming } from "./naming.js";
 import { RecentTerms } from "./recent-terms.js";
-import { type EstOptions, estRoutes } from "./routes.js";
+import { type IssuerLabel, estRoutes } from "./routes.js";
 import { RuleBook } from "./rule-book.js";
 import { UseBook } from "./use-book.js";
 
@@ -58,6 +58,8 @@ export interface EstListening {
   readonly twins?: TwinSource | undefined;
 }
 
+type Twins = Pick<TwinOffer, "source"> & Readonly<Record<Exclude<IssuerLabel, "ed25519">, Enrol>>;
+
 export class EstService {
   readonly codes: CodeBook;
   readonly hostNames: EnrollingOptions["hostNames"];
@@ -70,6 +72,9 @@ export class EstService {
   /** One for both ports, so that a request repeated at the other gets the same certificate. */
   readonly #enrolment: EstEnrolment;
   readonly #servers = new Map<IssuerName, RunningServer>();
+
+  readonly #enrol: Enrol = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
+  #twins: Twins | undefined;
 
   private constructor(options: EnrollingOptions & EstServiceOptions, journal: Journal) {
     this.codes = options.codes;
@@ -93,6 +98,16 @@ export class EstService {
     return new EstService({ ...options, codes, uses, hostNames, serials, naming, terms: new RecentTerms() }, journal);
   }
 
+  /** Serves the P-256 issuer on its port, and by label on both. */
+  offerTwins({ source, isDefault }: TwinOffer): void {
+    this.#twins = { source, p256: enrolWithTwin(this.#enrol, source), fleet: enrolWithTwin(this.#enrol, source, isDefault) };
+  }
+
+  #expectTwins(): Twins {
+    if (this.#twins !== undefined) return this.#twins;
+    throw new RangeError("the P-256 issuer is opened before the ports");
+  }
+
   /** The server of the Ed25519 issuer, once it is running. */
   get server(): RunningServer | undefined {
     return this.#servers.get("ed25519");
@@ -100,25 +115,29 @@ export class EstService {
 
   /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
   async listen({ listen, limits, routes = [], twins, ...listening }: EstListening): Promise<RunningServer> {
-    const enrol: EstOptions["enrol"] = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
+    const own = twins === undefined ? "ed25519" : "p256";
     const server = await startServer({
       ...parseListen(listen),
       ...listening,
       limits: { ...limits, bodyBytes: BODY_BYTES },
       metricsPrefix: twins === undefined ? "swarmkeep_est" : "swarmkeep_p256_est",
       profile: OPEN_TLS_PROFILE,
+      recordsHandshakes: true,
       errors: EST_ERRORS,
       routes: [
         ...estRoutes({
           meshId: this.#options.context.meshId,
-          authorities: () => (twins === undefined ? this.#authorities() : twinAuthorities(twins)),
-          enrol: twins === undefined ? enrol : enrolWithTwin(enrol, twins),
+          authorities: (issuer = own) => [
+            ...(issuer === "p256" ? [] : this.#authorities()),
+            ...(issuer === "ed25519" ? [] : twinAuthorities(this.#expectTwins().source)),
+          ],
+          enrol: (csr, proofs, signal, issuer = own) => (issuer === "ed25519" ? this.#enrol : this.#expectTwins()[issuer])(csr, proofs, signal),
           nameOf: (proofs) => this.#enrolment.nameOf(proofs),
         }),
         ...routes,
       ],
     });
-    this.#servers.set(twins === undefined ? "ed25519" : "p256", server);
+    this.#servers.set(own, server);
     return server;
   }
 

@@ -43,6 +43,8 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
     own,
     acme: ca.acme,
   });
+  const isDefault = (index: number): boolean => ca.fleetIssuers.ofDevice(index)?.issuer === "p256";
+  for (const service of [ca.est, ca.acme]) service.offerTwins({ source: twins.source, isDefault });
   const health = issuerHealth(member.metrics, { deadlines: documents.deadlines, status: () => keys.signing.status() });
   const stop = new AbortController();
   host.atEnd(() => stop.abort(new Error("the validator stops")));

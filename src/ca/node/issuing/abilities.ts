@@ -17,6 +17,8 @@ const ABILITIES = {
   "key-types": "requests with RSA, P-384 or another hash than SHA-256",
   "not-after": "orders with notAfter",
   "own-names": "names outside swarm.internal, more than 8 names, or serial numbers",
+  "new-key": "a renewal by EST with a new key",
+  "single-revocation": "the revocation of one certificate",
 } as const;
 
 export type Ability = keyof typeof ABILITIES;
@@ -32,6 +34,8 @@ export function abilitiesForNames(names: readonly string[]): Ability[] {
   return isKnown ? [] : ["own-names"];
 }
 
+/** For a member that does not answer. */
+const PATIENCE_MILLISECONDS = 1_500;
 const LIMITS = { maximumLength: 4_096, maximumDepth: 1 } as const;
 
 export const abilitiesRoute: CalledRoute = {
@@ -80,10 +84,22 @@ export async function expectAble(signing: Members, needs: readonly Ability[], si
   }
 }
 
+/**
+ * For a change that would keep an outdated member from building revocation lists: resolves unless one answers that it
+ * lacks an ability. @throws HttpError `members-outdated`
+ */
+export async function expectAllAble(signing: Members, needs: readonly Ability[], signal: AbortSignal): Promise<void> {
+  const { seats } = signing.peers;
+  const patience = AbortSignal.any([signal, AbortSignal.timeout(PATIENCE_MILLISECONDS)]);
+  const able = await Promise.all(seats.map((seat) => isAble(signing, seat, needs, patience).catch(() => true)));
+  const outdated = seats.filter((_, i) => able[i] === false);
+  if (outdated.length > 0) throw membersOutdated(needs, outdated);
+}
+
 function membersOutdated(needs: readonly Ability[], seats: readonly number[]): HttpError {
   const what = needs.map((one) => ABILITIES[one]).join(" and ");
   const sorted = seats.toSorted((a, b) => a - b).join(", ");
-  return new HttpError(`too many validators have an earlier version, which does not know ${what} (seats: ${sorted})`, {
+  return new HttpError(`the committee has members of an earlier version, which does not know ${what} (seats: ${sorted})`, {
     // Not 503: clients would repeat the request in silence.
     status: 403,
     kind: "refused",

@@ -39,15 +39,16 @@ export async function collectCertificate(
       // The lowest one: a dishonest member can cost one more round with it, but not exhaust the device's quota.
       const taken = refusals.filter(({ code }) => code === "serial-taken");
       const next = Math.min(...taken.map(({ details }) => nextOf(details, k)));
-      if (next === Infinity || attempt >= MAXIMUM_TRIES) throw reliable(error, refusals, signing.committee.quorum.f);
+      if (next === Infinity || attempt >= MAXIMUM_TRIES) throw reliableError(error, signing.committee.quorum.f);
       k = next;
     }
   }
 }
 
 /** Returns an error that more than f members report, which is reliable. */
-function reliable(error: unknown, refusals: readonly SwarmkeepError[], f: number): unknown {
+export function reliableError(error: unknown, f: number): unknown {
   if (!(error instanceof GatherError)) return error;
+  const refusals = refusalsIn(error);
   const said = refusals.find(({ code }) => refusals.filter((other) => other.code === code).length > f);
   if (said !== undefined && said.kind === "refused") return said;
   return tooFewToSign(error);
@@ -74,7 +75,8 @@ export function withQuotaRetry(error: unknown, seconds: number): unknown {
   });
 }
 
-function refusalsIn(error: unknown): SwarmkeepError[] {
+/** Returns the errors of the members that did not sign, or this member's own. */
+export function refusalsIn(error: unknown): SwarmkeepError[] {
   const errors = error instanceof GatherError ? error.failures.map((failure) => failure.error) : [error];
   return errors.filter((one) => one instanceof SwarmkeepError);
 }

@@ -6,10 +6,13 @@
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { signedBySwarm } from "../../core/x509/x509-authority.js";
+import { checkSignedBySwarm, signedBySwarm } from "../../core/x509/x509-authority.js";
+import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
+import { overloaded } from "../../../base/net/server-errors.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { CA_PATH } from "../../core/paths.js";
-import { FROST_KIND, type FrostResult, encodeFrostResult } from "../../../committee/core/member-messages.js";
+import { FROST_KIND, type FrostCommitRequest, type FrostResult, encodeFrostResult } from "../../../committee/core/member-messages.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { knownAuthority, neededAuthority } from "../issuing/authority.js";
@@ -20,6 +23,9 @@ import {
   signByCommittee,
   topicOf,
 } from "../../../committee/node/published.js";
+import { refusalsIn } from "../issuing/collecting.js";
+import { ListAgreement, type Listed } from "./list-agreement.js";
+import type { RevokedBook } from "./revoked-book.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
 import type { FileName, X509Files } from "./x509-files.js";
@@ -32,11 +38,16 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
   [FROST_KIND.authority]: "authority",
 };
 
+const LEARN_MILLISECONDS = 10_000;
+
 export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
   readonly files: X509Files;
   readonly lists: RevocationFiles;
+  readonly revoked: RevokedBook;
+  /** Resolves when this member has asked the previous committee for its revoked certificates. */
+  readonly learned: Promise<unknown>;
   readonly trust: HeadTrust;
   readonly checks: SignatureChecks;
   /** Executes `work` when this member's turn comes, unless it is done by then. */
@@ -52,12 +63,16 @@ export class FrostObjects {
   readonly #options: FrostObjectsOptions;
   /** Messages that this member signs on others' request. */
   readonly topics: FrostTopics;
+  readonly agreement: ListAgreement;
+  readonly #downloads = new WorkQueue(1, () => overloaded(1));
 
   constructor(options: FrostObjectsOptions) {
     this.#options = options;
+    this.agreement = new ListAgreement({ book: options.revoked, peers: options.peers });
     const list = (kind: ListKind) => ({
-      [kind]: async ({ number }: { readonly number: number }) => {
-        const message = await this.#list(kind, number);
+      [kind]: async ({ number, seat, request }: FrostCommitRequest) => {
+        await options.learned;
+        const message = await this.#list(kind, number, await this.agreement.accept(this.#head(number), seat, request));
         if (message !== undefined) return { message };
         throw unknown(`there is no delta CRL ${number}`);
       },
@@ -96,23 +111,52 @@ export class FrostObjects {
     const { heads, files, trust, checks } = this.#options;
     const name = FILE[kind];
     if (name === undefined) return heads.putSignature(number, signature, trust, checks);
+    if (kind === FROST_KIND.crl || kind === FROST_KIND.deltaCrl) return this.#takeList(kind, number, signature);
     const own = { kind, number, seat: 0, tlsKey: new Uint8Array(), request: undefined };
     const { message } = await topicOf(this.topics, kind)(own);
-    if (!checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) {
-      throw new SwarmkeepError(`the Ed25519 signature of ${name} ${number} is invalid`, {
-        kind: "refused",
-        code: "bad-head-signature",
-        advice: "Create it again with other members.",
-      });
+    if (!checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) throw badSignature(name, number);
+    if (!this.#hasAuthority()) await files.put(name, signedBySwarm(message, signature));
+  }
+
+  async #takeList(kind: ListKind, number: number, signature: Uint8Array): Promise<void> {
+    const { files, trust, checks } = this.#options;
+    const name = FILE[kind] as FileName;
+    await this.#options.learned;
+    for (const single of this.agreement.known(this.#head(number))) {
+      const message = await this.#list(kind, number, single);
+      if (message === undefined) throw unknown(`there is no delta CRL ${number}`);
+      if (checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) {
+        return files.put(name, signedBySwarm(message, signature));
+      }
     }
-    if (name === "authority" && this.#hasAuthority()) return;
-    await files.put(name, signedBySwarm(message, signature));
+    const isMissing = (): boolean => files.get(name)?.number !== number;
+    if (!isMissing()) throw badSignature(name, number);
+    await this.#downloads.run(async () => isMissing() && this.#download(kind, number));
+    if (isMissing()) throw badSignature(name, number);
+  }
+
+  /** Fetches a list that t others have signed with other records than this member has. */
+  async #download(kind: ListKind, number: number): Promise<void> {
+    const { files, peers, trust, checks, revoked, log } = this.#options;
+    const name = kind === FROST_KIND.crl ? "crl" : "deltaCrl";
+    void revoked.learn(peers, AbortSignal.timeout(LEARN_MILLISECONDS));
+    for (const seat of peers.seats) {
+      try {
+        const list = readCrlFrame(await peers.get(seat, CA_PATH[name], { maximumAnswerBytes: MAXIMUM_CRL_LENGTH }));
+        if (list.number !== number || (list.base === undefined) !== (name === "crl")) continue;
+        checkSignedBySwarm(list, trust.keys.ed25519, checks.device, "revocation list");
+        return await files.put(name, list.encoded);
+      } catch (error) {
+        log.debug({ seat, error }, "has no valid revocation list");
+      }
+    }
   }
 
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
     const { files } = this.#options;
+    await this.#options.learned;
     // Built before the first request, and skipped if there is none.
-    if ((await this.#list(kind, head.number)) === undefined) return;
+    if ((await this.#list(kind, head.number, this.agreement.propose(head))) === undefined) return;
     const name = FILE[kind] as FileName;
     await this.#inTurn(
       kind,
@@ -144,12 +188,28 @@ export class FrostObjects {
   #inTurn(kind: ResultKind, number: number, turn: number, signal: AbortSignal, done: () => boolean): Promise<void> {
     return this.#options.inTurn(turn, signal, done, async () => {
       const { peers } = this.#options;
-      const order = { kind, number, request: undefined };
-      const { signature } = await signByCommittee({ ...this.#options, topics: this.topics }, order, signal);
+      const signature = await this.#collect(kind, number, signal);
       await this.take({ kind, number, signature });
       const body = encodeFrostResult({ kind, number, signature });
       await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, CA_PATH.frostResult, body, signal)));
     });
+  }
+
+  /** Repeats the proposal of a list once, with the records that signers have missed in it. */
+  async #collect(kind: ResultKind, number: number, signal: AbortSignal): Promise<Uint8Array> {
+    const { revoked, peers } = this.#options;
+    const isList = kind === FROST_KIND.crl || kind === FROST_KIND.deltaCrl;
+    const sign = async (): Promise<Uint8Array> => {
+      const order = { kind, number, request: isList ? this.agreement.propose(this.#head(number)).digest : undefined };
+      return (await signByCommittee({ ...this.#options, topics: this.topics }, order, signal)).signature;
+    };
+    try {
+      return await sign();
+    } catch (error) {
+      if (!refusalsIn(error).some(({ code }) => code === "list-incomplete")) throw error;
+      await revoked.learn(peers, signal);
+      return sign();
+    }
   }
 
   #head(number: number): DrlHead {
@@ -158,10 +218,10 @@ export class FrostObjects {
     throw unknown(`head ${number} is not the newest one at this member`);
   }
 
-  async #list(kind: ListKind, number: number): Promise<Uint8Array | undefined> {
+  async #list(kind: ListKind, number: number, single: Listed): Promise<Uint8Array | undefined> {
     const { lists, signingStatus } = this.#options;
     const { finalised } = signingStatus.inOffice();
-    return lists.toSign(kind, this.#head(number), finalised);
+    return lists.toSign(kind, this.#head(number), finalised, single);
   }
 
   #authority(generation: number): Uint8Array {
@@ -176,6 +236,14 @@ export class FrostObjects {
     const tbs = files.get("authority")?.tbs;
     return tbs !== undefined && equalBytes(tbs, neededAuthority(signingStatus.projection, committee.generation).toSign);
   }
+}
+
+function badSignature(name: FileName, number: number): SwarmkeepError {
+  return new SwarmkeepError(`the Ed25519 signature of ${name} ${number} is invalid`, {
+    kind: "refused",
+    code: "bad-head-signature",
+    advice: "Create it again with other members.",
+  });
 }
 
 function unknown(message: string): SwarmkeepError {

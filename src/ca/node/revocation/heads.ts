@@ -40,7 +40,7 @@ import {
   rotationPhase,
 } from "../../../committee/node/published.js";
 import { type HeadStore, ListTree } from "./head-store.js";
-import { FrostObjects } from "./frost-objects.js";
+import { FrostObjects, type FrostObjectsOptions } from "./frost-objects.js";
 import { RevocationFiles } from "./revocation-files.js";
 import type { X509Files } from "./x509-files.js";
 
@@ -49,7 +49,7 @@ const TURN_MILLISECONDS = 3_000;
 /** Blocks until a transaction is included and visible to members. */
 const TURN_BLOCKS = 2;
 
-export interface HeadMakerOptions {
+export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "learned"> {
   readonly context: MeshContext;
   readonly projection: Projection;
   readonly signingStatus: SigningStatus;

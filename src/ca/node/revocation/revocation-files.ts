@@ -1,10 +1,13 @@
 /**
  * Certificate revocation lists for TLS software, created with every head (docs/protocol.md, section 8.1) from the
- * ledger at the head's block, so that all members build the same bytes. The complete list has the head's number and
+ * ledger at the head's block and the agreed records of single certificates, so that all members build the same bytes. The complete list has the head's number and
  * times; the delta CRL has the changes since an earlier scheduled head.
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { DrlHead } from "../../core/drl.js";
-import { crlToSign } from "../../core/x509/x509-crl.js";
+import { type CrlEntry, crlToSign } from "../../core/x509/x509-crl.js";
 import type { ListedBit } from "../../../base/ledger/bitmap.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { TickClock } from "../../../base/ledger/ticks.js";
@@ -13,11 +16,15 @@ import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
 import { registeredDevice } from "../issuing/issuing.js";
 import type { FinalisedBlock } from "../../../committee/node/published.js";
+import type { Listed } from "./list-agreement.js";
 
 export type ListKind = typeof FROST_KIND.crl | typeof FROST_KIND.deltaCrl;
 
 /** Age of the base of a delta CRL, in scheduled heads at least. */
 const DELTA_HEADS = 6;
+/** Seconds by which a record may be older than the first list that has it: clock skew, and its delivery. */
+const LATE_SECONDS = 300;
+const NONE: Listed = { records: [], digest: undefined };
 
 export interface RevocationFilesOptions {
   readonly projection: Projection;
@@ -31,8 +38,8 @@ export interface RevocationFilesOptions {
 export class RevocationFiles {
   readonly #options: RevocationFilesOptions;
   readonly #times = new Map<number, number>();
-  /** Lists of the last requested head: members request each several times. */
-  #made: { readonly number: number; readonly lists: Map<ListKind, Promise<Uint8Array | undefined>> } | undefined;
+  /** The last requested lists: members request each several times. */
+  readonly #made = new BoundedMap<string, Promise<Uint8Array | undefined>>(4);
 
   constructor(options: RevocationFilesOptions) {
     this.#options = options;
@@ -42,20 +49,17 @@ export class RevocationFiles {
    * Returns the TBSCertList of a head; undefined for a delta CRL whose base would be before the mesh began. @throws
    * SwarmkeepError `no-bundle` before the root has certified the group keys
    */
-  toSign(kind: ListKind, head: DrlHead, finalised: FinalisedBlock): Promise<Uint8Array | undefined> {
-    if (this.#made?.number !== head.number) this.#made = { number: head.number, lists: new Map() };
-    const { lists } = this.#made;
-    let list = lists.get(kind);
-    if (list === undefined) {
-      list = this.#make(kind, head, finalised);
-      lists.set(kind, list);
+  toSign(kind: ListKind, head: DrlHead, finalised: FinalisedBlock, single = NONE): Promise<Uint8Array | undefined> {
+    const name = `${kind} ${head.number} ${bytesToHex(single.digest ?? new Uint8Array())}`;
+    return this.#made.remember(name, () => {
+      const list = this.#make(kind, head, finalised, single);
       // Failed attempts are repeated.
-      list.catch(() => lists.delete(kind));
-    }
-    return list;
+      list.catch(() => this.#made.delete(name));
+      return list;
+    });
   }
 
-  async #make(kind: ListKind, head: DrlHead, finalised: FinalisedBlock): Promise<Uint8Array | undefined> {
+  async #make(kind: ListKind, head: DrlHead, finalised: FinalisedBlock, single: Listed): Promise<Uint8Array | undefined> {
     const { projection, generation, meshId, ticks } = this.#options;
     const { authority } = neededAuthority(projection, generation);
     const { number, issued: thisUpdate, expires: nextUpdate } = head;
@@ -64,7 +68,7 @@ export class RevocationFiles {
     const fields = { number, thisUpdate, nextUpdate };
     if (kind === FROST_KIND.crl) {
       const listed = after.filter((device) => isOnList(device, thisUpdate, times));
-      const entries = crlEntries(meshId, listed, thisUpdate, times);
+      const entries = withSingle(crlEntries(meshId, listed, thisUpdate, times), single, 0);
       return crlToSign({ ...fields, base: undefined, entries }, authority);
     }
     const base = this.#base(number);
@@ -73,11 +77,12 @@ export class RevocationFiles {
     const before = await this.#listed(baseBlock);
     const released = await this.#released(baseBlock, head.blockNumber);
     const { added, removed } = listChanges({ before, after, released }, thisUpdate, times);
-    const entries = [
+    const ofDevices = [
       ...crlEntries(meshId, added, thisUpdate, times),
       ...crlEntries(meshId, removed, thisUpdate, times, "removeFromCRL"),
     ];
-    return crlToSign({ ...fields, base, entries }, authority);
+    const since = thisUpdate - (number - base) * ticks.parameters.tickSeconds - LATE_SECONDS;
+    return crlToSign({ ...fields, base, entries: withSingle(ofDevices, single, since) }, authority);
   }
 
   #base(number: number): number {
@@ -128,4 +133,15 @@ export class RevocationFiles {
     if (time === undefined) this.#times.set(block, (time = await this.#options.timeOf(block)));
     return time;
   }
+}
+
+/**
+ * Appends the single certificates that were revoked from a time on. Their serials leave the entries of devices: each may
+ * appear once, and the end of a hold must not release them.
+ */
+function* withSingle(ofDevices: Iterable<CrlEntry>, { records }: Listed, since: number): Generator<CrlEntry> {
+  const serials = new Set(records.map(({ serial }) => bytesToHex(serial)));
+  for (const entry of ofDevices) if (serials.size === 0 || !serials.has(bytesToHex(entry.serial))) yield entry;
+  // No reason: the verifiers of the releases refuse a list with any other than those of holds.
+  for (const { serial, revoked } of records) if (revoked >= since) yield { serial, revoked, reason: undefined };
 }

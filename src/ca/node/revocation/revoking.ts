@@ -32,7 +32,7 @@ const LEAST_UNDER_WAY_SECONDS = 900;
 /** Maximum seconds until the expiry of a device's request: enough to submit it, but not to store it. */
 const MAXIMUM_EXPIRY_SECONDS = 3_600;
 
-export interface RevokingOptions {
+export interface RevokingOptions extends Pick<ServerTrust, "signerOf"> {
   readonly context: MeshContext;
   readonly signingStatus: SigningStatus;
   readonly checks: SignatureChecks;
@@ -108,12 +108,17 @@ export function expectExpiry(what: string, expiry: number, now: number): void {
 function askedBy(options: RevokingOptions, projection: Projection, request: RevokeRequest, binding: Uint8Array): Asked {
   if (request.by === "registrar") return byRegistrar(options, projection, request);
   if (request.by === "device") return byDevice(options, request.request, binding);
-  const { index, reason } = expectServerRevocation(request.request, trustOf(options), options.checks.device);
-  return { indexes: [index], reason, expiry: request.expiry };
+  const { index, reason, endsDevice } = expectServerRevocation(request.request, trustOf(options), options.checks.device);
+  if (endsDevice) return { indexes: [index], reason, expiry: request.expiry };
+  throw refused(
+    "only-certificate",
+    `the request revokes one certificate, and not device ${index}`,
+    "Send it to a validator with the current version of the program.",
+  );
 }
 
 /** Trust in certificates of the committee in office, and of the previous generation in its handover period. */
-export function trustOf({ context, signingStatus, nowSeconds }: RevokingOptions): ServerTrust {
+export function trustOf({ context, signingStatus, signerOf, nowSeconds }: RevokingOptions): ServerTrust {
   const { committee, projection } = signingStatus.inOffice();
   const { generation, keys } = committee;
   const now = nowSeconds();
@@ -123,6 +128,7 @@ export function trustOf({ context, signingStatus, nowSeconds }: RevokingOptions)
     keys,
     former: formerKeys(projection, generation, now),
     now,
+    signerOf,
   };
 }
 

@@ -1,6 +1,9 @@
 /** Signs requests like an ACME client (RFC 8555, section 6.2), with an ES256 key. */
 import { createHmac, generateKeyPairSync, sign } from "node:crypto";
 
+import { decodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
+import { thumbprintOf } from "../../../../src/ca/node/acme/jws.js";
+
 const base64url = (value: object | string): string =>
   Buffer.from(typeof value === "string" ? value : JSON.stringify(value)).toString("base64url");
 
@@ -26,4 +29,10 @@ export class AcmeClient {
     const mac = createHmac("sha256", Buffer.from(hmacKey, "base64url")).update(parts.join("."));
     return { protected: parts[0], payload: parts[1], signature: mac.digest("base64url") };
   }
+}
+
+/** Stands for the records of accounts that have never changed their key. */
+export function signerOf(account: Uint8Array): { readonly key: string; readonly owner: string } {
+  const { key } = decodeAcmeAccount(account);
+  return { key, owner: thumbprintOf(key) };
 }

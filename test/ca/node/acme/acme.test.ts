@@ -47,7 +47,7 @@ import { type NameServer, startNameServer } from "../../../e2e/name-server.js";
 import { codeOf } from "../../../errors.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld, registrar } from "../est/est-world.js";
-import { AcmeClient } from "./acme-client.js";
+import { AcmeClient, signerOf } from "./acme-client.js";
 import { loneRecords } from "./acme-mesh.js";
 
 const holders = [p256Holder("acme 1"), p256Holder("acme 2")];
@@ -174,6 +174,8 @@ describe("ACME", () => {
         ...world.issuing,
         bls: blstBls,
         submitted: new Map(),
+        signerOf,
+        revoked: { has: () => false, current: () => [], take: async () => undefined },
         sender: {
           send: async () => {
             throw new Error("no transaction is expected");

@@ -23,7 +23,7 @@ import {
   trust,
 } from "../../core/fixtures.js";
 import { forgedLeaves, madeTwins, twinOf } from "../../core/issuer/made-twins.js";
-import { AcmeClient } from "./acme-client.js";
+import { AcmeClient, signerOf } from "./acme-client.js";
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
@@ -39,12 +39,12 @@ describe("certificates of ACME clients", () => {
   const certificate = signX509(tbs);
   const kidOf = (by: string): string =>
     `https://validator/acme/account?id=${base64url(encodeAcmeAccount({ credential: seed("credential"), key: by }))}`;
-  const revoke = (body: Uint8Array, now = NOW) => expectServerRevocation(body, { ...trust, now }, checks.device);
+  const revoke = (body: Uint8Array, now = NOW) => expectServerRevocation(body, { ...trust, now, signerOf }, checks.device);
   const signed = (header: object, given = certificate, reason?: number, by = client): Uint8Array =>
     by.jws(header, { certificate: base64url(given), ...(reason === undefined ? {} : { reason }) });
 
   it("are revoked by the account that ordered them, or by their own key", () => {
-    expect(revoke(signed({ kid: kidOf(key) }, certificate, 1))).to.deep.equal({ index: fields.index, reason: 1 });
+    expect(revoke(signed({ kid: kidOf(key) }, certificate, 1))).to.deep.include({ index: fields.index, reason: 1 });
     const spki = Buffer.from(subjectPublicKeyInfo(holder.key));
     const jwk = createPublicKey({ key: spki, format: "der", type: "spki" }).export({ format: "jwk" });
     const parts = [{ alg: "ES256", jwk }, { certificate: base64url(certificate) }].map((part) =>
@@ -52,13 +52,13 @@ describe("certificates of ACME clients", () => {
     );
     const signature = base64url(holder.sign(Buffer.from(parts.join("."))));
     const body = Buffer.from(JSON.stringify({ protected: parts[0], payload: parts[1], signature }));
-    expect(revoke(body)).to.deep.equal({ index: fields.index, reason: 0 });
+    expect(revoke(body)).to.deep.include({ index: fields.index, reason: 0 });
   });
 
   it("A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME", async () => {
     const { older } = await madeTwins(NOW);
     const twin = twinOf(certificate, older);
-    expect(revoke(signed({ kid: kidOf(key) }, twin))).to.deep.equal({ index: fields.index, reason: 0 });
+    expect(revoke(signed({ kid: kidOf(key) }, twin))).to.deep.include({ index: fields.index, reason: 0 });
     for (const leaf of forgedLeaves(twin, older)) {
       expectRefusal(() => revoke(signed({ kid: kidOf(key) }, leaf)), "bad-signature");
     }

@@ -12,7 +12,7 @@ import { ManifestNodes } from "../../../../src/ca/core/manifest-nodes.js";
 import { ManifestTree, manifestLeaf } from "../../../../src/ca/core/manifest.js";
 import { nobleBls } from "../../../../src/base/crypto/bls.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
-import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
+import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
 import { FROST_KIND, decodeFrostCommitRequest } from "../../../../src/committee/core/member-messages.js";
 import {
@@ -34,6 +34,8 @@ import { JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { abilitiesRoute } from "../../../../src/ca/node/issuing/abilities.js";
 import { EstService } from "../../../../src/ca/node/est/service.js";
 import type { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
@@ -107,6 +109,10 @@ export interface EstWorld {
   /** The fleet's rule for host names, as other validators return it. */
   hostNames: Uint8Array | undefined;
   now: number;
+  /** Whether the other members have a released version. */
+  isOutdated: boolean;
+  /** That of its signer. */
+  readonly identity: TlsIdentity;
   /**
    * Creates a request with a device's manifest key.
    * @param position position in the batch
@@ -173,7 +179,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
   });
 
   const orders: EstRequest[] = [];
-  const state = { asked: 0, now: NOW, orders, hostNames: undefined as Uint8Array | undefined };
+  const state = { asked: 0, now: NOW, isOutdated: false, identity, orders, hostNames: undefined as Uint8Array | undefined };
   const path = await scratchFolder();
   const folder = await openDataFolder(join(path, "validator"), "validator");
   const journal = await openJournal(await folder.folder("issued"));
@@ -184,7 +190,11 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
       orders.push(decodeEstRequest(decodeFrostCommitRequest(body).request ?? new Uint8Array()));
       throw away();
     },
-    async get() {
+    async get(_seat: number, path: string) {
+      if (path === CA_PATH.abilities) {
+        if (!state.isOutdated) return (await abilitiesRoute.handle({} as never, { kind: "anyone" })).body;
+        throw new SwarmkeepError("no such route", { kind: "usage", code: "not-found", advice: "Check the path." });
+      }
       if (state.hostNames === undefined) throw away();
       return state.hostNames;
     },

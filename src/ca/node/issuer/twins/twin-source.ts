@@ -1,4 +1,4 @@
-/** Twins for the clients of EST and ACME on the P-256 port, which get no original and so cannot ask for its twin later. */
+/** Twins for the clients of EST and ACME, which get no original and so cannot ask for its twin later. */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -7,9 +7,17 @@ import { retry } from "../../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../../base/statements/errors.js";
 import { encodeCbor } from "../../../../base/encoding/cbor.js";
 import type { EstProof } from "../../../core/est/est-request.js";
+import { decodeDeviceCertificate } from "../../../core/x509/x509-leaf.js";
 import type { LeafTwins, Twin } from "./leaf-twins.js";
 
 export type TwinSource = Pick<LeafTwins, "expectIssuer" | "expectReady" | "twinOf">;
+
+/** The P-256 issuer for clients of the first port. */
+export interface TwinOffer {
+  readonly source: TwinSource;
+  /** Returns whether it is the default of a device's fleet. */
+  readonly isDefault: (index: number) => boolean;
+}
 
 const ATTEMPTS = { number: 3, pause: 1_000 } as const;
 /** Number of originals that wait for a repeated request. */
@@ -35,19 +43,21 @@ export function twinAuthorities(source: TwinSource): Uint8Array[] {
   return [...[issuer, ...others].map(({ certificate }) => certificate.encoded), chain.root.encoded];
 }
 
-type Enrol = (csr: Uint8Array, proofs: EstProof, signal: AbortSignal) => Promise<Uint8Array>;
+export type Enrol = (csr: Uint8Array, proofs: EstProof, signal: AbortSignal) => Promise<Uint8Array>;
 
 /**
  * Makes an enrolment of EST return the twin. If only the twin fails, the client's code or request is used up, so the same
  * request with the same proofs continues with the original.
+ * @param wantsTwin for the device with this index; the others get the original
  */
-export function enrolWithTwin(enrol: Enrol, source: TwinSource): Enrol {
+export function enrolWithTwin(enrol: Enrol, source: TwinSource, wantsTwin?: TwinOffer["isDefault"]): Enrol {
   const undelivered = new BoundedMap<string, Uint8Array>(UNDELIVERED);
   return async (csr, proofs, signal) => {
     source.expectReady();
     const { certificate = null, code } = proofs;
     const name = bytesToHex(sha256(encodeCbor([csr, certificate, code?.index ?? null, code?.characters ?? null])));
     const original = undelivered.get(name) ?? (await enrol(csr, proofs, signal));
+    if (wantsTwin?.(decodeDeviceCertificate(original).index) === false) return original;
     undelivered.set(name, original);
     try {
       const { twin } = await patientTwinOf(source, original, signal);

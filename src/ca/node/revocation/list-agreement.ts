@@ -1,0 +1,117 @@
+/**
+ * Agreement on the revoked certificates in the lists of a head (docs/protocol.md, section 8.3). The collecting member
+ * names its records by their digest. A signer accepts them if the swarm has signed each, and none is missing that it had
+ * when it learned of the head. So records that arrive later, or that a dishonest member shows only to some, split no list.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { refused } from "../../../base/statements/errors.js";
+import type { Peers } from "../../../committee/node/published.js";
+import type { DrlHead } from "../../core/drl.js";
+import { CA_PATH } from "../../core/paths.js";
+import {
+  MAXIMUM_REVOKED_LENGTH,
+  type RevokedCertificate,
+  decodeRevokedCertificates,
+  encodeRevokedCertificates,
+  revokedDigest,
+} from "../../core/revoked-certificates.js";
+import { type RevokedBook, serialName } from "./revoked-book.js";
+
+/** Sets of records that are kept for one head; each member proposes one or two. */
+const SETS = 8;
+
+/** The records of a list, ascending by serial. */
+export interface Listed {
+  readonly records: readonly RevokedCertificate[];
+  /** Undefined without records: members of the releases sign such lists too. */
+  readonly digest: Uint8Array | undefined;
+}
+
+type Head = Pick<DrlHead, "number" | "issued">;
+
+export interface ListAgreementOptions {
+  readonly book: Pick<RevokedBook, "current" | "verify" | "take">;
+  readonly peers: Pick<Peers, "get">;
+}
+
+const listedOf = (records: readonly RevokedCertificate[]): Listed => ({
+  records,
+  digest: records.length === 0 ? undefined : revokedDigest(records),
+});
+const nameOf = (digest: Uint8Array | undefined): string => bytesToHex(digest ?? new Uint8Array());
+
+export class ListAgreement {
+  readonly #options: ListAgreementOptions;
+  #head: { readonly number: number; readonly required: Listed; readonly sets: BoundedMap<string, Listed> } | undefined;
+
+  constructor(options: ListAgreementOptions) {
+    this.#options = options;
+  }
+
+  #due({ issued }: Head): Listed {
+    return listedOf(this.#options.book.current(issued).filter(({ revoked }) => revoked <= issued));
+  }
+
+  #stateOf(head: Head): { readonly required: Listed; readonly sets: BoundedMap<string, Listed> } {
+    if (this.#head?.number !== head.number) {
+      this.#head = { number: head.number, required: this.#due(head), sets: new BoundedMap(SETS) };
+    }
+    return this.#head;
+  }
+
+  /** Returns this member's records for a head, and keeps them for signers that ask. */
+  propose(head: Head): Listed {
+    const listed = this.#due(head);
+    this.#stateOf(head).sets.set(nameOf(listed.digest), listed);
+    return listed;
+  }
+
+  /** Returns the sets of records that this member has proposed or accepted for a head, the newest first. */
+  known(head: Head): Listed[] {
+    const { required, sets } = this.#stateOf(head);
+    return [...[...sets.values()].toReversed(), required];
+  }
+
+  /** Returns a proposal, encoded. @throws SwarmkeepError `proposal-unknown` */
+  proposal(digest: string): Uint8Array {
+    const listed = this.#head?.sets.get(digest);
+    if (listed !== undefined) return encodeRevokedCertificates(listed.records);
+    throw refused("proposal-unknown", "this member has proposed no such records", "Wait for the next head.");
+  }
+
+  /**
+   * Returns the records that a member proposes.
+   * @throws SwarmkeepError `list-incomplete`, and those of the network; Refusal
+   */
+  async accept(head: Head, seat: number, digest: Uint8Array | undefined): Promise<Listed> {
+    const name = nameOf(digest);
+    const known = this.known(head).find((one) => nameOf(one.digest) === name);
+    if (known !== undefined) return known;
+    const { required, sets } = this.#stateOf(head);
+    const listed = listedOf(digest === undefined ? [] : await this.#fetch(head, seat, name));
+    const serials = new Set(listed.records.map(({ serial }) => serialName(serial)));
+    const isComplete = required.records.every(({ serial }) => serials.has(serialName(serial)));
+    if (!isComplete || serials.size !== listed.records.length || nameOf(listed.digest) !== name) {
+      throw refused(
+        "list-incomplete",
+        `the proposal for list ${head.number} lacks a revoked certificate, or has one twice`,
+        "Fetch the records of the other members, and propose the list again.",
+      );
+    }
+    sets.set(name, listed);
+    return listed;
+  }
+
+  async #fetch({ issued }: Head, seat: number, digest: string): Promise<RevokedCertificate[]> {
+    const { book, peers } = this.#options;
+    const limits = { maximumAnswerBytes: MAXIMUM_REVOKED_LENGTH };
+    const all = decodeRevokedCertificates(await peers.get(seat, `${CA_PATH.revokedCertificates}/${digest}`, limits));
+    const records = all.filter(({ revoked, until }) => revoked <= issued && issued < until);
+    await book.take(records);
+    // Costs nothing for those that the book has by now.
+    for (const record of records) book.verify(record);
+    return records;
+  }
+}

@@ -1,0 +1,275 @@
+/** Revocations of single certificates in a committee of four (docs/protocol.md, section 8.3). */
+import { createHash } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { toBeHex } from "ethers";
+
+import { nobleBls } from "../../../../src/base/crypto/bls.js";
+import { meshLabel, scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
+import type { TickClock } from "../../../../src/base/ledger/ticks.js";
+import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { encodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { certificateSerial } from "../../../../src/ca/core/certificate.js";
+import { encodeRevokeRequest } from "../../../../src/ca/core/messages.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import type { RevokedCertificate } from "../../../../src/ca/core/revoked-certificates.js";
+import { meshAuthority, signedBySwarm } from "../../../../src/ca/core/x509/x509-authority.js";
+import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
+import {
+  REVOKED_LIMIT,
+  type ServerRevokingOptions,
+  revocationTopic,
+  revokeServer,
+} from "../../../../src/ca/node/acme/revoking.js";
+import { abilitiesRoute } from "../../../../src/ca/node/issuing/abilities.js";
+import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
+import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
+import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
+import { RevokedLearning } from "../../../../src/ca/node/revocation/revoked-learning.js";
+import { coSignRevocation } from "../../../../src/ca/node/revocation/revoking.js";
+import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
+import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
+import { type InOfficeParts, signByCommittee } from "../../../../src/committee/node/published.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { NOW, certificateFields, hex, meshId, p256Holder, seed } from "../../core/fixtures.js";
+import { AcmeClient, signerOf } from "../acme/acme-client.js";
+import { BASE, type EstWorld, SCOPE, context, estWorld } from "../est/est-world.js";
+import { type TestMember, certified, fourMembers } from "../four-members.js";
+
+const NAME = `shop.${scopeDomain(meshLabel(meshId), SCOPE)}`;
+const PERIOD = Math.floor(NOW / 3_600);
+const NEVER = new AbortController().signal;
+const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
+const serialOf = (k: number): Uint8Array => certificateSerial({ meshId, index: BASE, period: PERIOD, k });
+const keyOf = ({ jwk: { crv, kty, x, y } }: AcmeClient): string => JSON.stringify({ crv, kty, x, y });
+
+interface Member {
+  readonly member: TestMember;
+  readonly book: RevokedBook;
+  readonly files: X509Files;
+  readonly frost: FrostObjects;
+  readonly revoking: ServerRevokingOptions;
+  readonly lists: RevocationFiles;
+}
+
+describe("revocation of one certificate", () => {
+  const [owner, other] = [new AcmeClient(), new AcmeClient()];
+  let world: EstWorld;
+  let folders: DataFolder[];
+  let members: Member[];
+  let head: { number: number; issued: number; expires: number; blockNumber: number };
+  /** Names that the members have verified for `other`. */
+  let controlled: string[];
+  const at = (seat: number): Member => members[seat - 1] as Member;
+
+  /** Starts a member from its folder. */
+  async function start(member: TestMember, folder: DataFolder): Promise<Member> {
+    const { signingStatus, checks, nowSeconds } = world.issuing;
+    const keys = () => signingStatus.committee;
+    const book = await RevokedBook.open({ path: folder.file("revoked"), externalAad: context.separators.anchor, keys, signatures: checks.device, nowSeconds });
+    const files = await X509Files.open(folder);
+    const ticks = { parameters: { tickSeconds: 100, headSeconds: 100 }, referenceBlock: async () => 1 } as unknown as TickClock;
+    const { projection } = signingStatus;
+    const lists = new RevocationFiles({ projection, ticks, generation: 1, meshId, timeOf: async () => NOW });
+    const frost = new FrostObjects({
+      ...member,
+      signingStatus,
+      files,
+      lists,
+      checks,
+      revoked: book,
+      learned: Promise.resolve(),
+      heads: { get newest() { return { head }; } },
+      trust: { keys: member.committee.keys },
+      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => (done() ? undefined : work()),
+    } as unknown as FrostObjectsOptions);
+    const revoking: ServerRevokingOptions = {
+      ...world.issuing,
+      bls: nobleBls,
+      revoked: book,
+      signerOf,
+      submitted: new Map(),
+      sender: { send: () => Promise.reject(new Error("a transaction was sent")) },
+      controls: (_account, names) => names.every((name) => controlled.includes(name)),
+    };
+    member.topics = { ...frost.topics, [FROST_KIND.revocation]: revocationTopic(revoking) };
+    member.routes = [
+      abilitiesRoute,
+      ...book.routes,
+      {
+        method: "GET",
+        path: `${CA_PATH.revokedCertificates}/:digest`,
+        handle: ({ parameters }) => ({ body: frost.agreement.proposal(parameters["digest"] ?? "") }),
+      },
+      { method: "GET", path: CA_PATH.crl, handle: () => ({ body: files.get("crl")?.content ?? new Uint8Array() }) },
+      {
+        method: "POST",
+        path: CA_PATH.frostResult,
+        handle: ({ body }) => frost.take(decodeFrostResult(body)).then(() => ({ body })),
+      },
+    ];
+    return { member, book, files, frost, revoking, lists };
+  }
+
+  /** Returns a client's request for the certificate with serial `k`. */
+  async function request(k: number, reason?: number, by = owner): Promise<Uint8Array> {
+    const account = new Uint8Array(createHash("sha256").update(keyOf(owner)).digest());
+    const fields = certificateFields({ index: BASE, serial: serialOf(k), notBefore: NOW, expires: NOW + 3_600 });
+    const authority = meshAuthority({ meshId, keys: at(1).member.committee.keys, crlUrl: undefined });
+    const certificate = await certified(world, serverCertificateToSign({ ...fields, account }, [NAME], authority));
+    const id = base64url(encodeAcmeAccount({ credential: seed("credential"), key: keyOf(by) }));
+    return by.jws({ kid: `https://validator/acme/account?id=${id}` }, { certificate: base64url(certificate), reason });
+  }
+
+  async function revoke(seat: number, body: Uint8Array | Promise<Uint8Array>): Promise<void> {
+    const { member, revoking } = at(seat);
+    const office = { signing: member, peers: member.peers } as unknown as InOfficeParts;
+    await revokeServer(revoking, office, await body, NEVER);
+  }
+
+  /** Has a member collect the list of the next head. Returns the serials in the list of each member that has it. */
+  async function nextList(seat: number, issued = world.now): Promise<(string[] | undefined)[]> {
+    head = { number: head.number + 1, issued, expires: issued + 900, blockNumber: 1 };
+    await at(seat).frost.sign(head as never, NEVER);
+    return members.map(({ files }) => {
+      const file = files.get("crl");
+      return file?.number === head.number ? decodeCrl(file.content).entries.map(({ serial }) => hex(serial)) : undefined;
+    });
+  }
+  const everywhere = (...ks: readonly number[]): string[][] => members.map(() => ks.map((k) => hex(serialOf(k))).sort());
+
+  beforeEach(async () => {
+    world = await estWorld([p256Holder()]);
+    [head, controlled] = [{ number: 0, issued: NOW, expires: NOW, blockNumber: 1 }, []];
+    const path = await scratchFolder();
+    folders = await Promise.all([1, 2, 3, 4].map((seat) => openDataFolder(join(path, `${seat}`), "validator")));
+    members = await Promise.all(fourMembers(world).map((member, i) => start(member, folders[i] as DataFolder)));
+  });
+  afterEach(async () => {
+    for (const folder of folders) await folder.close();
+    await world.close();
+  });
+  after(removeScratchFolders);
+
+  it("lists that serial alone at all members, without a transaction, after restarts, and until it has expired", async () => {
+    expect(await nextList(1)).to.deep.equal(everywhere());
+    await revoke(2, request(0, 4));
+    members = await Promise.all(members.map(({ member }, i) => start(member, folders[i] as DataFolder)));
+    expect(await nextList(3)).to.deep.equal(everywhere(0));
+    expect(await codeOf(revoke(4, request(0)))).to.equal("already-revoked");
+    expect(await nextList(4, NOW + 3_600)).to.deep.equal(everywhere(0));
+    expect(await nextList(1, NOW + 3_600 + 900)).to.deep.equal(everywhere());
+  });
+
+  it("is in the list of a collector that missed it, and known to it as revoked", async () => {
+    at(4).member.isAway = true;
+    await revoke(1, request(0));
+    await revoke(1, request(1));
+    at(4).member.isAway = false;
+    expect(await codeOf(revoke(4, request(0)))).to.equal("already-revoked");
+    expect(at(4).book.has(serialOf(1))).to.equal(false);
+    expect(await nextList(4)).to.deep.equal(everywhere(0, 1));
+  });
+
+  it("cannot be left out by a dishonest collector, nor can it add a serial", async () => {
+    await revoke(1, request(0));
+    const [record] = at(1).book.current(NOW) as [RevokedCertificate];
+    const { member, frost } = at(4);
+    head = { ...head, number: 1, expires: NOW + 900 };
+    const lie = async (records: readonly RevokedCertificate[]): Promise<unknown> => {
+      at(4).book.current = () => [...records];
+      const order = { kind: FROST_KIND.crl, number: 1, request: frost.agreement.propose(head).digest };
+      return signByCommittee(member, order, NEVER).catch((error: Error) => error.message);
+    };
+    expect(await lie([])).to.include("lacks a revoked certificate");
+    expect(await lie([record, record])).to.include("has one twice");
+    expect(await lie([record, { ...record, serial: serialOf(1) }])).to.include("not signed by the group key");
+  });
+
+  it("splits no list if only one member has the record", async () => {
+    const routes = members.map(({ member }) => member.routes);
+    for (const { member } of members) member.routes = member.routes.filter(({ method }) => method === "GET");
+    expect(await codeOf(revoke(2, request(0)))).to.equal("too-few-validators");
+    for (const [i, { member }] of members.entries()) member.routes = routes[i] as TestMember["routes"];
+    expect(await nextList(1), "member 2 fetches the list that it did not sign").to.deep.equal(everywhere());
+    expect(await nextList(2), "the others fetch its record").to.deep.equal(everywhere(0));
+  });
+
+  it("reaches a new validator from the previous committee", async () => {
+    at(4).member.isAway = true;
+    await revoke(1, request(0));
+    const { book, member } = at(4);
+    let isReachable = false;
+    const [previous, next] = [new Map([[1, "previous"]]), new Map([[1, "next"]])];
+    const learning = new RevokedLearning({
+      book,
+      connect: (accounts) => ({ ...member.peers, seats: isReachable && accounts === previous ? [1] : [] }),
+      nowSeconds: () => NOW,
+      signal: NEVER,
+    });
+    await learning.keepUp(previous);
+    isReachable = true;
+    await learning.keepUp(previous);
+    expect(book.has(serialOf(0))).to.equal(false);
+    await learning.keepUp(next);
+    expect(book.has(serialOf(0))).to.equal(true);
+  });
+
+  it("is listed once and for good while its device is held, and in delta lists since their base", async () => {
+    await revoke(1, request(0));
+    const { bitmap } = world.signingStatus.projection;
+    const entry = toBeHex(BASE / 256, 4) + toBeHex(1, 32).slice(2);
+    bitmap.change(2, entry, (before, mask) => ({ ...before, held: before.held | mask }));
+    bitmap.change(3, entry, (before, mask) => ({ ...before, held: before.held & ~mask }));
+    const { lists, frost } = at(1);
+    const reasons = async (kind: "crl" | "deltaCrl", blockNumber: number, issued = NOW): Promise<unknown[]> => {
+      head = { number: head.number + 10, issued, expires: issued + 900, blockNumber };
+      const tbs = await lists.toSign(FROST_KIND[kind], head as never, {} as never, frost.agreement.propose(head));
+      const { entries } = decodeCrl(signedBySwarm(tbs as Uint8Array, new Uint8Array(64)));
+      return entries.filter(({ serial }) => hex(serial) === hex(serialOf(0))).map(({ reason }) => reason);
+    };
+    expect(await reasons("crl", 2)).to.deep.equal([undefined]);
+    expect(await reasons("deltaCrl", 3)).to.deep.equal([undefined]);
+    expect(await reasons("deltaCrl", 3, NOW + 1_000), "older than the base").to.deep.equal([]);
+  });
+
+  it("is granted to an account with authorizations, which cannot end the device", async () => {
+    const [theirs, routine] = [await request(0, 1, other), await request(1, 4)];
+    expect(await codeOf(revoke(1, theirs))).to.equal("not-its-certificate");
+    controlled = [NAME];
+    await revoke(1, theirs);
+    expect(await nextList(1)).to.deep.equal(everywhere(0));
+    const endDevice = async (body: Uint8Array) =>
+      coSignRevocation(at(1).revoking, encodeRevokeRequest({ by: "server", request: body, expiry: NOW + 60 }), body);
+    expect(await codeOf(endDevice(theirs))).to.equal("not-its-certificate");
+    expect(await codeOf(endDevice(routine))).to.equal("only-certificate");
+    expect(await endDevice(await request(1, 1))).to.have.property("partial");
+  });
+
+  it("is refused while a member has a released version, and beyond the limit of a registrar", async () => {
+    const { routes } = at(3).member;
+    at(3).member.routes = [];
+    expect(await codeOf(revoke(1, request(0)))).to.equal("members-outdated");
+    at(3).member.routes = routes;
+    const fill = (index: number, length: number): void => {
+      const record = { index, serial: serialOf(7), until: NOW + 50 } as RevokedCertificate;
+      at(1).book.current = () => Array.from({ length }, () => record);
+    };
+    fill(BASE, REVOKED_LIMIT.ofRegistrar);
+    expect(await codeOf(revoke(1, request(0)))).to.equal("too-many-revocations");
+    fill(0, REVOKED_LIMIT.inAll);
+    expect(await codeOf(revoke(1, request(0)))).to.equal("too-many-revocations");
+    fill(0, REVOKED_LIMIT.ofRegistrar);
+    await revoke(1, request(0));
+  });
+
+  it("a damaged file is reported with its remedy", async () => {
+    const [folder] = folders as [DataFolder];
+    await writeFile(folder.file("revoked"), "damaged");
+    expect(await codeOf(start(at(1).member, folder))).to.equal("revoked-file-damaged");
+  });
+});
