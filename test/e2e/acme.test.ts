@@ -18,6 +18,7 @@ import { type Fleet, SCOPE, makeFleet } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { estWithTwins } from "./est-twins.js";
 import { type NameServer, startNameServer } from "./name-server.js";
+import { giveFleetIssuer } from "../../src/ca/client/registrar/fleet-issuer.js";
 import { guarded, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -245,6 +246,49 @@ describe("ACME", function () {
           "the list's twin has it",
           async () => (await verdict()).includes("certificate revoked") || undefined,
         );
+      });
+    });
+
+    withTool("certbot", "routine revocation by certbot", () => {
+      it("certbot gets its fleet's issuer at the first port, and revokes a superseded RSA certificate alone", async () => {
+        const fleetId = fleet.batch.facts.registered?.fleetId as number;
+        const choose = async (issuer: "p256" | "ed25519"): Promise<unknown> =>
+          giveFleetIssuer(mesh.ledger, await mesh.clients(), mesh.registrar, fleetId, { issuer });
+        const folders = ["config", "work", "logs"].flatMap((name) => [`--${name}-dir`, file(`routine-${name}`)]);
+        const certbot = (...args: readonly string[]): Promise<Ran> =>
+          run("env", [`REQUESTS_CA_BUNDLE=${file("root.pem")}`, "certbot", ...args, "--server", directory(1), "-n", ...folders], "", CLIENT_SECONDS);
+        const succeeds = async (...args: readonly string[]): Promise<void> => {
+          const { code, stdout, stderr } = await certbot(...args);
+          expect(code, stdout + stderr).to.equal(0);
+        };
+        // The device of the previous test, which has revoked a certificate.
+        const [{ keyId, hmacKey }, name] = [await credential(3), publish("dock")];
+        const account = [`--eab-kid=${keyId}`, `--eab-hmac-key=${hmacKey}`, "--register-unsafely-without-email"];
+        const how = ["certonly", "--standalone", "--http-01-address", ADDRESS, "--key-type", "rsa", "-d", name];
+        const version = (number: number): string => file(`routine-config/archive/${name}/fullchain${number}.pem`);
+        await succeeds(...how, "--agree-tos", ...account);
+        const revoke = ["revoke", "--cert-path", file("superseded.pem"), "--reason", "superseded", "--no-delete-after-revoke"];
+        writeFileSync(file("superseded.pem"), readFileSync(version(1)));
+        await succeeds(...revoke);
+        expect((await certbot(...revoke)).code).to.equal(1);
+        expect(readFileSync(file("routine-logs/letsencrypt.log"), "utf8")).to.include("error:alreadyRevoked");
+        await choose("p256");
+        await succeeds(...how, "--force-renewal").finally(() => choose("ed25519"));
+
+        const verdict = async (path: string, authority: string, list: string, ...convert: readonly string[]): Promise<string> => {
+          const url = `https://127.0.0.1:${mesh.validator(4).place.port}/crl/${list}`;
+          await run("curl", ["-sSf", "--cacert", file("root.pem"), "-o", file("list"), url]);
+          if (convert.length > 0) await run("openssl", ["crl", ...convert, "-in", file("list"), "-out", file("list")]);
+          const checks = ["-x509_strict", "-crl_check", "-CRLfile", file("list"), "-CAfile", authority];
+          const { stdout, stderr } = await run("openssl", ["verify", ...checks, "-untrusted", path, path]);
+          return stdout + stderr;
+        };
+        await eventually("the list has the first certificate", async () => {
+          const said = await verdict(version(1), file("root.pem"), "mesh.crl", "-inform", "DER");
+          return said.includes("certificate revoked") || undefined;
+        });
+        expect(await verdict(version(2), root(), "mesh-p256.pem")).to.include(": OK");
+        expect(await mesh.ledger.contracts.revocations.isRevoked(fleet.batch.facts.base + 3)).to.equal(false);
       });
     });
 

@@ -10,6 +10,7 @@ import { subjectPublicKeyInfo } from "../../src/base/encoding/public-key-info.js
 import { decodeX509Certificate } from "../../src/base/encoding/x509/x509.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { giveFleetIssuer } from "../../src/ca/client/registrar/fleet-issuer.js";
 import { isTwin } from "../../src/ca/core/issuer/twin.js";
 import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
@@ -26,16 +27,16 @@ export async function estWithTwins(mesh: ScenarioMesh, base: (validator: number)
   const { index, enrolment, scope } = await provisioningOf(fleet, 0);
 
   /** Enrols, or renews with the certificate `shown`. @returns the body of the answer */
-  async function ask(validator: number, privateKey: KeyObject, shown?: Uint8Array): Promise<string> {
-    const { key, sign } = softwareIdentity(privateKey);
+  async function ask(validator: number, privateKey: KeyObject, shown?: Uint8Array, { next = privateKey, label = "" } = {}): Promise<string> {
+    const { key, sign } = softwareIdentity(next);
     const attributes = shown === undefined ? [enrolmentAttribute({ index, enrolment, scope })] : [];
-    const csr = await makeCertificateRequest({ commonName: `at ${validator}`, key, attributes }, sign);
+    const csr = await makeCertificateRequest({ commonName: `at ${validator} ${label}`, key, attributes }, sign);
     const client = shown && {
       cert: pem("CERTIFICATE", shown),
       key: privateKey.export({ format: "pem", type: "pkcs8" }),
     };
     const options = { method: "POST", headers: { "content-type": "application/pkcs10" }, ca, agent: false, ...client };
-    const url = `${base(validator)}/.well-known/est/${shown === undefined ? "simpleenroll" : "simplereenroll"}`;
+    const url = `${base(validator)}/.well-known/est/${label}${shown === undefined ? "simpleenroll" : "simplereenroll"}`;
     return new Promise((resolve, reject) => {
       request(url, options, (answer) => resolve(text(answer)))
         .on("error", reject)
@@ -61,4 +62,16 @@ export async function estWithTwins(mesh: ScenarioMesh, base: (validator: number)
   );
   expect(await ask(2, thief, forged)).to.include("code: bad-signature");
   expect(twinIn(await ask(1, own, first.encoded)).serial).not.to.deep.equal(first.serial);
+
+  const next = generateDeviceKey(KEY_TYPE.p256);
+  expect(twinIn(await ask(2, own, first.encoded, { next })).key).to.deep.equal(softwareIdentity(next).key);
+  const isTwinBy = async (label: string): Promise<boolean> => {
+    const body = await ask(3, own, first.encoded, { label });
+    const [certificate] = decodeCertsOnly(new Uint8Array(Buffer.from(body, "base64")));
+    return isTwin(decodeX509Certificate(certificate as Uint8Array, "certificate"));
+  };
+  expect([await isTwinBy("ed25519/"), await isTwinBy("fleet/")]).to.deep.equal([false, false]);
+  const fleetId = fleet.batch.facts.registered?.fleetId as number;
+  await giveFleetIssuer(mesh.ledger, await mesh.clients(), mesh.registrar, fleetId, { issuer: "p256" });
+  expect(await isTwinBy("fleet/")).to.equal(true);
 }

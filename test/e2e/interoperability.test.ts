@@ -121,6 +121,15 @@ describe("interoperability", function () {
     writeFileSync(file(`${position}.pem`), pem("CERTIFICATE", certificate as Uint8Array));
   }
 
+  /** Checks that the certificate with this number is valid, and has the key with that number. */
+  async function expectKeyOf(number: number): Promise<void> {
+    const [certificate, key] = [file(`${number}.pem`), file(`${number}.key`)];
+    const verified = await run("openssl", ["verify", "-x509_strict", "-CAfile", file("mesh.pem"), certificate]);
+    expect(verified.code, verified.stderr).to.equal(0);
+    const certified = await run("openssl", ["x509", "-noout", "-pubkey", "-in", certificate]);
+    expect(certified.stdout).to.equal((await run("openssl", ["pkey", "-pubout", "-in", key])).stdout);
+  }
+
   const serialOf = async (name: string): Promise<string> =>
     (await run("openssl", ["x509", "-noout", "-serial", "-in", file(name)])).stdout.trim();
 
@@ -297,7 +306,7 @@ describe("interoperability", function () {
       keepCertificate(1, enrolled.body);
     });
 
-    it("curl renews with its certificate at another validator, but not with a foreign key", async () => {
+    it("curl renews with its certificate at another validator, but not without it", async () => {
       const shown = ["--cert", file("0.pem"), "--key", file("0.key")];
       repeatRequest(0, "again.csr");
       // The same content with the same serial within one second would be the same certificate.
@@ -308,10 +317,28 @@ describe("interoperability", function () {
       const before = await serialOf("0.pem");
       keepCertificate(0, renewed.body);
       expect(await serialOf("0.pem")).not.to.equal(before);
-      const stranger = await curl(est("simplereenroll", 2), ...post(base64Of(file("2.csr"))), ...shown);
+      const stranger = await curl(est("simpleenroll", 2), ...post(base64Of(file("2.csr"))), ...shown);
       expect(stranger.body).to.include("code: wrong-key");
       const unshown = await curl(est("simplereenroll", 2), ...post(base64Of(file("again.csr"))));
       expect(unshown.status, unshown.body).to.equal(401);
+    });
+
+    it("curl renews with a new RSA key, and from that one with P-384 over TLS 1.2; a short key is refused", async () => {
+      const renew = (from: number, to: number, ...options: readonly string[]): ReturnType<typeof curl> => {
+        const shown = ["--cert", file(`${from}.pem`), "--key", file(`${from}.key`)];
+        return curl(est("simplereenroll", 3), ...post(base64Of(file(`${to}.csr`))), ...shown, ...options);
+      };
+      makeRequest(10, ["-algorithm", "RSA"]);
+      makeRequest(11, ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-384"]);
+      makeRequest(12, ["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024"]);
+      for (const [from, to, ...options] of [[1, 10], [10, 11, "--tls-max", "1.2"]] as const) {
+        const renewed = await renew(from, to, ...options);
+        expect(renewed.status, renewed.body).to.equal(200);
+        keepCertificate(to, renewed.body);
+        await expectKeyOf(to);
+      }
+      const short = await renew(11, 12);
+      expect([short.status, short.body.includes("has 1024 bits")], short.body).to.deep.equal([400, true]);
     });
   });
 
@@ -350,7 +377,7 @@ describe("interoperability", function () {
       return run("env", [settings, "pki", ...args, "--url", url, "--outform", "pem"]);
     }
 
-    it("pki fetches the authorities, enrols with a one-time code, and enrols again with its certificate", async () => {
+    it("pki fetches the authorities, enrols with a one-time code, and enrols again with its certificate, also a new key", async () => {
       const roots = ["--cacert", file("root.pem")];
       const fetched = await pki("--estca", ...roots, "--caout", file("strongswan.pem"), "--force");
       expect(fetched.code, fetched.stderr).to.equal(0);
@@ -366,6 +393,11 @@ describe("interoperability", function () {
       expect(renewed.code, renewed.stderr).to.equal(0);
       writeFileSync(file("3.renewed"), renewed.stdout);
       expect(await serialOf("3.renewed")).not.to.equal(await serialOf("3.pem"));
+      makeRequest(13, ["-algorithm", "RSA"]);
+      const rekeyed = await pki("--est", ...roots, "--in", file("13.csr"), ...shown);
+      expect(rekeyed.code, rekeyed.stderr).to.equal(0);
+      writeFileSync(file("13.pem"), rekeyed.stdout);
+      await expectKeyOf(13);
     });
   });
 

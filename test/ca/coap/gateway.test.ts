@@ -197,9 +197,9 @@ withMbedTls(() =>
 
       it("forwards a renewal with the certificate of the session's device only", async () => {
         const shown: (number | undefined)[] = [];
-        const enrol: typeof certify = (csr, proofs, signal) => {
+        const enrol: typeof certify = (csr, proofs, signal, issuer) => {
           shown.push(proofs.certificate && decodeDeviceCertificate(proofs.certificate).index);
-          return certify(csr, proofs, signal);
+          return certify(csr, proofs, signal, issuer);
         };
         await start(await estServer({ enrol }));
         for (const [device, name] of [

@@ -118,6 +118,7 @@ describe("a validator signs or accepts", () => {
     // This committee has no keys, and no test requires them.
     Object.assign(signingStatus, { committee: { keys: {} } });
     const options: RevokingOptions = {
+      signerOf: () => expect.fail("no ACME account is expected"),
       context,
       signingStatus,
       checks: { bls: { verify: () => true }, device: nativeSignatures },
