@@ -256,7 +256,12 @@ describe("ACME", function () {
           giveFleetIssuer(mesh.ledger, await mesh.clients(), mesh.registrar, fleetId, { issuer });
         const folders = ["config", "work", "logs"].flatMap((name) => [`--${name}-dir`, file(`routine-${name}`)]);
         const certbot = (...args: readonly string[]): Promise<Ran> =>
-          run("env", [`REQUESTS_CA_BUNDLE=${file("root.pem")}`, "certbot", ...args, "--server", directory(1), "-n", ...folders], "", CLIENT_SECONDS);
+          run(
+            "env",
+            [`REQUESTS_CA_BUNDLE=${file("root.pem")}`, "certbot", ...args, "--server", directory(1), "-n", ...folders],
+            "",
+            CLIENT_SECONDS,
+          );
         const succeeds = async (...args: readonly string[]): Promise<void> => {
           const { code, stdout, stderr } = await certbot(...args);
           expect(code, stdout + stderr).to.equal(0);
@@ -267,7 +272,14 @@ describe("ACME", function () {
         const how = ["certonly", "--standalone", "--http-01-address", ADDRESS, "--key-type", "rsa", "-d", name];
         const version = (number: number): string => file(`routine-config/archive/${name}/fullchain${number}.pem`);
         await succeeds(...how, "--agree-tos", ...account);
-        const revoke = ["revoke", "--cert-path", file("superseded.pem"), "--reason", "superseded", "--no-delete-after-revoke"];
+        const revoke = [
+          "revoke",
+          "--cert-path",
+          file("superseded.pem"),
+          "--reason",
+          "superseded",
+          "--no-delete-after-revoke",
+        ];
         writeFileSync(file("superseded.pem"), readFileSync(version(1)));
         await succeeds(...revoke);
         expect((await certbot(...revoke)).code).to.equal(1);
@@ -275,7 +287,12 @@ describe("ACME", function () {
         await choose("p256");
         await succeeds(...how, "--force-renewal").finally(() => choose("ed25519"));
 
-        const verdict = async (path: string, authority: string, list: string, ...convert: readonly string[]): Promise<string> => {
+        const verdict = async (
+          path: string,
+          authority: string,
+          list: string,
+          ...convert: readonly string[]
+        ): Promise<string> => {
           const url = `https://127.0.0.1:${mesh.validator(4).place.port}/crl/${list}`;
           await run("curl", ["-sSf", "--cacert", file("root.pem"), "-o", file("list"), url]);
           if (convert.length > 0) await run("openssl", ["crl", ...convert, "-in", file("list"), "-out", file("list")]);

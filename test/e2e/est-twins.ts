@@ -27,7 +27,12 @@ export async function estWithTwins(mesh: ScenarioMesh, base: (validator: number)
   const { index, enrolment, scope } = await provisioningOf(fleet, 0);
 
   /** Enrols, or renews with the certificate `shown`. @returns the body of the answer */
-  async function ask(validator: number, privateKey: KeyObject, shown?: Uint8Array, { next = privateKey, label = "" } = {}): Promise<string> {
+  async function ask(
+    validator: number,
+    privateKey: KeyObject,
+    shown?: Uint8Array,
+    { next = privateKey, label = "" } = {},
+  ): Promise<string> {
     const { key, sign } = softwareIdentity(next);
     const attributes = shown === undefined ? [enrolmentAttribute({ index, enrolment, scope })] : [];
     const csr = await makeCertificateRequest({ commonName: `at ${validator} ${label}`, key, attributes }, sign);

@@ -331,7 +331,10 @@ describe("interoperability", function () {
       makeRequest(10, ["-algorithm", "RSA"]);
       makeRequest(11, ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-384"]);
       makeRequest(12, ["-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024"]);
-      for (const [from, to, ...options] of [[1, 10], [10, 11, "--tls-max", "1.2"]] as const) {
+      for (const [from, to, ...options] of [
+        [1, 10],
+        [10, 11, "--tls-max", "1.2"],
+      ] as const) {
         const renewed = await renew(from, to, ...options);
         expect(renewed.status, renewed.body).to.equal(200);
         keepCertificate(to, renewed.body);

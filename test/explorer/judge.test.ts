@@ -126,7 +126,9 @@ describe("verification of X.509 in the browser", () => {
     const verdict = await judge(server);
     expect(verdict).to.include({ accepted: true, kind: "X.509 certificate of a server" });
     expect(states(verdict)).to.include("This serial open");
-    expect(await judge(server.with(-1, (server.at(-1) as number) ^ 1))).to.include({ code: "bad-signature" });
+    expect(await judge(server.with(server.length - 1, (server.at(-1) as number) ^ 1))).to.include({
+      code: "bad-signature",
+    });
   });
 
   it("certificates of a validator, the mesh, the root and the keys are distinguished", async () => {

@@ -54,7 +54,7 @@ export class TlsReader {
 export function readHandshakeMessages(encoded: Uint8Array): HandshakeMessage[] {
   const reader = new TlsReader(encoded);
   const messages: HandshakeMessage[] = [];
-  for (let at = 0; !reader.done; ) {
+  for (let at = 0; !reader.done;) {
     const [type, body] = [reader.number(1), reader.vector(3)];
     messages.push({ type, body, encoded: encoded.subarray(at, (at += 4 + body.length)) });
   }

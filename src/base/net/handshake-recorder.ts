@@ -9,6 +9,7 @@ import type { Server, TLSSocket } from "node:tls";
 
 import { expand } from "@noble/hashes/hkdf.js";
 import { sha256, sha384 } from "@noble/hashes/sha2.js";
+import { hexToBytes } from "@noble/hashes/utils.js";
 
 import {
   HANDSHAKE,
@@ -96,8 +97,8 @@ export function recordHandshakes(server: Server): void {
     const [label, , secret = ""] = line.toString("latin1").trim().split(" ");
     const tap = tapOf(socket);
     if (tap === undefined) return;
-    if (label === "CLIENT_HANDSHAKE_TRAFFIC_SECRET") tap.client.secret = Buffer.from(secret, "hex");
-    if (label === "SERVER_HANDSHAKE_TRAFFIC_SECRET") tap.server.secret = Buffer.from(secret, "hex");
+    if (label === "CLIENT_HANDSHAKE_TRAFFIC_SECRET") tap.client.secret = hexToBytes(secret);
+    if (label === "SERVER_HANDSHAKE_TRAFFIC_SECRET") tap.server.secret = hexToBytes(secret);
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {
     const tap = tapOf(socket);
@@ -139,13 +140,14 @@ function upTo(messages: readonly HandshakeMessage[], last: number): HandshakeMes
 function messagesOf({ bytes, secret }: Recording, suite: Tls13Suite | undefined): HandshakeMessage[] {
   const decrypt = suite && secret && decryptor(suite, secret);
   const parts: Uint8Array[] = [];
-  for (let at = 0; at + 5 <= bytes.length; ) {
+  for (let at = 0; at + 5 <= bytes.length;) {
     const [type, end] = [bytes[at], at + 5 + bytes.readUInt16BE(at + 3)];
     const [header, content] = [bytes.subarray(at, at + 5), bytes.subarray(at + 5, end)];
     at = end;
     // TLS 1.3 sends this record for middleboxes; in TLS 1.2, encryption begins with it.
     if (type === RECORD.changeCipherSpec && suite !== undefined) continue;
-    const part = type === RECORD.handshake ? content : type === RECORD.encrypted ? decrypt?.(header, content) : undefined;
+    const part =
+      type === RECORD.handshake ? content : type === RECORD.encrypted ? decrypt?.(header, content) : undefined;
     if (part === undefined) break;
     parts.push(part);
   }

@@ -64,7 +64,17 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     nowSeconds,
   });
   const signerOf = (account: Uint8Array) => expectSubscriber(account, records.checks);
-  const revoking = { revoked, signerOf, context, signingStatus, checks: issuing.checks, bls, sender, submitted: new Map(), nowSeconds };
+  const revoking = {
+    revoked,
+    signerOf,
+    context,
+    signingStatus,
+    checks: issuing.checks,
+    bls,
+    sender,
+    submitted: new Map(),
+    nowSeconds,
+  };
   const acme = new AcmeService({ ...issuing, records, revoking, channel, settings, office, clock });
   atEnd(() => acme.close());
   const fleetIssuers = await FleetIssuers.open({
@@ -83,7 +93,14 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     [FROST_KIND.acme]: acme.proofs.topic,
     [FROST_KIND.revocation]: acme.revocationTopic,
   };
-  const inTerm = caTerm(host, member, { stores, inheritance, revoked, signal, topics, postEvery: settings.postEvery ?? 1 });
+  const inTerm = caTerm(host, member, {
+    stores,
+    inheritance,
+    revoked,
+    signal,
+    topics,
+    postEvery: settings.postEvery ?? 1,
+  });
   return {
     est,
     acme,

@@ -67,7 +67,17 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       prepare: ({ office, before, time, holdsSeat }) => inheritance.begin(office, before, time, holdsSeat),
       serve(seat) {
         const single = { revoked, learned: learning.keepUp(seat.committee.accounts) };
-        maker = new HeadMaker({ ...common, ...seat, ...single, signingStatus, source, sender, files, clock, postEvery });
+        maker = new HeadMaker({
+          ...common,
+          ...seat,
+          ...single,
+          signingStatus,
+          source,
+          sender,
+          files,
+          clock,
+          postEvery,
+        });
         return { ...maker.frost.topics, ...topics };
       },
       follow(committee) {

@@ -94,7 +94,16 @@ export function decodeVoteAnswer(encoded: Uint8Array): Uint8Array | undefined {
  * Messages that members sign with the Ed25519 group key on each other's request. Each member builds them itself: the
  * first four, selected by `number`, from the ledger, the others from the ledger and the data in the request.
  */
-export const FROST_KIND = { head: 1, crl: 2, deltaCrl: 3, authority: 4, member: 5, est: 6, acme: 7, revocation: 8 } as const;
+export const FROST_KIND = {
+  head: 1,
+  crl: 2,
+  deltaCrl: 3,
+  authority: 4,
+  member: 5,
+  est: 6,
+  acme: 7,
+  revocation: 8,
+} as const;
 export type FrostKind = (typeof FROST_KIND)[keyof typeof FROST_KIND];
 
 /** Request between members for a commitment to an Ed25519 signature on a message that both have built. */

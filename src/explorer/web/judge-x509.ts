@@ -50,7 +50,12 @@ function x509Facts({ encoded, notBefore, notAfter }: X509Certificate): Facts {
 }
 
 /** Checks that certificates of devices, servers and members have in common: mesh, keys, signature and validity. */
-function tryLeaf(trial: Trial, leaf: Pick<DeviceCertificate, "x509" | "authority" | "generation" | "notBefore" | "expires">, mesh: Mesh, time: number): void {
+function tryLeaf(
+  trial: Trial,
+  leaf: Pick<DeviceCertificate, "x509" | "authority" | "generation" | "notBefore" | "expires">,
+  mesh: Mesh,
+  time: number,
+): void {
   const label = meshLabel(mesh.meshId);
   trial.try("Encoding", "the encoding that the protocol requires", () => undefined);
   trial.try("Mesh", `${label}, this one`, () => {

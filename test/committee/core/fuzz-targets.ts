@@ -259,7 +259,10 @@ export const protocolTargets: readonly FuzzTarget[] = [
   ),
   target<revoked.RevokedCertificate[]>(
     "decodeRevokedCertificates",
-    [[], [{ generation: 1, serial: new Uint8Array(16), index: 7, revoked: 9, until: 99, signature: new Uint8Array(64) }]],
+    [
+      [],
+      [{ generation: 1, serial: new Uint8Array(16), index: 7, revoked: 9, until: 99, signature: new Uint8Array(64) }],
+    ],
     revoked.encodeRevokedCertificates,
     revoked.decodeRevokedCertificates,
   ),

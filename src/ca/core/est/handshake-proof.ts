@@ -85,7 +85,8 @@ export function verifyHandshake(encoded: Uint8Array, key: CertifiedKey, rules: H
   return { identity: sha256(signed), until: server.notAfter + 1 };
 }
 
-const joined = (messages: readonly HandshakeMessage[]): Uint8Array => concatBytes(...messages.map((one) => one.encoded));
+const joined = (messages: readonly HandshakeMessage[]): Uint8Array =>
+  concatBytes(...messages.map((one) => one.encoded));
 
 function firstCertificate({ body }: HandshakeMessage, isTls13: boolean): Uint8Array {
   const message = new TlsReader(body);

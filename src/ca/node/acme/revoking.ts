@@ -89,7 +89,11 @@ export async function revokeServer(
 }
 
 /** Sends a record to the members. @returns whether more than f had one before @throws unless t have it now */
-async function deliver({ signing, peers }: InOfficeParts, record: RevokedCertificate, signal: AbortSignal): Promise<boolean> {
+async function deliver(
+  { signing, peers }: InOfficeParts,
+  record: RevokedCertificate,
+  signal: AbortSignal,
+): Promise<boolean> {
   const body = encodeRevokedCertificates([record]);
   const post = async (seat: number): Promise<boolean> =>
     decodeCbor(await peers.post(seat, CA_PATH.revokedCertificates, body, signal), "answer", ANSWER_LIMITS) === true;
@@ -126,7 +130,11 @@ export function revocationTopic(options: ServerRevokingOptions): FrostTopic {
   };
 }
 
-function expectRoom({ revoked, signingStatus: { projection } }: ServerRevokingOptions, index: number, now: number): void {
+function expectRoom(
+  { revoked, signingStatus: { projection } }: ServerRevokingOptions,
+  index: number,
+  now: number,
+): void {
   const registrarOf = (device: number): string | undefined => {
     const batch = projection.batchOf(BigInt(device));
     return batch && projection.fleets.get(batch.fleetId)?.registrar.toLowerCase();
@@ -134,7 +142,8 @@ function expectRoom({ revoked, signingStatus: { projection } }: ServerRevokingOp
   const [all, registrar] = [revoked.current(now), registrarOf(index)];
   const own = all.length < REVOKED_LIMIT.ofRegistrar ? [] : all.filter((one) => registrarOf(one.index) === registrar);
   if (own.length < REVOKED_LIMIT.ofRegistrar && all.length < REVOKED_LIMIT.inAll) return;
-  const [full, whose] = all.length < REVOKED_LIMIT.inAll ? [own, "this registrar's fleets have"] : [all, "the mesh has"];
+  const [full, whose] =
+    all.length < REVOKED_LIMIT.inAll ? [own, "this registrar's fleets have"] : [all, "the mesh has"];
   throw new HttpError(`${whose} ${full.length} revoked certificates that have not expired, which is the limit`, {
     status: 429,
     kind: "refused",

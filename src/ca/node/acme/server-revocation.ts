@@ -66,13 +66,15 @@ export function expectServerRevocation(
   checkSignedBySwarm(x509, keysOf(generation, trust, trust.now).ed25519, signatures, "certificate");
 
   const { kid, jwk } = jws.header;
-  const { key, owner } = kid === undefined ? { key: canonicalKey(jwk), owner: undefined } : trust.signerOf(accountIn(kid));
+  const { key, owner } =
+    kid === undefined ? { key: canonicalKey(jwk), owner: undefined } : trust.signerOf(accountIn(kid));
   const spki = { key: Buffer.from(subjectPublicKeyInfo(x509.key)), format: "der", type: "spki" } as const;
   const isOwner =
     kid === undefined
       ? key === canonicalKey(createPublicKey(spki).export({ format: "jwk" }))
       : owner === Buffer.from(account).toString("base64url");
-  const isEntitled = (): boolean => isOwner || (kid !== undefined && trust.controls?.(accountIn(kid), namesOf(x509)) === true);
+  const isEntitled = (): boolean =>
+    isOwner || (kid !== undefined && trust.controls?.(accountIn(kid), namesOf(x509)) === true);
   if (!isSignedBy(key, jws) || !isEntitled()) {
     throw refused(
       "not-its-certificate",
@@ -83,7 +85,13 @@ export function expectServerRevocation(
   const known = REASONS.find((one) => one === reason);
   if (known !== undefined) {
     const endsDevice = isOwner && known === REVOCATION_REASON.keyCompromise;
-    return { index, reason: known, serial: hexToBytes(serialName(x509.serial)), expires: x509.notAfter + 1, endsDevice };
+    return {
+      index,
+      reason: known,
+      serial: hexToBytes(serialName(x509.serial)),
+      expires: x509.notAfter + 1,
+      endsDevice,
+    };
   }
   throw refused(
     "bad-reason",

@@ -134,7 +134,8 @@ export class AcmeService {
 
   get #fleetsIssuer(): AcmeIssuer {
     const group = this.#groupIssuer;
-    const of = (index: number): AcmeIssuer => (this.#offer?.isDefault(index) === true ? twinIssuer(this.#offer.source) : group);
+    const of = (index: number): AcmeIssuer =>
+      this.#offer?.isDefault(index) === true ? twinIssuer(this.#offer.source) : group;
     return {
       keyId: (index) => (index === undefined ? group : of(index)).keyId(index),
       expectReady: (index) => of(index).expectReady?.(index),

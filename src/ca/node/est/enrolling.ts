@@ -111,7 +111,8 @@ async function use({ uses, nowSeconds }: EnrollingOptions, order: Order): Promis
   const { code, handshake, fields, identity } = order;
   const now = nowSeconds();
   if (code !== undefined && !(await uses.use(code.codeHash, identity, code.expiry, now))) throw codeUsed(order);
-  if (handshake !== undefined && !(await uses.use(handshake.identity, identity, handshake.until, now))) throw handshakeUsed();
+  if (handshake !== undefined && !(await uses.use(handshake.identity, identity, handshake.until, now)))
+    throw handshakeUsed();
   if (!(await uses.use(identity, identity, repeatableFrom(fields), now))) throw requestUsed();
 }
 

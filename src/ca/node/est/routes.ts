@@ -51,7 +51,12 @@ export interface EstOptions {
   /** Returns the certificate authorities, DER, issuer first. @throws SwarmkeepError `no-bundle` */
   readonly authorities: (issuer: IssuerLabel | undefined) => readonly Uint8Array[];
   /** Has a request checked with each of its proofs and signed by the swarm. Returns the certificate, DER. */
-  readonly enrol: (csr: Uint8Array, proofs: EstProof, signal: AbortSignal, issuer: IssuerLabel | undefined) => Promise<Uint8Array>;
+  readonly enrol: (
+    csr: Uint8Array,
+    proofs: EstProof,
+    signal: AbortSignal,
+    issuer: IssuerLabel | undefined,
+  ) => Promise<Uint8Array>;
   /**
    * Returns an identifier for a client that has proven its identity; undefined for others. By default no client is
    * known.
@@ -120,7 +125,12 @@ export function estRoutes(options: EstOptions): Route[] {
       ...(method === "POST" ? { consumes: EST_TYPE.request } : {}),
       handle: (exchange) => handle(exchange, readLabel(exchange.parameters["label"], label)),
     }));
-  const file = (operation: string, type: string, maximumAge: number, der: (issuer: Label["issuer"]) => Uint8Array): Route[] =>
+  const file = (
+    operation: string,
+    type: string,
+    maximumAge: number,
+    der: (issuer: Label["issuer"]) => Uint8Array,
+  ): Route[] =>
     route("GET", operation, (_exchange, { issuer, inLines }) => {
       try {
         return { ...estAnswer(der(issuer), type, inLines), maximumAge };

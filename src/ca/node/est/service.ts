@@ -21,7 +21,13 @@ import type { FrostTopic, InOfficeParts } from "../../../committee/node/publishe
 import { parseListen } from "../../../base/net/endpoint.js";
 import type { X509Files } from "../revocation/x509-files.js";
 import type { IssuerName } from "../../core/issuer/issuer-name.js";
-import { type Enrol, type TwinOffer, type TwinSource, enrolWithTwin, twinAuthorities } from "../issuer/twins/twin-source.js";
+import {
+  type Enrol,
+  type TwinOffer,
+  type TwinSource,
+  enrolWithTwin,
+  twinAuthorities,
+} from "../issuer/twins/twin-source.js";
 import { CodeBook } from "./code-book.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { Naming } from "./naming.js";
@@ -100,7 +106,11 @@ export class EstService {
 
   /** Serves the P-256 issuer on its port, and by label on both. */
   offerTwins({ source, isDefault }: TwinOffer): void {
-    this.#twins = { source, p256: enrolWithTwin(this.#enrol, source), fleet: enrolWithTwin(this.#enrol, source, isDefault) };
+    this.#twins = {
+      source,
+      p256: enrolWithTwin(this.#enrol, source),
+      fleet: enrolWithTwin(this.#enrol, source, isDefault),
+    };
   }
 
   #expectTwins(): Twins {
@@ -131,7 +141,8 @@ export class EstService {
             ...(issuer === "p256" ? [] : this.#authorities()),
             ...(issuer === "ed25519" ? [] : twinAuthorities(this.#expectTwins().source)),
           ],
-          enrol: (csr, proofs, signal, issuer = own) => (issuer === "ed25519" ? this.#enrol : this.#expectTwins()[issuer])(csr, proofs, signal),
+          enrol: (csr, proofs, signal, issuer = own) =>
+            (issuer === "ed25519" ? this.#enrol : this.#expectTwins()[issuer])(csr, proofs, signal),
           nameOf: (proofs) => this.#enrolment.nameOf(proofs),
         }),
         ...routes,

@@ -99,13 +99,16 @@ export async function expectAllAble(signing: Members, needs: readonly Ability[],
 function membersOutdated(needs: readonly Ability[], seats: readonly number[]): HttpError {
   const what = needs.map((one) => ABILITIES[one]).join(" and ");
   const sorted = seats.toSorted((a, b) => a - b).join(", ");
-  return new HttpError(`the committee has members of an earlier version, which does not know ${what} (seats: ${sorted})`, {
-    // Not 503: clients would repeat the request in silence.
-    status: 403,
-    kind: "refused",
-    code: "members-outdated",
-    advice: "Ask the operators of these validators to update them. No code and no quota was used.",
-  });
+  return new HttpError(
+    `the committee has members of an earlier version, which does not know ${what} (seats: ${sorted})`,
+    {
+      // Not 503: clients would repeat the request in silence.
+      status: 403,
+      kind: "refused",
+      code: "members-outdated",
+      advice: "Ask the operators of these validators to update them. No code and no quota was used.",
+    },
+  );
 }
 
 export function tooFewToSign(cause: unknown): HttpError {

@@ -12,7 +12,12 @@ import { overloaded } from "../../../base/net/server-errors.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { CA_PATH } from "../../core/paths.js";
-import { FROST_KIND, type FrostCommitRequest, type FrostResult, encodeFrostResult } from "../../../committee/core/member-messages.js";
+import {
+  FROST_KIND,
+  type FrostCommitRequest,
+  type FrostResult,
+  encodeFrostResult,
+} from "../../../committee/core/member-messages.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { knownAuthority, neededAuthority } from "../issuing/authority.js";

@@ -59,7 +59,12 @@ export class RevocationFiles {
     });
   }
 
-  async #make(kind: ListKind, head: DrlHead, finalised: FinalisedBlock, single: Listed): Promise<Uint8Array | undefined> {
+  async #make(
+    kind: ListKind,
+    head: DrlHead,
+    finalised: FinalisedBlock,
+    single: Listed,
+  ): Promise<Uint8Array | undefined> {
     const { projection, generation, meshId, ticks } = this.#options;
     const { authority } = neededAuthority(projection, generation);
     const { number, issued: thisUpdate, expires: nextUpdate } = head;

@@ -108,7 +108,9 @@ export class RevokedBook {
   async take(records: readonly RevokedCertificate[]): Promise<void> {
     const { path, nowSeconds } = this.#options;
     const isKept = ({ until }: RevokedCertificate): boolean => nowSeconds() < until + KEPT_SECONDS;
-    const news = new Map(records.filter((one) => isKept(one) && this.#isNew(one)).map((one) => [serialName(one.serial), one]));
+    const news = new Map(
+      records.filter((one) => isKept(one) && this.#isNew(one)).map((one) => [serialName(one.serial), one]),
+    );
     if (news.size === 0) return;
     for (const record of news.values()) this.verify(record);
     await this.#writes.run(async () => {
@@ -121,7 +123,9 @@ export class RevokedBook {
 
   #isNew({ serial, generation, revoked }: RevokedCertificate): boolean {
     const known = this.#content.records.get(serialName(serial));
-    return known === undefined || (generation === known.generation ? revoked < known.revoked : generation > known.generation);
+    return (
+      known === undefined || (generation === known.generation ? revoked < known.revoked : generation > known.generation)
+    );
   }
 
   /** Stores the records of other validators. Unavailable and dishonest ones change nothing. */

@@ -108,7 +108,11 @@ export function expectExpiry(what: string, expiry: number, now: number): void {
 function askedBy(options: RevokingOptions, projection: Projection, request: RevokeRequest, binding: Uint8Array): Asked {
   if (request.by === "registrar") return byRegistrar(options, projection, request);
   if (request.by === "device") return byDevice(options, request.request, binding);
-  const { index, reason, endsDevice } = expectServerRevocation(request.request, trustOf(options), options.checks.device);
+  const { index, reason, endsDevice } = expectServerRevocation(
+    request.request,
+    trustOf(options),
+    options.checks.device,
+  );
   if (endsDevice) return { indexes: [index], reason, expiry: request.expiry };
   throw refused(
     "only-certificate",

@@ -39,7 +39,8 @@ describe("certificates of ACME clients", () => {
   const certificate = signX509(tbs);
   const kidOf = (by: string): string =>
     `https://validator/acme/account?id=${base64url(encodeAcmeAccount({ credential: seed("credential"), key: by }))}`;
-  const revoke = (body: Uint8Array, now = NOW) => expectServerRevocation(body, { ...trust, now, signerOf }, checks.device);
+  const revoke = (body: Uint8Array, now = NOW) =>
+    expectServerRevocation(body, { ...trust, now, signerOf }, checks.device);
   const signed = (header: object, given = certificate, reason?: number, by = client): Uint8Array =>
     by.jws(header, { certificate: base64url(given), ...(reason === undefined ? {} : { reason }) });
 

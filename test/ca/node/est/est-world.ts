@@ -179,7 +179,14 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
   });
 
   const orders: EstRequest[] = [];
-  const state = { asked: 0, now: NOW, isOutdated: false, identity, orders, hostNames: undefined as Uint8Array | undefined };
+  const state = {
+    asked: 0,
+    now: NOW,
+    isOutdated: false,
+    identity,
+    orders,
+    hostNames: undefined as Uint8Array | undefined,
+  };
   const path = await scratchFolder();
   const folder = await openDataFolder(join(path, "validator"), "validator");
   const journal = await openJournal(await folder.folder("issued"));

@@ -67,7 +67,11 @@ describe("keys of EST clients", () => {
     }
 
     /** Returns the code of the error. */
-    function send(operation: string, csr: Uint8Array, options: ConnectionOptions & { auth?: string; headers?: object }): Promise<string> {
+    function send(
+      operation: string,
+      csr: Uint8Array,
+      options: ConnectionOptions & { auth?: string; headers?: object },
+    ): Promise<string> {
       const headers = { "content-type": "application/pkcs10", ...options.headers };
       const place = { host: "127.0.0.1", port, path: `/.well-known/est/${operation}`, method: "POST" };
       return new Promise((resolve, reject) => {
@@ -90,7 +94,8 @@ describe("keys of EST clients", () => {
 
     before(async () => {
       folder = await scratchFolder();
-      for (const [name, options] of Object.entries(KEYS)) await run("openssl", ["genpkey", ...options, "-out", file(name)]);
+      for (const [name, options] of Object.entries(KEYS))
+        await run("openssl", ["genpkey", ...options, "-out", file(name)]);
     });
     beforeEach(async () => {
       world = await estWorld([p256Holder()]);
@@ -114,7 +119,7 @@ describe("keys of EST clients", () => {
         const { key } = verifyCertificateRequest(csr, nativeSignatures);
         const wanted = createPublicKey(readFileSync(file(name))).export({ format: "der", type: "spki" });
         expect(wanted.equals(subjectPublicKeyInfo(key)), `${name} ${options.join(" ")}`).to.equal(true);
-        const changed = csr.with(-1, (csr.at(-1) as number) ^ 1);
+        const changed = csr.with(csr.length - 1, (csr.at(-1) as number) ^ 1);
         expectRefusal(() => verifyCertificateRequest(changed, nativeSignatures), "bad-signature");
       }
     });
@@ -151,7 +156,9 @@ describe("keys of EST clients", () => {
         const twin = twinOf(original, older);
         expect(verifyTwin(twin, chain.issuers, NOW, nativeSignatures).original).to.deep.equal(original);
         for (const certificate of [original, twin]) {
-          expect(new X509Certificate(certificate).publicKey.equals(createPublicKey(readFileSync(file(name))))).to.equal(true);
+          expect(new X509Certificate(certificate).publicKey.equals(createPublicKey(readFileSync(file(name))))).to.equal(
+            true,
+          );
           writeFileSync(file("leaf"), certificate);
           const { stdout } = await run("openssl", ["x509", "-in", file("leaf"), "-noout", "-ext", "keyUsage"]);
           expect(stdout.split("\n")[1]?.trim()).to.equal(usage);

@@ -70,9 +70,18 @@ describe("revocation of one certificate", () => {
   async function start(member: TestMember, folder: DataFolder): Promise<Member> {
     const { signingStatus, checks, nowSeconds } = world.issuing;
     const keys = () => signingStatus.committee;
-    const book = await RevokedBook.open({ path: folder.file("revoked"), externalAad: context.separators.anchor, keys, signatures: checks.device, nowSeconds });
+    const book = await RevokedBook.open({
+      path: folder.file("revoked"),
+      externalAad: context.separators.anchor,
+      keys,
+      signatures: checks.device,
+      nowSeconds,
+    });
     const files = await X509Files.open(folder);
-    const ticks = { parameters: { tickSeconds: 100, headSeconds: 100 }, referenceBlock: async () => 1 } as unknown as TickClock;
+    const ticks = {
+      parameters: { tickSeconds: 100, headSeconds: 100 },
+      referenceBlock: async () => 1,
+    } as unknown as TickClock;
     const { projection } = signingStatus;
     const lists = new RevocationFiles({ projection, ticks, generation: 1, meshId, timeOf: async () => NOW });
     const frost = new FrostObjects({
@@ -83,7 +92,11 @@ describe("revocation of one certificate", () => {
       checks,
       revoked: book,
       learned: Promise.resolve(),
-      heads: { get newest() { return { head }; } },
+      heads: {
+        get newest() {
+          return { head };
+        },
+      },
       trust: { keys: member.committee.keys },
       inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => (done() ? undefined : work()),
     } as unknown as FrostObjectsOptions);
@@ -137,10 +150,13 @@ describe("revocation of one certificate", () => {
     await at(seat).frost.sign(head as never, NEVER);
     return members.map(({ files }) => {
       const file = files.get("crl");
-      return file?.number === head.number ? decodeCrl(file.content).entries.map(({ serial }) => hex(serial)) : undefined;
+      return file?.number === head.number
+        ? decodeCrl(file.content).entries.map(({ serial }) => hex(serial))
+        : undefined;
     });
   }
-  const everywhere = (...ks: readonly number[]): string[][] => members.map(() => ks.map((k) => hex(serialOf(k))).sort());
+  const everywhere = (...ks: readonly number[]): string[][] =>
+    members.map(() => ks.map((k) => hex(serialOf(k))).sort());
 
   beforeEach(async () => {
     world = await estWorld([p256Holder()]);
