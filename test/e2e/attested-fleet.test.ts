@@ -1,4 +1,5 @@
 /** Scenario: a device has certificate and shards only while its machine boots what the policy of its fleet approves. */
+import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -6,6 +7,9 @@ import { expect } from "chai";
 import { type DemoMachine, createDemoMachine } from "../../src/demo/demo-machine.js";
 import { openDevice } from "../../src/device/open.js";
 import { setAppraisalPolicy } from "../../src/attestation/client/attestation-log.js";
+import { evidenceKind } from "../../src/attestation/evidence/kinds.js";
+import { decodePolicy, encodePolicy } from "../../src/attestation/evidence/policy.js";
+import { policyWith } from "../../src/attestation/evidence/policy-making.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { expectFailure } from "../device/device-fixture.js";
@@ -22,15 +26,19 @@ describe("a fleet with an appraisal policy", function () {
   let machine: DemoMachine;
   tellLogsOnFailure(() => mesh);
 
+  async function setPolicy(policy: Uint8Array): Promise<void> {
+    const receipt = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
+      setAppraisalPolicy(mesh.ledger, sender, fleet.fleetId, policy),
+    );
+    await untilRead(mesh, receipt?.blockNumber ?? 0);
+  }
+
   before(async () => {
     mesh = await sharedMesh("four");
     machine = await createDemoMachine(join(mesh.folder, "machine"));
     await machine.boot("good");
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
-    const receipt = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
-      setAppraisalPolicy(mesh.ledger, sender, fleet.fleetId, machine.policy),
-    );
-    await untilRead(mesh, receipt?.blockNumber ?? 0);
+    await setPolicy(machine.policy);
     const created = await openFrom(fleet, 0);
     await created.agent.close();
     device = { ...created, ...(await openDevice(created.path, PASSPHRASE, { evidence: machine.settings })) };
@@ -40,7 +48,7 @@ describe("a fleet with an appraisal policy", function () {
     await machine?.off();
   });
 
-  it("certifies its machine while that is good, and again after a repair", async () => {
+  it("certifies its machine while that is good, again after a repair, and without a hold after an approved update", async () => {
     const { agent } = device;
     await agent.enrol();
     const verifier = new OfflineVerifier(agent.trust as NonNullable<typeof agent.trust>);
@@ -61,8 +69,25 @@ describe("a fleet with an appraisal policy", function () {
     await expectFailure(agent.renew(), "on-hold");
     await eventually("the device is released", () => agent.drlProof().catch(() => undefined));
     expect((await verifier.judge(present)).accepted, "with the same certificate").to.equal(true);
+
+    await machine.boot("changed");
+    const { kind, evidence } = await (await agent.evidence()).source(new Uint8Array(32));
+    const claims = evidenceKind(kind).verify(evidence, 0);
+    await setPolicy(encodePolicy(policyWith(decodePolicy(machine.policy), evidenceKind(kind), claims)));
     // A daemon knows from the device's folder how to collect evidence.
     await agent.close();
     expect(await succeed(["device", "renew", "--data", device.path])).to.match(/is certified/);
+    const file = (name: string): string => join(device.path, name);
+    const trust = ["--bundle", file("bundle.cbor"), "--root", Buffer.from(mesh.mesh.rootFingerprint).toString("hex")];
+    const verify = ["attest", "verify", file("attestation.cbor"), "--log", mesh.meshFile, ...trust];
+    await eventually("the ledger has the record of the update", () =>
+      succeed([...verify, `--data=${join(mesh.folder, "update-verifier")}`]).catch(() => undefined),
+    );
+    expect(JSON.parse(await succeed(enforce))).to.include({ toHold: 0 });
+    expect(await succeed(["device", "prove", "00".repeat(32), "--data", device.path])).to.match(/^[0-9a-f]+$/m);
+
+    await succeed(["device", "run", "--once", "--data", device.path, "--out", join(mesh.folder, "attested-tls")]);
+    const key = machine.settings.kind === "tpm2" ? [] : ["tls.key"];
+    expect(await readdir(join(mesh.folder, "attested-tls"))).to.have.members(["ca.crt", "crl.pem", "tls.crt", ...key]);
   });
 });

@@ -12,7 +12,7 @@ interface Failure {
   readonly codes?: readonly number[];
   readonly said?: RegExp;
   readonly problem: string;
-  readonly advice: string;
+  readonly advice?: string;
 }
 
 /** The first one that fits applies. */
@@ -121,8 +121,7 @@ function diagnose(cause: unknown, hierarchy: Hierarchy | undefined): Failure & {
     const advice = "Look for errors of the TPM's driver with `dmesg`, and restart the machine.";
     return { reason: "timeout", problem: "the TPM does not answer in time", advice };
   }
-  const advice = "Check that `tpm2_getrandom 8` works; `tpm2_rc_decode` explains the TPM's response codes.";
-  return { reason: "unknown", problem: `it exited with ${exit}`, advice };
+  return { reason: "unknown", problem: `it exited with ${exit}` };
 }
 
 /**
@@ -143,7 +142,7 @@ export function tpmError(name: string, cause: unknown, hierarchy?: Hierarchy): S
   return new SwarmkeepError(`${name} failed: ${problem}`, {
     kind: "environment",
     code: "tpm-failed",
-    advice,
+    advice: advice ?? "Check that `tpm2_getrandom 8` works; `tpm2_rc_decode` explains the TPM's response codes.",
     details: { name, reason, said: failureOf(cause).said },
     cause,
   });
