@@ -2,8 +2,16 @@
  * Revisions of the rules of appraisal (docs/protocol.md, section 22.11). A later one gives the same verdict wherever an earlier one
  * gives any: it only judges more kinds of evidence and policies.
  */
-import { bootRulesValue } from "./boot/rules.js";
-import type { AttestationPolicy, KindPolicy } from "./policy.js";
+import { type BootRules, bootRulesValue } from "./boot/rules.js";
+
+/** The parts of a kind's policy that decide its revision; `policy.ts` needs this file for its encoding. */
+interface Names {
+  readonly kind: number;
+  readonly measurements: readonly { readonly name: string }[];
+  readonly versions: readonly { readonly name: string }[];
+  readonly rules?: BootRules | undefined;
+}
+type Policy = { readonly kinds: readonly Names[] };
 
 /** 1 is that of the releases up to 566d5392. */
 export type Revision = 1 | 2;
@@ -20,7 +28,7 @@ const FIRST_NAMES: ReadonlyMap<number, RegExp> = new Map([
 ]);
 
 /** Returns the parts of a kind's policy that members of revision 1 cannot read, or would judge differently. */
-export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: KindPolicy): string[] {
+export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: Names): string[] {
   return [
     ...[...measurements, ...versions]
       .map(({ name }) => name)
@@ -29,10 +37,10 @@ export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: K
   ];
 }
 
-export function laterParts({ kinds }: AttestationPolicy): string[] {
+export function laterParts({ kinds }: Policy): string[] {
   return kinds.flatMap(laterPartsOfKind);
 }
 
-export function revisionOfPolicy(policy: AttestationPolicy): Revision {
+export function revisionOfPolicy(policy: Policy): Revision {
   return laterParts(policy).length === 0 ? 1 : 2;
 }

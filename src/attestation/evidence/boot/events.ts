@@ -76,7 +76,7 @@ export function variableIn(data: Buffer): Variable | undefined {
   // Old versions of shim measure padding after the value.
   if (nameEnd === 32 || end > data.length) return undefined;
   const name = data.toString("utf16le", 32, nameEnd);
-  return { guid: data.toString("hex", 0, 16), name, value: data.subarray(nameEnd, end) };
+  return { guid: bytesToHex(data.subarray(0, 16)), name, value: data.subarray(nameEnd, end) };
 }
 
 /** Characters of an event's description. */

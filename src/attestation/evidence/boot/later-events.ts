@@ -3,6 +3,7 @@
  * events like all others.
  */
 import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
+import { readHex } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { type EventLog, extended, replayEventLog } from "../event-log.js";
 import { jsonOfShape } from "../json-shape.js";
@@ -40,8 +41,8 @@ function systemdEvents(log: Uint8Array, bank: Bank): LaterEvent[] {
     .flatMap((record) => {
       try {
         const { pcr, digests, content } = jsonOfShape<SystemdRecord>(Buffer.from(record), RECORD, "record");
-        const digest = Buffer.from(digests.find(({ hashAlg }) => hashAlg === bank)?.digest ?? "", "hex");
-        return digest.length === BANK_BYTES[bank] ? [{ register: pcr, digest, text: content?.string ?? "" }] : [];
+        const digest = readHex(digests.find(({ hashAlg }) => hashAlg === bank)?.digest, BANK_BYTES[bank]);
+        return digest ? [{ register: pcr, digest, text: content?.string ?? "" }] : [];
       } catch (error) {
         if (error instanceof Refusal) return [];
         throw error;

@@ -81,7 +81,7 @@ export function secureBootOf(events: readonly LogEvent[], bank: Bank): SecureBoo
   }
   const state = configuration.get("SecureBoot");
   if (state === undefined || !isSeparated) objections.push({ problem: "the firmware has not measured its state" });
-  else if (state.value.toString("hex") !== "01")
+  else if (state.value.length !== 1 || state.value[0] !== 1)
     objections.unshift({ event: state.event, problem: "shows that it is off" });
   const dbx = configuration.get("dbx");
   const revoked = dbx && { event: dbx.event, fingerprints: entriesOf(dbx.value) };
