@@ -52,7 +52,14 @@ export async function serveTransit(
   access: KeyAccess,
   log: Logger,
 ): Promise<ServedTransit | undefined> {
-  if (options.vault === undefined) return undefined;
+  if (options.vault === undefined) {
+    if ((options.vaultCert ?? options.vaultKey ?? options.vaultMount) === undefined) return undefined;
+    throw new SwarmkeepError("options of the transit API are given, but not its address", {
+      kind: "usage",
+      code: "transit-address",
+      advice: "Add --vault with a port.",
+    });
+  }
   const { host, port } = options.vault.includes(":")
     ? parseListen(options.vault)
     : { host: "127.0.0.1", port: parseCount(options.vault, "--vault", 65_535) };

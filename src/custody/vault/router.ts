@@ -138,9 +138,13 @@ function addressOf({ method, target }: Request): {
   return { ...address, query, method: method === "LIST" || /^[t1]/i.test(String(list)) ? "LIST" : "GET" };
 }
 
-async function authenticate(token: string, { tokens, wrapped }: Service): Promise<Grant> {
+async function authenticate(token: string, { tokens, wrapped, log }: Service): Promise<Grant> {
   if (token === "") throw new TransitError("permission denied", 403);
-  const grant = await grantOf(tokens, token);
+  const grant = await grantOf(tokens, token).catch((error: unknown) => {
+    // The sender is unknown, and the error tells about the file.
+    log.error({ error }, "the file of tokens cannot be used");
+    throw new TransitError("tokens cannot be checked: see the log of the agent", 503);
+  });
   if (grant !== undefined) return grant;
   if (wrapped.has(token)) throw permissionDenied();
   throw new TransitError("2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n", 403);

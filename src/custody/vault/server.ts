@@ -16,6 +16,7 @@ import type { TransitKeys } from "./keys.js";
 import { DEFAULT_MOUNT, Mounts } from "./mounts.js";
 import type { Answer } from "./route.js";
 import { type Request, type Service, respond } from "./router.js";
+import { keysWithSettings } from "./settings.js";
 import { type TlsFiles, readTlsFiles } from "./tls-files.js";
 import { prepareTokens } from "./tokens.js";
 import { TransitError } from "./values.js";
@@ -94,15 +95,12 @@ export async function startTransitServer(options: TransitServerOptions): Promise
   };
 }
 
-async function rotateDue({ keys, mounts, log }: Service): Promise<void> {
-  for (const prefix of new Set((await mounts.all()).map((mount) => mount.prefix))) {
-    for (const name of await keys.names(prefix)) {
-      const key = prefix + name;
-      try {
-        if (await keys.rotateIfDue(key)) log.info({ key }, "the key was rotated after its period");
-      } catch (error) {
-        log.warn({ error, key }, "the key could not be rotated yet");
-      }
+async function rotateDue({ keys, log }: Service): Promise<void> {
+  for (const key of await keysWithSettings(keys.access.folder)) {
+    try {
+      if (await keys.rotateIfDue(key)) log.info({ key }, "the key was rotated after its period");
+    } catch (error) {
+      log.warn({ error, key }, "the key could not be rotated yet");
     }
   }
 }

@@ -6,7 +6,7 @@
  * transit/mounts.json         see mounts.ts
  * ```
  */
-import { rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -15,7 +15,7 @@ import type { KeyRecord } from "../core/record.js";
 import { type KeyFolder, checkedName } from "../client/key-folder.js";
 import { JsonFields } from "../../base/encoding/json-fields.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 
 export interface KeySettings {
@@ -75,6 +75,15 @@ export function writeSettings(
 /** For a key whose creation has left nothing. */
 export function removeSettings(folder: KeyFolder, name: string): Promise<void> {
   return rm(join(folder.path, "transit", fileOf(name)), { force: true });
+}
+
+/** Names in the folder, some of which may be of deleted keys. */
+export async function keysWithSettings(folder: KeyFolder): Promise<string[]> {
+  const files = await readdir(join(folder.path, "transit", "keys")).catch((error: unknown) => {
+    if (systemCode(error) === "ENOENT") return [];
+    throw error;
+  });
+  return files.flatMap((file) => /^(\w.*)\.json$/.exec(file)?.[1] ?? []);
 }
 
 function fileOf(name: string): string {

@@ -223,6 +223,7 @@ describe("the server of the transit API", function () {
       [{ vault: "[::ffff:127.0.0.1]:0" }, "transit-without-tls"],
       [{ vault: "0", vaultCert: agent.tokens }, "transit-without-tls"],
       [{ vault: "0", vaultCert: agent.tokens, vaultKey: agent.tokens }, "transit-tls"],
+      [{ vaultMount: ["sops"] }, "transit-address"],
       [{ vault: "0", vaultMount: ["sys"] }, "transit-mount"],
       [{ vault: "0", vaultMount: ["a", "a/b"] }, "transit-mount"],
       [{ vault: "0", custodian: ["nobody"] }, "bad-custodian"],

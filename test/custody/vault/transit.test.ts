@@ -272,7 +272,9 @@ describe("the transit API", function () {
     }
     await chmod(tokens, 0o640);
     expect(await codeOf(grantOf(tokens, token))).to.equal("token-file-shared");
-    expect((await post("encrypt/orders", { plaintext: "" })).status).to.equal(503);
+    const unchecked = [503, "tokens cannot be checked: see the log of the agent"];
+    expect(await errorOf(as("unknown", "POST", "transit/encrypt/orders"))).to.deep.equal(unchecked);
+    expect(log).to.contain("token-file-shared");
     await chmod(tokens, 0o600);
   });
 

@@ -303,8 +303,9 @@ describe("a transit key as one key", function () {
       // As if the command had been interrupted before it adds a version.
       for (const name of await namesOf(next, "planted")) await rotateKey(next, name, handover());
 
-      for (const route of ["encrypt", "datakey/wrapped", "hmac"]) {
-        const answer = nextApp.post(`${route}/planted`, { plaintext: PLAINTEXT, input: PLAINTEXT });
+      const requests = { encrypt: { plaintext: PLAINTEXT }, "datakey/wrapped": {}, hmac: { input: PLAINTEXT } };
+      for (const [route, fields] of Object.entries(requests)) {
+        const answer = nextApp.post(`${route}/planted`, fields);
         expect(await refusal(answer), route).to.contain("version 2 is from a previous client");
       }
       await whole(next, "planted").rotate(handover());
