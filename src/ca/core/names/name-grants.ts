@@ -60,7 +60,8 @@ export function nameGrantsOf(grants: Iterable<GivenGrant>, now: number): NameGra
   return [...grants]
     .filter(({ expiry }) => expiry > now)
     .flatMap(({ grantId, registrar, scopes, expiry }) =>
-      scopes
+      // A copy: `flatMap` of a list from ethers begins its result with a 0.
+      [...scopes]
         .flatMap((scope) => nameSpaceOfScope(scope) ?? [])
         .map((space) => ({ grantId: Number(grantId), registrar, space, expiry: Number(expiry) })),
     )
