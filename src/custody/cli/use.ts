@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { derSignature, rawSignature } from "../core/ecdsa-format.js";
+import { derSignature, rawSignature } from "../../base/encoding/ecdsa-signature.js";
 import { expectKind, isEcdsa } from "../core/plan.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../core/requests.js";
 import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../age/age-files.js";

@@ -24,7 +24,7 @@ import { CURVES } from "../../base/crypto/ecdsa/curve.js";
 import type { Secrets } from "../../base/crypto/ecdsa/secrets.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { type G1Point, decodeScalar, ed, g1, randomScalar } from "../../base/crypto/group.js";
-import { type Commitments, decodeCommitments, isShareOf, judgeDealing } from "../../base/crypto/judging.js";
+import { type Commitments, decodeCommitments, isShareOf } from "../../base/crypto/judging.js";
 import { proveOpening, verifyOpening } from "../../base/crypto/opening.js";
 import { combineShares, deriveGroupKeys } from "../../base/crypto/outcome.js";
 import type { CeremonyKind, CeremonyContext } from "../../base/crypto/transcript.js";
@@ -330,21 +330,15 @@ export function receiveShares(
   const shares = new Map<number, Share>();
   for (const receiver of seatsOf(dealt.plan)[custodian] ?? []) {
     const received: Share[] = [];
-    for (const { seat: dealer, dealing, ecdsa: ofCurve } of dealings) {
-      const judgement = judgeDealing(context, dealer, dealing, receiver, scalar);
-      const { ephemeralKey } = dealing;
-      if (judgement.verdict === "good") {
-        const delivery = ofCurve && { context, dealer, receiver, shared: ephemeralKey.multiply(scalar) };
-        const share = ofCurve && receiveEcdsaShare(ecdsa as Secrets, ofCurve, delivery as Delivery);
-        received.push({ ...judgement.shares, ...(share && { ecdsa: share }) });
-        if (ofCurve === undefined || share !== undefined) continue;
-      }
+    for (const { seat: dealer, dealing, commitments, ecdsa: ofCurve } of dealings) {
+      const { ephemeralKey, sealedShares } = dealing;
+      const shared = ephemeralKey.multiply(scalar);
+      const pair = unsealShares(context, dealer, receiver, shared, sealedShares[receiver - 1] as Uint8Array);
+      const share = ofCurve && receiveEcdsaShare(ecdsa as Secrets, ofCurve, { context, dealer, receiver, shared });
+      received.push({ ...pair, ...(share && { ecdsa: share }) });
+      if (isPairOf(commitments, receiver, pair) && (ofCurve === undefined || share !== undefined)) continue;
       wipeShares([...received, ...shares.values()]);
-      const points = {
-        receiverKey: g1.base.multiply(scalar),
-        ephemeralKey,
-        shared: ephemeralKey.multiply(scalar),
-      };
+      const points = { receiverKey: g1.base.multiply(scalar), ephemeralKey, shared };
       const proof = proveOpening(context, dealer, receiver, points, scalar, random);
       return {
         kind: "bad-share",
@@ -364,6 +358,10 @@ export function receiveShares(
     wipeShares(received);
   }
   return shares;
+}
+
+function isPairOf(commitments: Commitments, seat: number, pair: SharePair): boolean {
+  return isShareOf(g1, commitments.g1, seat, pair.g1) && isShareOf(ed, commitments.ed25519, seat, pair.ed25519);
 }
 
 /**
@@ -398,8 +396,7 @@ export function culpritOf(
     const delivery = { context, dealer, receiver, shared };
     const isGood =
       (!isEcdsa(kind) || isRightEcdsaShare(CURVES[kind], found.ecdsa as EcdsaDealing, delivery)) &&
-      isShareOf(g1, found.commitments.g1, receiver, shares.g1) &&
-      isShareOf(ed, found.commitments.ed25519, receiver, shares.ed25519);
+      isPairOf(found.commitments, receiver, shares);
     return isGood ? custodian : found.custodian;
   } catch (error) {
     if (error instanceof CryptoError) return custodian;

@@ -1,5 +1,5 @@
 /** Signatures of each kind of key, in the forms of Vault. */
-import { derSignature, rawSignature } from "../core/ecdsa-format.js";
+import { derSignature, rawSignature } from "../../base/encoding/ecdsa-signature.js";
 import type { KeyKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../core/requests.js";

@@ -9,7 +9,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
-import { DER, DerReader } from "../../../base/encoding/der.js";
+import { rawSignature } from "../../../base/encoding/ecdsa-signature.js";
 import { parseSinglePem, pem } from "../../../base/encoding/pem.js";
 import { normalizeP256Signature } from "../../../base/encoding/public-key-info.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -215,21 +215,6 @@ function externalSigner(folder: string, key: DeviceKey): RootAuthority["sign"] {
       details: { message: messagePath, signature: signaturePath },
     });
   };
-}
-
-/** Converts an ECDSA-Sig-Value (RFC 3279, section 2.2.3) to r | s; undefined if it is invalid. */
-function rawSignature(der: Uint8Array): Uint8Array | undefined {
-  try {
-    const outer = new DerReader(der, "signature");
-    const pair = outer.enter(DER.sequence, "ecdsa");
-    const signature = new Uint8Array([...pair.integer(32), ...pair.integer(32)]);
-    pair.end();
-    outer.end();
-    return signature;
-  } catch (error) {
-    if (error instanceof Refusal) return undefined;
-    throw error;
-  }
 }
 
 /** Creates the folder for signature requests. */
