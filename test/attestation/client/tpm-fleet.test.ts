@@ -1,6 +1,7 @@
 /** Honest machines stay in their fleet: through later measurements, power cuts, updates and a TPM's errors. With swtpm. */
-import { createHash } from "node:crypto";
-import { join } from "node:path";
+import { createHash, generateKeyPairSync, sign } from "node:crypto";
+import { mkdir, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 
@@ -177,6 +178,30 @@ describe("a fleet of machines with TPMs", function () {
     const unreadable = source({ eventLog: machine.path("none") });
     expect((await claims(unreadable, policyOf({ pcr0: NONCE }))).boot).to.equal(undefined);
     await expectFailure(claims(unreadable, policyOf({ secureBoot: Uint8Array.of(1) })), "event-log-unusable");
+  });
+
+  it("adds systemd's later measurements, and the signature of PCR 11 if the policy names a signer", async () => {
+    await machine.boot(bootedMachine().eventLog);
+    await machine.tools(`pcrextend 11:sha256=${digest("ready")}`, "createpolicy --policy-pcr -l sha256:11 -L @policy");
+    const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
+    const sig = sign("sha256", await machine.read("policy"), privateKey).toString("base64");
+    const record = { pcr: 11, digests: [{ hashAlg: "sha256", digest: digest("ready") }], content: { string: "ready" } };
+    const files = {
+      "systemd/tpm2-pcr-signature.json": JSON.stringify({ sha256: [{ sig }] }),
+      "systemd/tpm2-pcr-public-key.pem": publicKey.export({ format: "pem", type: "spki" }),
+      "log/systemd/tpm2-measure.log": `\x1e${JSON.stringify(record)}\n`,
+    };
+    for (const [name, content] of Object.entries(files)) {
+      await mkdir(dirname(machine.path(`run/${name}`)), { recursive: true });
+      await writeFile(machine.path(`run/${name}`), content);
+    }
+    const ofSystemd = source({ eventLog: machine.path("log"), runFolder: machine.path("run") });
+    const { measurements, boot } = await claims(ofSystemd, policyOf({ imageSigner: NONCE }));
+    const signer = createHash("sha256").update(publicKey.export({ format: "der", type: "pkcs1" }));
+    expect(Buffer.from(measurements.get("imageSigner") ?? [])).to.deep.equal(signer.digest());
+    expect(boot?.explained.get(11)).to.have.length(1);
+    // Members of release 566d5392 could not read it.
+    expect((await claims(ofSystemd, policyOf({ pcr11: NONCE }))).revision).to.equal(undefined);
   });
 
   it("makes evidence of the files of tpm2_quote, in any order and in each of their formats", async () => {
