@@ -158,6 +158,7 @@ class Validator implements RunningValidator {
       credentials: parts.own.credentials,
       files,
       health: () => ({ ...this.#health(heads), ...parts.issuer.health() }),
+      expectOffice: () => this.#signingStatus.inOffice(),
       attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
       metrics,
       log,

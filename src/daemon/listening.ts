@@ -2,7 +2,7 @@
  * The ports of a validator: its API and, if configured, EST for each issuer, revocation lists over plain HTTP, and health and metrics.
  */
 import { CryptoError } from "../base/crypto/errors.js";
-import { formatEndpoint, parseListen } from "../base/net/endpoint.js";
+import { parseListen } from "../base/net/endpoint.js";
 import type { HttpListener } from "../base/net/http-listener.js";
 import { startPlainServer } from "../base/net/plain-server.js";
 import {
@@ -19,6 +19,7 @@ import type { Logger } from "../base/runtime/log.js";
 import type { Metrics } from "../base/runtime/metrics.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import type { AcmeService } from "../ca/node/acme/service.js";
+import { publicOrigin, readyRoute } from "../ca/node/est/public-address.js";
 import type { EstService } from "../ca/node/est/service.js";
 import type { IssuerModule } from "../ca/node/issuer/index.js";
 import type { TwinSource } from "../ca/node/issuer/twins/twin-source.js";
@@ -40,6 +41,8 @@ export interface ListeningOptions {
   readonly credentials: ServerCredentials;
   readonly files: X509Files;
   readonly health: () => Health;
+  /** Throws unless this validator can sign as a member in office. */
+  readonly expectOffice: () => unknown;
   /** Returns the records of a batch, for explorers; undefined if the mesh has no log of them. */
   readonly attestations: ((batch: number) => Promise<Uint8Array | undefined>) | undefined;
   readonly metrics: Metrics;
@@ -107,10 +110,10 @@ export class Listening {
       server: () => RunningServer | undefined,
       twins?: TwinSource,
     ): Promise<RunningServer> => {
-      const { host } = parseListen(settings.endpoint);
-      const base = (): string => `https://${formatEndpoint({ host, port: server()?.port ?? 0 })}`;
-      const more = [...acme.routes(base, twins), ...issuer.openRoutes];
-      return this.#est.listen({ ...shared, listen, limits, routes: more, twins });
+      const base = (): string => publicOrigin(settings, twins === undefined ? "ed25519" : "p256", server()?.port ?? 0);
+      const ready = readyRoute(() => [options.expectOffice(), twins?.expectReady()]);
+      const more = [...acme.routes(base, twins), ...issuer.openRoutes, ready];
+      return this.#est.listen({ ...shared, listen, limits, routes: more, twins, proxies: settings.estProxies });
     };
     if (settings.estListen !== undefined) {
       await openEst(settings.estListen, () => this.est);

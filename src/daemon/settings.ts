@@ -19,6 +19,7 @@ import { checkInterfaces } from "../ca/nearby/mdns/links.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
 import { encodeScalar, g1, randomScalar } from "../base/crypto/group.js";
 import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.js";
+import { type PublicAddressSettings, checkPublicAddresses } from "../ca/node/est/public-address.js";
 import { type CustodySettings, checkCustody } from "../custody/node/settings.js";
 import { type IpfsSettings, checkIpfsSettings, initialiseIpfs } from "../shards/node/shard-store.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
@@ -29,7 +30,7 @@ import type { ValidatorKeys } from "../committee/node/validator-keys.js";
 import type { EntrySettings } from "../committee/node/office/membership.js";
 
 /** Settings of one validator, chosen by its operator. */
-export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeSettings {
+export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeSettings, PublicAddressSettings {
   /** `host:port` to listen on. */
   readonly listen: string;
   /** Loopback port of health and metrics; 0 for any free one; none by default. */
@@ -201,6 +202,7 @@ export function checkSettings(settings: ValidatorSettings): void {
   checkInterfaces(settings.announce ?? []);
   checkCustody(settings);
   parseAcmeSettings(settings);
+  checkPublicAddresses(settings);
   for (const address of [crlListen, estListen, p256Listen]) if (address !== undefined) parseListen(String(address));
   const { port } = parseListen(String(listen));
   const isNumber = (value: unknown, maximum: number): boolean =>

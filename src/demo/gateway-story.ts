@@ -21,7 +21,8 @@ import { DEVICE_CLASS, KEY_TYPE } from "../base/statements/cose.js";
 import { initialiseValidator, readAccount } from "../daemon/settings.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet, certify } from "./fleet-story.js";
-import { type LocalMesh, SCOPE, gatewayFolder, startGateway, patiently, until } from "../local/local-mesh.js";
+import { type LocalMesh, gatewayFolder, startGateway, patiently, until } from "../local/local-mesh.js";
+import { SCOPE } from "../local/validator-folders.js";
 
 const ETHER = 10n ** 18n;
 const NAME = "gateway";

@@ -7,6 +7,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
 import { shellWord } from "../base/statements/shell.js";
+import { SERVERS_BATCH } from "./local-acme.js";
 import type { LocalMesh } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
 
@@ -22,7 +23,7 @@ export async function firstDeviceSteps(
   const batches = batchesFolder(registrar);
   // There are none at the first start.
   const earlier = await readdir(batches).catch(() => []);
-  const name = `device-${earlier.length + 1}`;
+  const name = `device-${earlier.filter((one) => one !== SERVERS_BATCH).length + 1}`;
   const device = folder.file("devices", name);
   const answer = join(device, "answer.bin");
   // A verifier draws a new challenge for each presentation.

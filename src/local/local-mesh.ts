@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { certifyGroupKeys } from "../committee/client/mesh/certification.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import { foundMesh } from "../committee/client/mesh/founding.js";
-import { type GenesisMember, parseMember } from "../committee/client/mesh/genesis.js";
+import { type GenesisMember } from "../committee/client/mesh/genesis.js";
 import {
   type MeshLedger,
   VALIDATOR_STATES,
@@ -24,30 +24,22 @@ import { type Validators, openValidators } from "../committee/client/swarm-signa
 import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../base/ledger/local-node.js";
 import { newestCeremony } from "../base/ledger/newest-ceremony.js";
 import { makeFolder, readIfPresent } from "../base/runtime/atomic-file.js";
-import { hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type MeshFile, fingerprintOf } from "../base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { retry } from "../base/runtime/retry.js";
-import { quorumOf } from "../base/statements/quorum.js";
-import {
-  SETTINGS_FILE,
-  type ValidatorSettings,
-  initialiseValidator,
-  readAccount,
-  readSettings,
-  writeMemberFile,
-} from "../daemon/settings.js";
+import { SETTINGS_FILE, readAccount } from "../daemon/settings.js";
+import { documentHolders } from "../ca/client/issuer/document-holders.js";
+import { PATH, decodeStatus } from "../committee/core/api.js";
 import type { AcmeSettings } from "../ca/node/acme/settings.js";
-import type { CustodySettings } from "../custody/node/settings.js";
 import type { Progress } from "../cli/shared/progress.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
+import { initialiseAll, validatorFolder } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import type { Workspace } from "./workspace.js";
 
 const ETHER = 10n ** 18n;
-/** Location of the demonstration's validators. */
-export const SCOPE = "geo:u33";
 /** Parameters with a committee term that is short enough to show two handovers. */
 export const ROTATING: Partial<MeshParameters> = { epochSeconds: 20, probationHeads: 1 };
 const PHASES = ["waiting", "collecting receiving keys", "dealing", "complaining", "acknowledging", "done"] as const;
@@ -77,11 +69,6 @@ export interface LocalMesh {
    */
   validators(): Promise<Validators>;
   readonly running: Running;
-}
-
-/** Data folder of validator `number`, from 1. */
-export function validatorFolder({ folder }: Workspace, number: number): string {
-  return folder.file("validators", String(number));
 }
 
 /** Data folder of the gateway's validator. */
@@ -119,15 +106,17 @@ export interface LocalMeshOptions {
   readonly afterStart?: () => Promise<unknown>;
   /** Pins of clients whose keys the validators take into custody. */
   readonly customers?: readonly string[];
-  /** Settings of new validators for ACME. */
+  /** Settings of the validators for ACME. */
   readonly acme?: AcmeSettings;
+  /** DNS name of this machine, for the certificates of the validators and the URLs of ACME. */
+  readonly name?: string;
 }
 
 export async function bringUp(
   workspace: Workspace,
   running: Running,
   progress: Progress,
-  { parameters, afterStart = async () => undefined, customers, acme }: LocalMeshOptions = {},
+  { parameters, afterStart = async () => undefined, customers, acme, name }: LocalMeshOptions = {},
 ): Promise<LocalMesh> {
   const { folder } = workspace;
   await makeFolder(folder.file("logs"));
@@ -160,7 +149,7 @@ export async function bringUp(
     return { detail: `${what}, SHA-256 ${fingerprint}...`, value: opened };
   });
 
-  const members = await initialiseAll(workspace, { ...acme, ...(customers && { customers }) }, progress);
+  const members = await initialiseAll(workspace, { ...acme, ...(customers && { customers }), name }, progress);
   const mesh = await found(node, operator, members, progress);
   const ledger = await openMeshLedger(mesh);
   running.closers.push(() => ledger.close());
@@ -177,54 +166,8 @@ export async function bringUp(
   running.closers.push(async () => {
     for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
   });
-  await certify({ operator, ledger, validators }, progress);
+  await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
   return { workspace, operator, mesh, ledger, validators, running };
-}
-
-async function initialiseAll(
-  workspace: Workspace,
-  given: CustodySettings & AcmeSettings,
-  progress: Progress,
-): Promise<GenesisMember[]> {
-  return progress.step("validators", async () => {
-    const members: GenesisMember[] = [];
-    for (const [i, port] of workspace.validatorPorts.entries()) {
-      const path = validatorFolder(workspace, i + 1);
-      const folder = await openDataFolder(path, "validator");
-      try {
-        const listen = `127.0.0.1:${port}`;
-        // Free ports are chosen when the validator starts, and passed to EST clients and the explorer.
-        const local = { estListen: "127.0.0.1:0", p256Listen: "127.0.0.1:0", sidePort: 0, announce: ["127.0.0.1"] };
-        const settings = { listen, endpoint: listen, scope: SCOPE, ...local, ...given };
-        const initialise = (before?: ValidatorSettings): Promise<string> =>
-          initialiseValidator(folder, workspace.passphrase, {
-            settings: { ...settings, ...before, ...given, ...allCustomers(before, given) },
-            cost: LIGHT_KDF,
-          });
-        const existing = await readIfPresent(folder.file("member.json"));
-        if (existing !== undefined) {
-          const before = await readSettings(path);
-          // An earlier version created the mesh.
-          const lacksCustomer = given.customers?.some((pin) => !before.customers?.includes(pin)) === true;
-          if (lacksCustomer || before.p256Listen === undefined) await initialise(before);
-        }
-        const member =
-          existing === undefined
-            ? await writeMemberFile(folder, await initialise(), `operator ${i + 1}`)
-            : parseMember(Buffer.from(existing).toString("utf8"), folder.file("member.json"));
-        members.push(member);
-      } finally {
-        await folder.close();
-      }
-    }
-    const { n, t, f } = quorumOf(members.length);
-    return { detail: `keys for ${n}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
-  });
-}
-
-/** Keeps the customers that a user has added to a validator. */
-function allCustomers(before: CustodySettings | undefined, { customers }: CustodySettings): CustodySettings {
-  return customers === undefined ? {} : { customers: [...new Set([...(before?.customers ?? []), ...customers])] };
 }
 
 async function found(
@@ -323,11 +266,12 @@ async function generateKeys(running: Running, { contracts }: MeshLedger, progres
 
 async function certify(
   { operator, ledger, validators }: Pick<LocalMesh, "operator" | "ledger" | "validators">,
+  shared: readonly string[],
   progress: Progress,
 ): Promise<void> {
   await progress.step("certified", async () => {
     const { certificate, receipt } = await withSender(ledger.endpoint, operator.wallet, (sender) =>
-      certifyGroupKeys(ledger, operator.root, sender),
+      certifyGroupKeys(ledger, operator.root, sender, { shared }),
     );
     await validators();
     const what = receipt === undefined ? "as before" : "the root certifies the group keys";
@@ -353,6 +297,16 @@ async function openWhenReady(running: Running, ledger: MeshLedger, epoch: bigint
     async () => (last instanceof Error ? last.message : "no response yet"),
   );
   return found as Validators;
+}
+
+/** Waits until the members have read the newest block, since a client may order at once. */
+export async function untilRead({ ledger, running }: LocalMesh): Promise<void> {
+  const block = await ledger.endpoint.provider.getBlockNumber();
+  const members = await documentHolders(ledger, "committee");
+  await until(running, "the validators read the newest block", 60, async () => {
+    const answers = await Promise.allSettled(members.map((member) => member.request(PATH.status)));
+    return answers.every((one) => one.status === "rejected" || decodeStatus(one.value).finalisedBlock >= block);
+  });
 }
 
 /** Waits for both, also if one fails: a process that the other starts has to be known before everything is stopped. */

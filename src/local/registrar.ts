@@ -22,7 +22,8 @@ import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { approve } from "../committee/node/signing/approvals.js";
 import type { Progress } from "../cli/shared/progress.js";
-import { type LocalMesh, patiently, validatorFolder } from "./local-mesh.js";
+import { type LocalMesh, patiently } from "./local-mesh.js";
+import { validatorFolder } from "./validator-folders.js";
 
 const ETHER = 10n ** 18n;
 const YEAR = 365 * 86_400;

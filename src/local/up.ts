@@ -1,5 +1,5 @@
 /** `swarmkeep up`: runs your own mesh on this machine with one command, and continues it at the next start. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -9,11 +9,16 @@ import { type CommandContext, action } from "../cli/shared/command.js";
 import { progressOf } from "../cli/shared/progress.js";
 import { startExplorerProcess } from "./explorer-process.js";
 import { fromHex0x } from "../base/encoding/hex.js";
+import { checkedNameSpace, rangeOf } from "../base/encoding/x509/name-spaces.js";
+import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.js";
 import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
 import { keepIssuer, provideIssuer, publicFolder } from "./local-issuer.js";
+import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { type LocalMesh, bringUp, together } from "./local-mesh.js";
+import { LOCALHOST } from "./validator-folders.js";
+import { provideOwnNames } from "./own-names.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { type Workspace, openWorkspace } from "./workspace.js";
@@ -30,6 +35,10 @@ interface UpOptions {
   readonly validators?: string;
   readonly port?: string;
   readonly scope?: readonly string[];
+  readonly domain?: readonly string[];
+  readonly acme?: boolean;
+  readonly acmeNetwork?: readonly string[];
+  readonly acmeResolver?: readonly string[];
   readonly fresh?: boolean;
 }
 
@@ -51,12 +60,27 @@ export function register(group: Command): void {
       "--scope <scope...>",
       `scopes for which devices can get certificates (default: ${DEFAULTS.scopes.join(", ")})`,
     )
+    .option("--domain <name...>", "DNS domains and IP ranges of yours that the mesh certifies from now on")
+    .option("--acme", "print an ACME directory and a credential for servers on this machine, also below localhost")
+    .addOption(
+      new Option("--acme-network <network...>", "further networks of servers, such as 10.20.0.0/16").implies({
+        acme: true,
+      }),
+    )
+    .addOption(
+      new Option(
+        "--acme-resolver <address:port...>",
+        "name servers for challenges (default: those of this machine)",
+      ).implies({ acme: true }),
+    )
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
     .action(action(up));
 }
 
 async function up(context: CommandContext, options: UpOptions): Promise<void> {
   const given = givenSettings(options);
+  const domains = [...(options.domain ?? []).map(checkedNameSpace), ...(options.acme ? [LOCALHOST] : [])];
+  const acmeSettings = options.acme ? acmeSettingsOf(options, domains) : {};
   const progress = progressOf(context.globals);
   const workspace = await openWorkspace(context.dataFolder(ROLE), {
     role: ROLE,
@@ -74,6 +98,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
   progress.say("");
   let next: readonly string[] = [];
   let custody: FirstKey;
+  let acme: LocalAcme | undefined;
   await runSession({
     workspace,
     progress,
@@ -81,6 +106,8 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       const customer = await localCustomer(workspace);
       const local = await bringUp(workspace, running, progress, {
         customers: [customer.pin],
+        acme: acmeSettings,
+        name: LOCALHOST,
         afterStart: () =>
           together(
             startExplorerProcess(workspace, running, progress),
@@ -88,6 +115,8 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
           ),
       });
       const [registrar] = await together(grantRegistrar(local, scopes, progress), provideIssuer(local, progress));
+      const names = await provideOwnNames(local, registrar.address, domains, progress);
+      if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);
       // The printed commands open the same folders.
@@ -95,7 +124,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       return local;
     },
     begun(local) {
-      reportReady(context, local, next, custody);
+      reportReady(context, local, next, custody, acme);
       void keepIssuer(local, progress);
     },
   });
@@ -106,6 +135,7 @@ function reportReady(
   { workspace, mesh, running }: LocalMesh,
   next: readonly string[],
   custody: FirstKey,
+  acme: LocalAcme | undefined,
 ): void {
   const rpc = mesh.rpc[0];
   const meshFile = workspace.folder.file("operator", "mesh.json");
@@ -132,6 +162,7 @@ function reportReady(
       estP256Names,
       next,
       custody: { ...custody },
+      acme: acme && { ...acme },
     },
     [
       "",
@@ -143,6 +174,7 @@ function reportReady(
       `EST          ${est.join(", ")}`,
       `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,
       "",
+      ...(acme === undefined ? [] : acmeLines(acme)),
       "A first key in custody, in another terminal:",
       "",
       `  ${custody.next.join(" &&\n    ")}`,
@@ -152,6 +184,30 @@ function reportReady(
       ...next.map((line) => `  ${line}`),
     ].join("\n"),
   );
+}
+
+function acmeLines({ directory, root, p256Directory, p256Root, keyId, hmacKey, names, next }: LocalAcme): string[] {
+  return [
+    `ACME         ${p256Directory} under ${p256Root} (experimental; for browsers)`,
+    `             ${directory} under ${root}`,
+    `names        below ${names.join(", ")}`,
+    `key id       ${keyId}`,
+    `HMAC key     ${hmacKey}`,
+    "",
+    "A first certificate, as a user who can open port 80; then a credential for another server:",
+    "",
+    ...next.map((line) => `  ${line}`),
+    "",
+  ];
+}
+
+/** Validators connect to this machine for challenges, and to the ranges that they certify. @throws SwarmkeepError `bad-network`, `bad-resolver` */
+function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: readonly string[]): AcmeSettings {
+  const ranges = domains.filter((domain) => rangeOf(domain) !== undefined);
+  const acmeNetworks = ["127.0.0.0/8", "::1", ...ranges, ...acmeNetwork];
+  const settings = { acmeNetworks, ...(acmeResolver && { acmeResolvers: acmeResolver }) };
+  parseAcmeSettings(settings);
+  return settings;
 }
 
 function givenSettings({ validators, port, scope }: UpOptions): GivenSettings {

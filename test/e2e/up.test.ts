@@ -1,4 +1,5 @@
 /** Scenario: a user starts a mesh, runs the printed commands, and continues with the same mesh the next day. */
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
@@ -92,10 +93,22 @@ describe("swarmkeep up", function () {
     // As in the folder of an earlier version, where a user has named another customer.
     const [settingsFile, stranger] = [join(folder, "validators", "1", "validator.json"), "ab".repeat(32)];
     await writeFile(settingsFile, JSON.stringify({ ...settings, customers: [stranger] }));
-    const second = await up(["--data", folder, "--json"]);
+    const second = await up(["--data", folder, "--json", "--acme", "--domain", "example.test"]);
     const lines = second.printed.split("\n").map((line) => JSON.parse(line) as Record<string, unknown>);
     expect(lines.at(-1)).to.include({ ready: true, rpc: `http://127.0.0.1:${port}` });
     expect(await readFile(join(folder, "operator", "mesh.json"), "utf8")).to.equal(mesh);
+    const { est, acme } = lines.at(-1) as { est: string[]; acme: { names: string[]; next: [string, string] } };
+    expect(first.printed, "the same ports").to.contain(`EST          ${est.join(", ")}`);
+    expect(acme.names).to.have.members(["example.test", "localhost"]);
+    expect(await pasted(acme.next[1])).to.match(/^HMAC key /m);
+    if (process.getuid?.() === 0 && spawnSync("certbot", ["--version"]).error === undefined) {
+      const own = await scratchFolder();
+      const folders = ["config", "work", "logs"].map((name) => `--${name}-dir=${own}`).join(" ");
+      const quietly = `-n --agree-tos --register-unsafely-without-email --http-01-address 127.0.0.1 ${folders}`;
+      expect(await pasted(`${acme.next[0]} ${quietly}`)).to.contain(
+        join(own, "live", "www.localhost", "fullchain.pem"),
+      );
+    }
     // The device of the first start, with its certificate.
     expect(await pasted(enrol.replace("enroll", "renew"))).to.contain("is certified for grp:local");
     const { next } = (lines.at(-1) as { custody: { next: string[] } }).custody;

@@ -29,6 +29,7 @@ import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js"
 import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
 import { LoopDelay } from "./loop-delay.js";
+import { readProxyHeaders } from "./proxy-protocol.js";
 import { RequestSlots, type Slot } from "./request-slots.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { answerBadRequest, listenError, overloaded, tooManyRequests, typed } from "./server-errors.js";
@@ -167,6 +168,8 @@ export interface ServerOptions {
   readonly limits?: Partial<ServerLimits>;
   /** Converts other errors to typed ones; `undefined` for an internal error. */
   readonly explain?: (error: unknown) => SwarmkeepError | undefined;
+  /** Addresses whose connections begin with a header of the PROXY protocol. Needs `recordsHandshakes`, which passes the address on. */
+  readonly proxies?: readonly string[] | undefined;
   /** TLS settings; TLS 1.3 only if not given. */
   readonly profile?: TlsProfile;
   /** For `Peer.handshake`. All traffic then passes through JavaScript. */
@@ -220,6 +223,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   server.on("tlsClientError", (error, socket) => {
     log.debug({ address: socket.remoteAddress, code: systemCode(error) }, "handshake failed");
   });
+
+  if (options.proxies?.length) readProxyHeaders(server, options.proxies, limits.handshakeMilliseconds);
 
   const app = fastify<Server>({
     serverFactory: (handler) => server.on("request", handler),

@@ -10,6 +10,8 @@ export const X509_OID = {
   groupKeys: "1.2.840.113556.1.8000.2554.64817.37933.4410.58733.834.3333292.542243",
   /** In the cross-certificate: the domains and ranges that the root permits for registrars. */
   ownNames: "1.2.840.113556.1.8000.2554.56923.24719.45817.18901.33122.7918058.14368022",
+  /** In the cross-certificate: the DNS names that every validator's certificate has. */
+  sharedNames: "1.2.840.113556.1.8000.2554.21307.44912.3311.19745.40871.5382916.9471203",
   /** In a device's certificate: generation, index, class and scope. */
   device: "1.2.840.113556.1.8000.2554.50735.38475.40223.17717.46433.13378754.12565955",
   /** In a validator's certificate: generation, account and scope. */

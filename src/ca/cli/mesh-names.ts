@@ -7,7 +7,7 @@ import { type CommandContext, action } from "../../cli/shared/command.js";
 import { meshFileOf, withOperator } from "../../cli/shared/sessions.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { meshNames } from "../client/names/mesh-names.js";
-import { type NameChange, changeOwnNames } from "../client/names/permitting.js";
+import { type ChangedNames, type NameChange, changeOwnNames } from "../client/names/permitting.js";
 import { obstacleOf } from "../core/names/name-grants.js";
 
 const NAMES = "DNS domains such as example.com, IP addresses, or ranges such as 10.20.0.0/16";
@@ -30,16 +30,29 @@ export function registerNames(mesh: Command): void {
     .argument("<name...>", NAMES)
     .action(action((context, _, ...names) => change(context, { withdraw: names.flat().map(checkedNameSpace) })));
   group
+    .command("share")
+    .description("set the DNS names that the certificates of all validators have, for one address in front of them")
+    .argument("[name...]", "such as ca.example.com; they replace earlier ones")
+    .option("--force", "set them although validators do not answer whether their program knows shared names")
+    .action(
+      action((context, { force }: Pick<NameChange, "force">, ...names) =>
+        change(context, { shared: names.flat().map(checkedNameSpace), force }),
+      ),
+    );
+  group
     .command("show")
     .description("show the permitted names, and the registrars that have them")
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
     .action(action(show));
 }
 
-const permittedLine = (permitted: readonly string[]): string => `permitted    ${permitted.join(", ") || "none"}`;
+function namesLines({ permitted, shared }: Pick<ChangedNames, "permitted" | "shared">): string[] {
+  const ofValidators = shared.length === 0 ? [] : [`validators   ${shared.join(", ")}`];
+  return [`permitted    ${permitted.join(", ") || "none"}`, ...ofValidators];
+}
 
 async function change(context: CommandContext, wanted: NameChange): Promise<void> {
-  const { permitted, receipt, p256 } = await withOperator(context, async (operator) =>
+  const { permitted, shared, receipt, p256 } = await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, wanted)),
     ),
@@ -48,9 +61,9 @@ async function change(context: CommandContext, wanted: NameChange): Promise<void
   const failures = p256?.failures ?? [];
   const [first] = wanted.permit ?? [];
   context.print(
-    { permitted, transaction, p256Changed: p256?.isChanged, failures },
+    { permitted, shared, transaction, p256Changed: p256?.isChanged, failures },
     [
-      permittedLine(permitted),
+      ...namesLines({ permitted, shared }),
       `Ed25519      ${transaction === undefined ? "as before" : `certified again, transaction ${transaction}`}`,
       ...(p256 === undefined ? [] : [`P-256        ${p256.isChanged ? "certified again" : "as before"}`]),
       ...failures.map((failure) => `not stored   ${failure}`),
@@ -68,5 +81,8 @@ async function show(context: CommandContext, options: { readonly mesh?: string }
     const note = obstacle === undefined ? "" : `; ${obstacle}`;
     return `${`grant ${grantId}`.padEnd(12)} ${space} for ${registrar} until ${when(expiry)}${note}`;
   });
-  context.print({ permitted: names.permitted, grants }, [permittedLine(names.permitted), ...lines].join("\n"));
+  context.print(
+    { permitted: names.permitted, shared: names.shared, grants },
+    [...namesLines(names), ...lines].join("\n"),
+  );
 }

@@ -21,6 +21,13 @@ export interface MemberHosts {
   readonly dns: readonly string[];
   /** 4 or 16 bytes each. */
   readonly ip: readonly Uint8Array[];
+  /** Those of `dns` that every member has, such as the name of a proxy in front of all. */
+  readonly shared?: readonly string[];
+}
+
+/** Returns the hosts with other shared names in place of the present ones. */
+export function withSharedNames({ dns, ip, shared: before = [] }: MemberHosts, shared: readonly string[]): MemberHosts {
+  return { dns: [...new Set([...dns.filter((name) => !before.includes(name)), ...shared])], ip, shared };
 }
 
 /** GeneralName tags of the names in a mesh's certificates. */

@@ -29,7 +29,7 @@ import {
 } from "./x509.js";
 import { nameConstraints } from "./x509-extensions.js";
 import { meshDomain, meshLabel, meshName } from "./x509-names.js";
-import { ownNamesExtension } from "./x509-own-names.js";
+import { namesExtensions } from "./x509-own-names.js";
 import { type MemberHosts, hostsPermittedBy } from "./x509-root-use.js";
 
 /** The facts that the root certifies: the keys of one generation, and the location of the mesh. */
@@ -193,7 +193,10 @@ export async function createCrossCertificate(request: CrossCertificateRequest): 
       ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
       nameConstraints([meshDomain(label), ...hosts.dns], hosts.ip, "strict", names),
       extension(GROUP_KEYS, false, der(DER.octetString, encodeFacts(facts))),
-      ...ownNamesExtension(names),
+      ...namesExtensions(
+        names,
+        request.hosts?.shared?.filter((name) => hosts.dns.includes(name)),
+      ),
     ],
   });
   // No member or device could read it, and the ledger would accept it.

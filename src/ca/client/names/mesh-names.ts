@@ -1,10 +1,10 @@
 /** The own names of a mesh as its ledger has them (docs/protocol.md, section 6.4). */
-import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
+import { readOwnNames, readSharedNames } from "../../../base/encoding/x509/x509-own-names.js";
 import { type MeshLedger, blockTime, overPlaces } from "../../../committee/client/ledger.js";
 import { newestCrossCertificate } from "../../../committee/client/mesh/certification.js";
 import { type NameRights, nameGrantsOf } from "../../core/names/name-grants.js";
 
-export type MeshNames = Pick<NameRights, "permitted" | "grants">;
+export type MeshNames = Pick<NameRights, "permitted" | "grants"> & { readonly shared: readonly string[] };
 
 /** Returns the name spaces that the root CA permits, and the grants of names that have not expired. */
 export async function meshNames(ledger: MeshLedger): Promise<MeshNames> {
@@ -14,5 +14,6 @@ export async function meshNames(ledger: MeshLedger): Promise<MeshNames> {
     blockTime(ledger.endpoint, "latest"),
   ]);
   const grants = given.map(({ args }) => args);
-  return { permitted: cross === undefined ? [] : readOwnNames(cross), grants: nameGrantsOf(grants, now) };
+  const [permitted, shared] = cross === undefined ? [[], []] : [readOwnNames(cross), readSharedNames(cross)];
+  return { permitted, shared, grants: nameGrantsOf(grants, now) };
 }

@@ -1,8 +1,8 @@
 /** The operator's changes of the name spaces in the issuers' certificates (docs/protocol.md, section 6.4). */
-import { covers, rangeOf } from "../../../base/encoding/x509/name-spaces.js";
+import { covers, isHostName, rangeOf } from "../../../base/encoding/x509/name-spaces.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { meshDomain, meshLabel } from "../../../base/encoding/x509/x509-names.js";
-import { MAXIMUM_NAME_SPACES } from "../../../base/encoding/x509/x509-own-names.js";
+import { MAXIMUM_NAME_SPACES, MAXIMUM_SHARED_NAMES } from "../../../base/encoding/x509/x509-own-names.js";
 import { verifyCrossCertificate } from "../../../base/encoding/x509/x509-root.js";
 import { isPermittedBy } from "../../../base/encoding/x509/x509-root-use.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
@@ -11,7 +11,7 @@ import { seconds, systemClock } from "../../../base/runtime/clock.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
-import { postCertificate } from "../../../committee/client/mesh/certification.js";
+import { type CertifiedContent, postCertificate } from "../../../committee/client/mesh/certification.js";
 import { CA_PATH } from "../../core/paths.js";
 import { permittedHosts } from "../../core/x509/x509-authority.js";
 import type { DocumentHolder } from "../issuer/document-holders.js";
@@ -23,12 +23,15 @@ export interface NameChange {
   /** Canonical name spaces (`checkedNameSpace`). */
   readonly permit?: readonly string[];
   readonly withdraw?: readonly string[];
-  /** Permits a range although validators do not answer, which may run a program that cannot read it. */
+  /** DNS names that every validator's certificate gets, in place of the present ones. */
+  readonly shared?: readonly string[] | undefined;
+  /** Permits a range or a shared name although validators do not answer, which may run a program that cannot read it. */
   readonly force?: boolean | undefined;
 }
 
 export interface ChangedNames {
   readonly permitted: readonly string[];
+  readonly shared: readonly string[];
   /** Undefined if the root's certificate had these names. */
   readonly receipt: Receipt | undefined;
   /** Undefined for a mesh without the P-256 issuer. */
@@ -46,17 +49,24 @@ export async function changeOwnNames(
   change: NameChange,
 ): Promise<ChangedNames> {
   const mesh = await operatedMesh(ledger);
-  const { names: before = [] } = await mesh.keys();
+  const { names: before = [], hosts } = await mesh.keys();
+  const { shared: sharedBefore = [] } = hosts;
+  const shared = change.shared === undefined ? sharedBefore : checkedSharedNames(change.shared);
+  const newlyShared = shared.filter((name) => !sharedBefore.includes(name));
   const permitted = changedNameSpaces(before, change);
   const added = permitted.filter((space) => !before.includes(space));
   const issuer = new IssuerOperator({ keeper, mesh, now: () => seconds(systemClock) });
   const second = await issuer.root();
-  expectPermittedBy(decodeX509Certificate(mesh.rootCertificate, "root"), "root CA", added);
-  if (second !== undefined) expectPermittedBy(second, "P-256 root", added);
+  expectPermittedBy(decodeX509Certificate(mesh.rootCertificate, "root"), "root CA", [...added, ...newlyShared]);
+  if (second !== undefined) expectPermittedBy(second, "P-256 root", [...added, ...newlyShared]);
   await expectRangesRead(mesh.holders, added, change.force === true);
-  const isSame = permitted.join() === before.join();
-  const receipt = isSame ? undefined : await certifyNames(ledger, keeper, sender, mesh, permitted);
-  return { permitted, receipt, p256: second && (await issuer.constrain()) };
+  if (newlyShared.length > 0) {
+    const problem = "earlier programs sign no certificate of a validator with a shared name";
+    await expectUpdated(mesh.holders, change.force === true, problem, "");
+  }
+  const isSame = permitted.join() === before.join() && shared.join() === sharedBefore.join();
+  const receipt = isSame ? undefined : await certifyNames(ledger, keeper, sender, mesh, { names: permitted, shared });
+  return { permitted, shared, receipt, p256: second && (await issuer.constrain()) };
 }
 
 /** Keeps the hosts: those of the registry are chosen by validators, which may have named a registrar's server. */
@@ -65,13 +75,24 @@ async function certifyNames(
   { root }: RootKeeper,
   sender: TransactionSender,
   mesh: OperatedMesh,
-  names: readonly string[],
+  content: Pick<CertifiedContent, "names" | "shared">,
 ): Promise<Receipt | undefined> {
   const { encoded } = (await mesh.crossCertificates(mesh.generation)).at(-1) as X509Certificate;
   const facts = verifyCrossCertificate(encoded, decodeX509Certificate(mesh.rootCertificate, "root"), nativeSignatures);
   const hosts = permittedHosts(encoded);
   const dns = hosts.dns.filter((host) => host !== meshDomain(meshLabel(mesh.meshId)));
-  return (await postCertificate(ledger, root, sender, { facts, hosts: { ...hosts, dns }, names })).receipt;
+  return (await postCertificate(ledger, root, sender, { facts, hosts: { ...hosts, dns }, ...content })).receipt;
+}
+
+/** @param names canonical name spaces. @throws SwarmkeepError `bad-shared-name` */
+export function checkedSharedNames(names: readonly string[]): string[] {
+  const sorted = [...new Set(names)].sort();
+  if (sorted.length <= MAXIMUM_SHARED_NAMES && sorted.every(isHostName)) return sorted;
+  throw new SwarmkeepError(`validators cannot share ${sorted.slice(0, 8).join(", ")}`, {
+    kind: "usage",
+    code: "bad-shared-name",
+    advice: `Give at most ${MAXIMUM_SHARED_NAMES} DNS names, and no addresses.`,
+  });
 }
 
 /** Returns the name spaces after a change, ascending, without those that another one covers. */
@@ -116,6 +137,17 @@ export async function expectRangesRead(
     return found !== undefined && found.bits < 8 * found.base.length;
   });
   if (range === undefined) return;
+  const problem = `earlier programs stop issuing under a range such as ${range}`;
+  await expectUpdated(holders, isForced, problem, ", or permit single addresses");
+}
+
+/** @param otherwise another remedy, after a comma. @throws SwarmkeepError `validators-outdated` */
+async function expectUpdated(
+  holders: readonly DocumentHolder[],
+  isForced: boolean,
+  problem: string,
+  otherwise: string,
+): Promise<void> {
   const answers = await Promise.allSettled(holders.map((holder) => holder.request(CA_PATH.names)));
   const problems = answers.flatMap((answer, i) => {
     if (answer.status === "fulfilled") return [];
@@ -124,9 +156,9 @@ export async function expectRangesRead(
     return `${holders[i]?.endpoint} ${isEarlier ? "runs an earlier program" : "does not answer"}`;
   });
   if (problems.length === 0) return;
-  throw new SwarmkeepError(`earlier programs stop issuing under a range such as ${range}: ${problems.join("; ")}`, {
+  throw new SwarmkeepError(`${problem}: ${problems.join("; ")}`, {
     kind: "refused",
     code: "validators-outdated",
-    advice: "Have their operators update and start them, or permit single addresses. --force ignores silent ones.",
+    advice: `Have their operators update and start them${otherwise}. --force ignores silent ones.`,
   });
 }

@@ -28,7 +28,7 @@ import {
 import { NAME_CONSTRAINTS, readNameConstraints } from "../../../base/encoding/x509/x509-extensions.js";
 import { rangeOf } from "../../../base/encoding/x509/name-spaces.js";
 import { meshLabel, meshName } from "../../../base/encoding/x509/x509-names.js";
-import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
+import { readOwnNames, readSharedNames } from "../../../base/encoding/x509/x509-own-names.js";
 import { GROUP_KEYS, type MeshFacts, readMeshFacts } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 
@@ -179,5 +179,7 @@ export function permittedHosts(crossCertificate: Uint8Array): MemberHosts {
   const ranges = readOwnNames(cross).map(rangeOf);
   const ownDomains = ranges.filter((range) => range === undefined).length;
   const ownAddresses = ranges.filter((range) => range !== undefined && range.bits === 8 * range.base.length).length;
-  return { dns: domains.slice(0, domains.length - ownDomains), ip: ip.slice(0, ip.length - ownAddresses) };
+  const hosts = { dns: domains.slice(0, domains.length - ownDomains), ip: ip.slice(0, ip.length - ownAddresses) };
+  const shared = readSharedNames(cross);
+  return shared.length === 0 ? hosts : { ...hosts, shared };
 }

@@ -137,6 +137,8 @@ export class ChallengeVerifier {
   }
 
   async #lookUp(host: string, signal: AbortSignal): Promise<string[]> {
+    // RFC 6761, section 6.3. Name servers need not know these names.
+    if (isWithin(host, "localhost")) return ["127.0.0.1", "::1"];
     const resolver = this.#resolver(signal);
     const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
     const found = answers.flatMap((one) => (one.status === "fulfilled" ? one.value : []));

@@ -58,6 +58,7 @@ export interface EstListening {
   readonly metrics: Metrics;
   readonly limits?: Partial<ServerLimits> | undefined;
   readonly explain: NonNullable<ServerOptions["explain"]>;
+  readonly proxies?: ServerOptions["proxies"];
   /** Other interfaces for third-party clients on the same port. */
   readonly routes?: readonly Route[];
   /** Makes this the P-256 port, whose clients get twins and their chain. */

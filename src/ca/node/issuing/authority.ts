@@ -71,14 +71,17 @@ export function nameRightsOf(projection: Projection, generation: number, index: 
 }
 
 /**
- * Returns the hosts of an endpoint that the authority permits. A validator chooses its endpoint, so in the registrars' name
+ * Returns the hosts of an endpoint that the authority permits, and the shared names. A validator chooses its endpoint, so in the registrars' name
  * spaces it gets only hosts that the root has named.
  */
 export function namedHosts(endpoint: string, permitted: MemberHosts, spaces: readonly string[] = []): MemberHosts {
   const { dns, ip } = endpointHosts([endpoint]);
   const isOwnName = (name: string): boolean => spaces.some((space) => isWithin(name, space));
+  const { shared = [] } = permitted;
+  const isPermitted = (name: string): boolean =>
+    permitted.dns.some((host) => (isOwnName(name) || shared.includes(host) ? name === host : isWithin(name, host)));
   return {
-    dns: dns.filter((name) => permitted.dns.some((host) => (isOwnName(name) ? name === host : isWithin(name, host)))),
+    dns: [...new Set([...dns.filter(isPermitted), ...shared])],
     ip: ip.filter((address) => permitted.ip.some((allowed) => equalBytes(allowed, address))),
   };
 }

@@ -48,6 +48,9 @@ interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly stake?: string;
   readonly estListen?: string;
   readonly p256Listen?: string;
+  readonly estEndpoint?: string;
+  readonly p256Endpoint?: string;
+  readonly estProxy?: readonly string[] | false;
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
   readonly acmeCaa?: string;
@@ -89,6 +92,10 @@ export function register(group: Command): void {
       .option("--stake <amount>", "stake for the registration, such as 2.5ETH (default: the mesh's minimum)")
       .option("--est-listen <host:port>", "address for EST (RFC 7030) and ACME (RFC 8555); by default both are off")
       .option("--p256-listen <host:port>", "the same with the P-256 issuer (experimental); by default off")
+      .option("--est-endpoint <host:port>", "public address of --est-listen behind a proxy or a forwarded port")
+      .option("--p256-endpoint <host:port>", "public address of --p256-listen")
+      .option("--est-proxy <address...>", "TCP proxies in front of these two ports that send the PROXY protocol")
+      .option("--no-est-proxy", "expect the PROXY protocol from nobody, as by default")
       .option(
         "--acme-network <network...>",
         "networks such as 10.20.0.0/16 to which it connects for ACME challenges, besides public addresses",
@@ -198,6 +205,9 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
     ...(options.stake === undefined ? {} : { stakeWei: parseAmount(options.stake, "--stake").toString() }),
     ...(options.estListen === undefined ? {} : { estListen: options.estListen }),
     ...(options.p256Listen === undefined ? {} : { p256Listen: options.p256Listen }),
+    ...(options.estEndpoint === undefined ? {} : { estEndpoint: options.estEndpoint }),
+    ...(options.p256Endpoint === undefined ? {} : { p256Endpoint: options.p256Endpoint }),
+    ...(options.estProxy === undefined ? {} : { estProxies: options.estProxy || [] }),
     ...(options.acmeNetwork === undefined ? {} : { acmeNetworks: options.acmeNetwork }),
     ...(options.acmeResolver === undefined ? {} : { acmeResolvers: options.acmeResolver }),
     ...(options.acmeCaa === undefined ? {} : { acmeCaa: options.acmeCaa }),

@@ -8,14 +8,14 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
+import { readOwnNames, readSharedNames } from "../../../base/encoding/x509/x509-own-names.js";
 import {
   type MeshFacts,
   createCrossCertificate,
   isCrlUrl,
   verifyCrossCertificate,
 } from "../../../base/encoding/x509/x509-root.js";
-import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
+import { type MemberHosts, withSharedNames } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
@@ -82,6 +82,8 @@ export interface CertifiedContent {
   readonly facts: MeshFacts;
   /** By default those of the registry. */
   readonly hosts?: MemberHosts;
+  /** DNS names for all members. */
+  readonly shared: readonly string[];
   /** Name spaces for registrars. */
   readonly names: readonly string[];
 }
@@ -95,7 +97,7 @@ export interface CertifiedContent {
 async function crossCertificate(
   ledger: MeshLedger,
   root: RootAuthority,
-  { facts, hosts: given, names }: CertifiedContent,
+  { facts, hosts: given, shared, names }: CertifiedContent,
   earlier: number,
 ): Promise<Uint8Array> {
   const { endpoint, mesh } = ledger;
@@ -113,7 +115,7 @@ async function crossCertificate(
       facts.keys.bls,
       facts.keys.ed25519,
       // An attempt that was signed and not sent must not share its serial with one for other names.
-      utf8ToBytes(names.join()),
+      utf8ToBytes([...names, ...shared.map((name) => `=${name}`)].join()),
     ),
   ).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
@@ -122,7 +124,7 @@ async function crossCertificate(
   return createCrossCertificate({
     root: root.certificate,
     facts,
-    hosts,
+    hosts: withSharedNames(hosts, shared),
     names,
     serial,
     notBefore,
@@ -149,6 +151,8 @@ export interface CertifyOptions {
   readonly crlUrl?: string | undefined;
   /** Certifies a generation again: for members that moved, or another address of the list. */
   readonly again?: boolean | undefined;
+  /** DNS names for all members in the mesh's first certificate; later ones keep those of the last. */
+  readonly shared?: readonly string[];
   /** Called before the root CA signs; a rejection prevents the signature. */
   readonly confirm?: () => Promise<void>;
 }
@@ -161,7 +165,7 @@ export async function certifyGroupKeys(
   ledger: MeshLedger,
   root: RootAuthority,
   sender: TransactionSender,
-  { crlUrl, again = false, confirm }: CertifyOptions = {},
+  { crlUrl, again = false, shared = [], confirm }: CertifyOptions = {},
 ): Promise<Certified> {
   if (crlUrl !== undefined && !isCrlUrl(crlUrl)) {
     throw new SwarmkeepError(`${JSON.stringify(crlUrl.slice(0, 80))} is not a valid address of a revocation list`, {
@@ -178,7 +182,8 @@ export async function certifyGroupKeys(
 
   await confirm?.();
   const newest = await newestCrossCertificate(ledger);
-  return postCertificate(ledger, root, sender, { facts, names: newest === undefined ? [] : readOwnNames(newest) });
+  const kept = newest && { names: readOwnNames(newest), shared: readSharedNames(newest) };
+  return postCertificate(ledger, root, sender, { facts, names: [], shared, ...kept });
 }
 
 function certifications(ledger: MeshLedger, generation: number) {

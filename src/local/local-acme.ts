@@ -1,0 +1,138 @@
+/** ACME on the local mesh: a fleet of servers, a credential, and the command of a client. */
+import { join } from "node:path";
+
+import { httpRequest } from "../base/net/http-request.js";
+import { readIfPresent, readLimited, writeAtomically } from "../base/runtime/atomic-file.js";
+import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { KEY_TYPE } from "../base/statements/cose.js";
+import { shellWord } from "../base/statements/shell.js";
+import { provisioningContext } from "../ca/cli/fleet/batches.js";
+import { JOIN_METHOD_BITS } from "../ca/client/device/provisioning.js";
+import { type AcmeCredential, makeAcmeCredential } from "../ca/client/registrar/acme-credential.js";
+import { type BatchFolder, openBatchFolder } from "../ca/client/registrar/batch-folder.js";
+import { provisionBatch, rebaseBatch } from "../ca/client/registrar/factory.js";
+import { nextBase, registerFleet } from "../ca/client/registrar/registrar.js";
+import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import type { Progress } from "../cli/shared/progress.js";
+import { withSender } from "../committee/client/ledger.js";
+import { publicFolder } from "./local-issuer.js";
+import { type LocalMesh, until, untilRead } from "./local-mesh.js";
+import { LOCALHOST } from "./validator-folders.js";
+import { programWords } from "./program-words.js";
+
+export const SERVERS_BATCH = "acme-servers";
+const CREDENTIAL_FILE = "acme-credential.json";
+const DAY = 86_400;
+/** Each lends its quota to the certificates of one credential. */
+const SERVERS = 64;
+/** As many certificates of a day as the revocation list takes for one device. */
+const TERMS = { maximumLifetime: DAY, quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
+const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
+
+export interface LocalAcme {
+  readonly directory: string;
+  readonly root: string;
+  readonly p256Directory: string;
+  readonly p256Root: string;
+  readonly keyId: string;
+  readonly hmacKey: string;
+  /** Domains and ranges below which the credential gets certificates. */
+  readonly names: readonly string[];
+  /** The command that gets a first certificate, and the one that makes a credential for another server. */
+  readonly next: readonly [string, string];
+}
+
+export async function provideAcme(
+  local: LocalMesh,
+  registrar: RegistrarFolder,
+  { scope, names }: { readonly scope: string; readonly names: readonly string[] },
+  progress: Progress,
+): Promise<LocalAcme> {
+  return progress.step("ACME", async () => {
+    const batch = await serversOf(local, registrar, scope);
+    const { keyId, hmacKey } = await credentialOf(local, registrar, batch);
+    const { workspace, running } = local;
+    const [directory, p256Directory] = ["est", "estP256"].map((port) => {
+      const listening = String(running.validators[0]?.ready[port]);
+      return `https://${LOCALHOST}:${listening.split(":").at(-1)}/acme/directory`;
+    }) as [string, string];
+    const [root, p256Root] = [
+      join(publicFolder(workspace), "root.pem"),
+      join(publicFolder(workspace), "p256-root.pem"),
+    ];
+    await untilRead(local);
+    await untilServed(local, directory, root);
+    await untilServed(local, p256Directory, p256Root);
+    const client = ["certbot", "certonly", "--standalone", "--server", p256Directory, "-d", `www.${LOCALHOST}`];
+    const folder = ["--data", registrar.folder.path, "--passphrase-file", workspace.passphraseFile];
+    const further = ["fleet", "acme", SERVERS_BATCH, "--device", `${batch.facts.base + 1}`, ...folder];
+    const line = (...words: readonly string[]): string => words.map(shellWord).join(" ");
+    const next = [
+      `REQUESTS_CA_BUNDLE=${line(p256Root, ...client, "--eab-kid", keyId, "--eab-hmac-key", hmacKey)}`,
+      `${programWords()} ${line(...further)}`,
+    ] as const;
+    const value = { directory, root, p256Directory, p256Root, keyId, hmacKey, names, next };
+    return { detail: `certificates of a day for servers below ${names.join(", ")}`, value };
+  });
+}
+
+/** Registers the fleet, unless an earlier start has. */
+async function serversOf(
+  { ledger, workspace }: LocalMesh,
+  registrar: RegistrarFolder,
+  scope: string,
+): Promise<BatchFolder> {
+  const path = join(batchesFolder(registrar), SERVERS_BATCH);
+  const [context, base] = [await provisioningContext(ledger), await nextBase(ledger)];
+  const made =
+    (await readIfPresent(join(path, "batch.json"))) !== undefined
+      ? await openBatchFolder(path)
+      : await provisionBatch(path, {
+          ...context,
+          lots: [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: SERVERS }],
+          base,
+          deviceClass: 0,
+          scope,
+          lifetimeSeconds: TERMS.maximumLifetime,
+          accounts: await ledger.contracts.registry.candidates(),
+          devicePassphrase: workspace.passphrase,
+          sealer: registrar.sealer,
+          deviceCost: LIGHT_KDF,
+          deliveries: 0,
+        });
+  if (made.facts.registered !== undefined) return made;
+  const batch = made.facts.base === base ? made : await rebaseBatch(made, base, context);
+  const policy = { ...TERMS, scopes: [scope] };
+  return (
+    await withSender(ledger.endpoint, registrar.wallet, (sender) => registerFleet(ledger, sender, batch, { policy }))
+  ).batch;
+}
+
+/** Keeps the credential from one start to the next, since it stands in the settings of clients. */
+async function credentialOf(local: LocalMesh, registrar: RegistrarFolder, batch: BatchFolder): Promise<AcmeCredential> {
+  const { ledger, workspace } = local;
+  const path = workspace.folder.file(CREDENTIAL_FILE);
+  // New group keys cannot open it.
+  const generation = Number(await ledger.contracts.groupKeys.generation());
+  try {
+    const kept = JSON.parse(Buffer.from(await readLimited(path)).toString()) as AcmeCredential & { generation: number };
+    if (kept.generation === generation && kept.expiry > Date.now() / 1_000 + CREDENTIAL_SECONDS.leastLeft) return kept;
+  } catch {
+    // There is none, or it is damaged.
+  }
+  const order = { index: batch.facts.base, lifetimeSeconds: CREDENTIAL_SECONDS.lifetime };
+  const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
+  await writeAtomically(path, `${JSON.stringify({ ...made, generation })}\n`);
+  return made;
+}
+
+/** Waits until the validator has a certificate that a client accepts. */
+async function untilServed({ running }: LocalMesh, directory: string, root: string): Promise<void> {
+  const request = { ca: Buffer.from(await readLimited(root)), agent: false, maximumBytes: 8_192, milliseconds: 5_000 };
+  let state = "";
+  const isServed = async (): Promise<boolean> => {
+    state = await httpRequest(directory, request).then(({ status }) => `status ${status}`, String);
+    return state === "status 200";
+  };
+  await until(running, `${directory} answers`, 120, isServed, async () => state);
+}

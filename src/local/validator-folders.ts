@@ -1,0 +1,93 @@
+/** The folders and settings of the local mesh's validators. A start keeps what an earlier one, or the user, has set. */
+import { isDeepStrictEqual } from "node:util";
+
+import { parseListen } from "../base/net/endpoint.js";
+import { areFree, freePorts } from "../base/net/free-ports.js";
+import { readIfPresent } from "../base/runtime/atomic-file.js";
+import { openDataFolder } from "../base/runtime/data-folder.js";
+import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { quorumOf } from "../base/statements/quorum.js";
+import type { AcmeSettings } from "../ca/node/acme/settings.js";
+import type { Progress } from "../cli/shared/progress.js";
+import { type GenesisMember, parseMember } from "../committee/client/mesh/genesis.js";
+import type { CustodySettings } from "../custody/node/settings.js";
+import { type ValidatorSettings, initialiseValidator, readSettings, writeMemberFile } from "../daemon/settings.js";
+import type { Workspace } from "./workspace.js";
+
+/** Location of the demonstration's validators. */
+export const SCOPE = "geo:u33";
+/** The name that the validators of `up` have in their certificates. */
+export const LOCALHOST = "localhost";
+
+interface GivenSettings extends CustodySettings, AcmeSettings {
+  /** Host of the public addresses of EST and ACME. */
+  readonly name: string | undefined;
+}
+
+/** Data folder of validator `number`, from 1. */
+export function validatorFolder({ folder }: Workspace, number: number): string {
+  return folder.file("validators", String(number));
+}
+
+export async function initialiseAll(
+  workspace: Workspace,
+  given: GivenSettings,
+  progress: Progress,
+): Promise<GenesisMember[]> {
+  return progress.step("validators", async () => {
+    const members: GenesisMember[] = [];
+    const spare = await sparePorts(workspace);
+    for (const [i, port] of workspace.validatorPorts.entries()) {
+      const path = validatorFolder(workspace, i + 1);
+      const folder = await openDataFolder(path, "validator");
+      try {
+        const existing = await readIfPresent(folder.file("member.json"));
+        const before = existing && (await readSettings(path));
+        const settings = settingsOf(port, spare.slice(2 * i, 2 * i + 2), before, given);
+        const initialise = (): Promise<string> =>
+          initialiseValidator(folder, workspace.passphrase, { settings, cost: LIGHT_KDF });
+        if (existing !== undefined && !isDeepStrictEqual(settings, before)) await initialise();
+        members.push(
+          existing === undefined
+            ? await writeMemberFile(folder, await initialise(), `operator ${i + 1}`)
+            : parseMember(Buffer.from(existing).toString("utf8"), folder.file("member.json")),
+        );
+      } finally {
+        await folder.close();
+      }
+    }
+    const { n, t, f } = quorumOf(members.length);
+    return { detail: `keys for ${n}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
+  });
+}
+
+/** Two for each validator, for EST and ACME: those after the validators' own ports if they are free. */
+async function sparePorts({ validatorPorts }: Workspace): Promise<number[]> {
+  const following = Array.from({ length: 2 * validatorPorts.length }, (_, i) => Math.max(...validatorPorts) + 1 + i);
+  return (await areFree(following)) ? following : freePorts(following.length);
+}
+
+function settingsOf(
+  port: number,
+  [est, p256]: readonly number[],
+  before: ValidatorSettings | undefined,
+  { customers, acmeNetworks, acmeResolvers, name = "127.0.0.1" }: GivenSettings,
+): ValidatorSettings {
+  const listen = `127.0.0.1:${port}`;
+  // Earlier versions chose other ports at each start.
+  const lacks = (kept: string | undefined): boolean => kept === undefined || parseListen(kept).port === 0;
+  const joined = (kept: readonly string[] = [], more: readonly string[]): string[] => [...new Set([kept, more].flat())];
+  return {
+    listen,
+    endpoint: listen,
+    scope: SCOPE,
+    sidePort: 0,
+    announce: ["127.0.0.1"],
+    ...before,
+    ...(lacks(before?.estListen) && { estListen: `127.0.0.1:${est}`, estEndpoint: `${name}:${est}` }),
+    ...(lacks(before?.p256Listen) && { p256Listen: `127.0.0.1:${p256}`, p256Endpoint: `${name}:${p256}` }),
+    ...(customers && { customers: joined(before?.customers, customers) }),
+    ...(acmeNetworks && { acmeNetworks: joined(before?.acmeNetworks, acmeNetworks) }),
+    ...(acmeResolvers && { acmeResolvers }),
+  };
+}
