@@ -14,6 +14,7 @@ import { DESK, EPOCH_SHOWN, noBrowser, openPage, picture, settled, startBrowser,
 import { makeFleet, openFrom } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
+import { changedAccount } from "./acme-account.js";
 import { eventually } from "./waiting.js";
 
 /** Short times that seven processes on one core can still meet. */
@@ -147,8 +148,9 @@ describe("rotation of the committee", function () {
   it("two handovers: certificates before, during and after under one public key, old shares erased, a stopped candidate measured, and members paid", async () => {
     const { groupKeys, registry } = mesh.ledger.contracts;
     const key = await groupKeys.edKey();
-    const first = await epoch();
     const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
+    const expectAccount = await changedAccount(mesh, fleet);
+    const first = await epoch();
     const { agent } = await openFrom(fleet, 0);
     const certificates = [await agent.enrol({ attempts: 20 })];
     await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
@@ -177,6 +179,7 @@ describe("rotation of the committee", function () {
     }
     if (stopped !== undefined) await expectMeasured(stopped);
     await expectTold(first + 1n);
+    await expectAccount(mesh.validators.filter((one) => one !== stopped));
     // Two committees later, no member has data of the ceremony that generated the keys.
     await eventually(
       "the shares of the first committee are erased",

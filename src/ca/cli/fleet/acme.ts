@@ -24,7 +24,11 @@ export function registerAcme(group: Command): void {
     .argument("<name>", "name of the batch")
     .requiredOption("--device <index>", "index of a device, whose quota and revocation apply to the certificates")
     .option("--scope <scope>", "scope below whose domain the names are; by default that of the batch")
-    .option("--expires <time>", "validity of the credential and its accounts", "365d")
+    .option(
+      "--expires <time>",
+      "time in which the credential creates accounts; they last until the device is revoked",
+      "365d",
+    )
     .action(action(acme));
 }
 
@@ -46,7 +50,7 @@ async function acme(context: CommandContext, options: AcmeOptions, name = ""): P
           `key id       ${keyId}`,
           `HMAC key     ${hmacKey}`,
           `names        below ${domain}`,
-          `valid until  ${when(expiry)}; keep the HMAC key secret`,
+          `valid until  ${when(expiry)} for new accounts; keep the HMAC key secret`,
         ].join("\n"),
       );
     }),

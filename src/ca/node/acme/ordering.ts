@@ -18,6 +18,7 @@ import { type Authorization, type Order, expectReady } from "./orders.js";
 import { tooFew } from "./problems.js";
 import type { Proofs } from "./proofs.js";
 import type { Subscriber } from "./subscriber.js";
+import { startOf } from "./validity.js";
 
 /** Attempts at a challenge, since a client's records and servers may take a moment, and the milliseconds between them. */
 const ATTEMPTS = { number: 4, pause: 2_000 } as const;
@@ -226,7 +227,7 @@ export class Ordering {
     const { period, k: first, notBefore, ends } = this.#nextTerms(index);
     const expires = notAfter === undefined ? undefined : notAfter + 1;
     const encode = (k: number): Uint8Array =>
-      encodeAcmeOrder({ period, k, notBefore: start ?? notBefore, account, request, expires });
+      encodeAcmeOrder({ period, k, notBefore: startOf(start) ?? notBefore, account, request, expires });
     const begun = clock.now();
     for (;;) {
       stop.throwIfAborted();

@@ -10,7 +10,7 @@ import type { AcmeChallengeType } from "../../core/acme/acme.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { Subscriber } from "./subscriber.js";
-import type { Validity } from "./validity.js";
+import { type Validity, startOf } from "./validity.js";
 
 /** Maximum number of orders, in total and of one account; the oldest is dropped first. */
 const MAXIMUM_ORDERS = { total: 4_096, account: 32 } as const;
@@ -74,7 +74,7 @@ export class Orders {
   }
 
   create(subscriber: Subscriber, wanted: Pick<Order, "names" | "replaces" | "existing" | keyof Validity>): Order {
-    const { names, notBefore = Infinity, notAfter = Infinity } = wanted;
+    const { names, notBefore, notAfter = Infinity } = wanted;
     for (const order of this.#orders.values()) if (this.#isOver(order)) this.#orders.delete(order.id);
     const own = this.of(subscriber);
     if (own.length >= MAXIMUM_ORDERS.account) this.#orders.delete((own[0] as Order).id);
@@ -84,7 +84,11 @@ export class Orders {
       id,
       owner: subscriber.owner,
       account: subscriber.account,
-      expires: Math.min(this.#nowSeconds() + ORDER_SECONDS, notBefore + CLOCK_SKEW_SECONDS, notAfter),
+      expires: Math.min(
+        this.#nowSeconds() + ORDER_SECONDS,
+        (startOf(notBefore) ?? Infinity) + CLOCK_SKEW_SECONDS,
+        notAfter,
+      ),
       authorizations: names.map((name, i) => ({ id: `${id}.${i}`, name, token: makeId(), status: "pending" })),
       isWorking: false,
     };

@@ -51,7 +51,7 @@ export function acmeRoutes(options: AcmeOptions): Route[] {
     requests.get("nonce", ({ isHead }) => empty(isHead === true ? 200 : 204)),
     // RFC 8555, section 6.3.
     requests.signed("directory", directory),
-    requests.signed("nonce", () => empty(200)),
+    requests.signed("nonce", () => empty(204)),
     ...accountRoutes(requests, accounts, orders),
     ...orderRoutes(requests, orders, options),
     ...authorizationRoutes(requests, orders, options),

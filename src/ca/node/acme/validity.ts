@@ -12,18 +12,22 @@ export interface Validity {
   readonly notAfter?: number;
 }
 
+/** Returns the start that members sign for a `notBefore`: they date X.509 certificates back by the tolerated skew. */
+export function startOf(notBefore: number | undefined): number | undefined {
+  return notBefore === undefined ? undefined : notBefore + CLOCK_SKEW_SECONDS;
+}
+
 /** @param latestEnd returns the end of a certificate that begins now @throws HttpError `bad-validity` */
 export function validityIn(payload: JsonObject, now: number, latestEnd: () => number): Validity {
   const [notBefore, notAfter] = [timeIn(payload, "notBefore"), timeIn(payload, "notAfter")];
+  const start = startOf(notBefore) ?? now;
   // Members sign only certificates that begin now: serials and the revocation list count from then.
-  if (notBefore !== undefined && Math.abs(notBefore - now) >= CLOCK_SKEW_SECONDS) {
-    throw badValidity(
-      `notBefore is ${when(notBefore)}, but certificates begin within ${CLOCK_SKEW_SECONDS} s of their signature`,
-    );
+  if (start <= now - CLOCK_SKEW_SECONDS || start > now + CLOCK_SKEW_SECONDS) {
+    throw badValidity(`notBefore is not within the ${2 * CLOCK_SKEW_SECONDS} s before ${when(now)}, the current time`);
   }
   if (notAfter !== undefined) {
-    const latest = latestEnd() - Math.max(0, now - (notBefore ?? now));
-    if (notAfter <= Math.max(now, notBefore ?? now) || notAfter > latest) {
+    const latest = latestEnd() - Math.max(0, now - start);
+    if (notAfter <= Math.max(now, start) || notAfter > latest) {
       throw badValidity(`notAfter is ${when(notAfter)}, but the fleet permits a time from now to ${when(latest)}`);
     }
   }

@@ -1,6 +1,9 @@
 /** Signs requests like an ACME client (RFC 8555, section 6.2), with an ES256 key. */
 import { createHmac, generateKeyPairSync, sign } from "node:crypto";
 
+import { p256 } from "@noble/curves/nist.js";
+
+import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { decodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
 import { thumbprintOf } from "../../../../src/ca/node/acme/jws.js";
 
@@ -10,6 +13,15 @@ const base64url = (value: object | string): string =>
 export class AcmeClient {
   readonly #keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   readonly jwk = this.#keys.publicKey.export({ format: "jwk" });
+
+  /** The account's key as that of a server. */
+  get holder() {
+    const point = [this.jwk.x, this.jwk.y].map((part = "") => Buffer.from(part, "base64url"));
+    return {
+      key: { type: KEY_TYPE.p256, bytes: p256.Point.fromBytes(Buffer.concat([Buffer.of(4), ...point])).toBytes() },
+      sign: (message: Uint8Array) => sign("sha256", message, { key: this.#keys.privateKey, dsaEncoding: "ieee-p1363" }),
+    };
+  }
 
   /** @param payload an object, or "" for POST-as-GET */
   jws(header: object, payload: object | string): Buffer {
