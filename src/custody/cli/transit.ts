@@ -37,8 +37,8 @@ export function withTransitOptions(command: Command): Command {
   return withNewKeyOptions(
     command
       .option(
-        "--vault <[host:]port>",
-        "also serve Vault's transit API, by default on 127.0.0.1; the options below concern it",
+        "--vault <port>",
+        "also serve Vault's transit API, on this port of 127.0.0.1 or at host:port; the options below concern it",
       )
       .option("--vault-cert <file>", "certificate chain in PEM, to serve it by TLS; required beyond loopback")
       .option("--vault-key <file>", "private key of that certificate")
