@@ -36,9 +36,7 @@ function failed(problem: string, advice?: string, cause?: unknown): SwarmkeepErr
   return new SwarmkeepError(`configfs-tsm gives no report: ${problem}`, {
     kind: "environment",
     code: "tsm-failed",
-    advice:
-      advice ??
-      "Look for the driver's errors with `dmesg`. With TDX, check that the host runs its quote generation service.",
+    advice: advice ?? "Read the driver's errors in `dmesg`. TDX needs the quote generation service of its host.",
     cause,
   });
 }
