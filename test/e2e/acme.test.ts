@@ -19,6 +19,7 @@ import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { estWithTwins } from "./est-twins.js";
 import { type NameServer, startNameServer } from "./name-server.js";
 import { giveFleetIssuer } from "../../src/ca/client/registrar/fleet-issuer.js";
+import { ownNameCases } from "./own-name-cases.js";
 import { guarded, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -311,5 +312,8 @@ describe("ACME", function () {
 
     it("A P-256 leaf without a valid twin renews or revokes anything: impossible by EST", () =>
       estWithTwins(mesh, base, readFileSync(root(), "utf8")));
+
+    describe("and own names", () =>
+      ownNameCases(() => ({ mesh, views, address: ADDRESS, p256: { base: base(1), root: root() } })));
   });
 });
