@@ -1,8 +1,10 @@
 /** Keys of EST clients: the kinds that are certified, and renewals with a new one (RFC 7030, section 4.2.2). */
 import { X509Certificate, createPublicKey } from "node:crypto";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
 
 import { p384 } from "@noble/curves/nist.js";
@@ -18,6 +20,9 @@ import { nativeSignatures } from "../../../../src/base/runtime/device-signatures
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { type EstRequest, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
+import { meshLabel } from "../../../../src/base/encoding/x509/x509-names.js";
+import { decodeCertsOnly } from "../../../../src/ca/core/x509/cms.js";
+import type { TwinSource } from "../../../../src/ca/node/issuer/twins/twin-source.js";
 import { verifyTwin } from "../../../../src/ca/core/issuer/twin.js";
 import { decodeCertificateRequest, verifyCertificateRequest } from "../../../../src/ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../../../src/ca/core/x509/request-identity.js";
@@ -140,9 +145,9 @@ describe("keys of EST clients", () => {
     ] as const) {
       it(`${name} enrols with a code once members know it, and has its key usage and a twin`, async () => {
         const csr = await csrOf(name);
-        const text = Buffer.from(pem("CERTIFICATE REQUEST", csr));
-        expect(() => readPublicKeys(text, "manifest")).to.throw("expected Ed25519 or P-256");
-        const key = readKeyToCertify(text, "csr") ?? "none";
+        const written = Buffer.from(pem("CERTIFICATE REQUEST", csr));
+        expect(() => readPublicKeys(written, "manifest")).to.throw("expected Ed25519 or P-256");
+        const key = readKeyToCertify(written, "csr") ?? "none";
         await world.service.codes.take(codesMessage([[BASE, "code", key]]), world.signingStatus, NOW);
         world.isOutdated = true;
         expect(await send("simpleenroll", csr, { auth: `${BASE}:code` })).to.equal("members-outdated");
@@ -167,6 +172,29 @@ describe("keys of EST clients", () => {
         expect(lastOrder().handshake, "the same key needs no handshake").to.equal(undefined);
       });
     }
+
+    it("a label selects the issuer, and only that puts the P-256 root among the authorities", async () => {
+      const { chain, older } = await madeTwins(NOW);
+      const source = { expectIssuer: () => ({ chain, issuer: older }) } as unknown as TwinSource;
+      world.service.offerTwins({ source, isDefault: () => true });
+      const signers = async (label: string): Promise<unknown> => {
+        const place = { host: "127.0.0.1", port, path: `/.well-known/est/${label}cacerts`, agent: false };
+        const [answer] = await once(request({ ...place, rejectUnauthorized: false }).end(), "response");
+        if (answer.statusCode !== 200) return answer.resume().statusCode;
+        const all = decodeCertsOnly(Uint8Array.from(Buffer.from(await text(answer), "base64")));
+        return [all.length, all.some((one) => Buffer.from(one).equals(chain.root.encoded))];
+      };
+      const mesh = meshLabel(meshId);
+      expect([await signers(""), await signers("ed25519/")]).to.deep.equal([
+        [2, false],
+        [2, false],
+      ]);
+      expect([await signers(`${mesh}-p256-lines/`), await signers("fleet/")]).to.deep.equal([
+        [3, true],
+        [5, true],
+      ]);
+      expect([await signers("lines-p256/"), await signers("p256-fleet/")]).to.deep.equal([404, 404]);
+    });
 
     const CONNECTIONS: readonly (readonly [KeyName, ConnectionOptions])[] = [
       ["p256", {}],
