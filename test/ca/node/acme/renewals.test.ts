@@ -60,6 +60,9 @@ describe("ACME renewals", function () {
     expect(await windowAt(2, identifierOf(chain).replace(/^.{27}/, "A".repeat(27)))).to.deep.equal([-60, 0]);
     mesh.revoked.add(new X509Certificate(chain).serialNumber.toLowerCase());
     expect(await windowAt(2, identifierOf(chain))).to.deep.equal([-60, 0]);
+    const { certificates } = mesh.at(2).records;
+    certificates.keepOnly(2);
+    expect(certificates.get(certificateNamed(identifierOf(chain)).id)).to.equal(undefined);
   });
 
   it("replace a certificate once, at whichever validator", async () => {

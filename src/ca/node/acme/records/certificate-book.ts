@@ -69,9 +69,10 @@ export class CertificateBook extends Shelf<Issued> {
     }
   }
 
-  forgetExpired(): void {
+  /** Forgets expired certificates, and those of other group keys, which no new member could verify. */
+  keepOnly(generation: number): void {
     const { now } = this.#checks();
-    for (const { id, x509 } of this.all()) if (x509.notAfter < now) this.remove(id);
+    for (const one of this.all()) if (one.x509.notAfter < now || one.generation !== generation) this.remove(one.id);
   }
 
   protected settle(own: Issued | undefined, reports: readonly Issued[]): void {

@@ -2,6 +2,8 @@
  * Passes all records from one committee to the next, and to a member that was stopped (docs/protocol.md, section 23.5). A member serves no
  * account until it has read n - f members of the previous committee, among whom an honest one has each change that t of them stored.
  */
+import { setMaxListeners } from "node:events";
+
 import { ZeroAddress } from "ethers";
 
 import { malformed } from "../../../../base/encoding/refusal.js";
@@ -39,7 +41,7 @@ const MILLISECONDS = {
 } as const;
 /** Committees that are read, if too few members of the later ones had taken over their predecessors' records. */
 const COMMITTEES = 3;
-/** Of one member. Honest ones have few: those that depend on a block that only they have read, or on replaced group keys. */
+/** Of one member. Honest ones have few: those that depend on a block that only they have read. */
 const INVALID_RECORDS = 256;
 
 export interface HandoverOptions extends Pick<SharingOptions, "signingStatus" | "connect"> {
@@ -87,6 +89,8 @@ export class Handover {
     const isKnown = this.#known === this.#numberOf(term.office);
     if (term.holdsSeat && !isKnown) this.#pending ??= new AbortController();
     else this.#release();
+    // Every request that waits listens to it.
+    if (this.#pending !== undefined) setMaxListeners(0, this.#pending.signal);
     if (!term.holdsSeat) return;
     const { signal } = (this.#stop = new AbortController());
     const attempt = (): Promise<void> =>
@@ -159,8 +163,11 @@ export class Handover {
     const left = MILLISECONDS.previous - 1000 * (nowSeconds() - time);
     if (this.#pending !== undefined) {
       let from = signingStatus.projection.takeoverOf(office)?.before;
+      // The members of a committee that was removed from office, or replaced by the root CA, may be gone.
+      const isGone =
+        office.ceremony < (from?.ceremony ?? 0n) || signingStatus.projection.recoveries.has(office.ceremony);
       for (let count = 0; from !== undefined && count < COMMITTEES; count++) {
-        if (await read(from, count === 0 ? left : 0)) break;
+        if (await read(from, count === 0 && !isGone ? left : 0)) break;
         from = signingStatus.projection.takeoverOf(from)?.before;
       }
       // A member that comes late may have found nobody of the previous committee.

@@ -76,7 +76,7 @@ export class AcmeRecords {
 
   /** Called when a committee takes office, and at each start. */
   begin(term: Term): Promise<void> {
-    this.certificates.forgetExpired();
+    this.certificates.keepOnly(Number(term.office.generation));
     return this.handover.begin(term);
   }
 
