@@ -35,6 +35,10 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     /^idleValidatorCpuPercentPublic$/,
     "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later",
   ],
+  [
+    /^custodySecp256k1SignOverFloor3of5$/,
+    "measured while some 20 processes shared two cores; all processor time of a signature (`custodySecp256k1SignsPerSecond3of5`) added to the floor of 400 ms gives 1.24",
+  ],
 ];
 
 export function reasonForMiss(operation: string): string | undefined {

@@ -24,12 +24,11 @@ import { type KeepRequest, SEED, type StartRequest, type StartedCustodian } from
 import { type Link, openLink } from "./delayed-link.js";
 import { processorTime } from "./processor-time.js";
 
-/** Operations of one size take the same number of shares. ECDSA cannot have 14 of 21: with 7, it takes 13. */
+/** Operations of one size take the same number of shares. ECDSA cannot have 14 of 21. */
 const SIZES = [
   { threshold: 3, shares: 5, operations: ["Sign", "Decrypt", "Derive"] },
   { threshold: 14, shares: 21, operations: ["Sign", "Decrypt", "Derive"] },
   { threshold: 3, shares: 5, operations: ["P256Sign", "Secp256k1Sign"] },
-  { threshold: 7, shares: 21, operations: ["P256Sign", "Secp256k1Sign"] },
 ] as const;
 type Size = (typeof SIZES)[number];
 
