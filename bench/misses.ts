@@ -39,6 +39,10 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     /^custodySecp256k1SignOverFloor3of5$/,
     "measured while some 20 processes shared two cores; all processor time of a signature (`custodySecp256k1SignsPerSecond3of5`) added to the floor of 400 ms gives 1.24",
   ],
+  [
+    /^custody(P256|Secp256k1)SignOverFloor7of21$/,
+    "measured while some 20 processes shared two cores; the 13 signers, each of which deals to all others, also share one thread",
+  ],
 ];
 
 export function reasonForMiss(operation: string): string | undefined {

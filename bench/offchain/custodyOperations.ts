@@ -24,11 +24,12 @@ import { type KeepRequest, SEED, type StartRequest, type StartedCustodian } from
 import { type Link, openLink } from "./delayed-link.js";
 import { processorTime } from "./processor-time.js";
 
-/** Operations of one size take the same number of shares. ECDSA cannot have 14 of 21. */
+/** Operations of one size take the same number of shares. ECDSA cannot have 14 of 21: with 7, it takes 13. */
 const SIZES = [
   { threshold: 3, shares: 5, operations: ["Sign", "Decrypt", "Derive"] },
   { threshold: 14, shares: 21, operations: ["Sign", "Decrypt", "Derive"] },
   { threshold: 3, shares: 5, operations: ["P256Sign", "Secp256k1Sign"] },
+  { threshold: 7, shares: 21, operations: ["P256Sign", "Secp256k1Sign"], isOnlyDelayed: true },
 ] as const;
 type Size = (typeof SIZES)[number];
 
@@ -180,7 +181,7 @@ const WORDS = {
 } as const;
 
 export const custodyOperations: readonly OffchainFigure[] = SIZES.flatMap((size) =>
-  [true, false].flatMap((isDelayed) =>
+  ("isOnlyDelayed" in size ? [true] : [true, false]).flatMap((isDelayed) =>
     size.operations.flatMap((operation: Operation): OffchainFigure[] => {
       const { threshold, shares } = size;
       const by = `${WORDS[operation]} by ${neededOf(size)} of ${shares} custodians${neededOf(size) === threshold ? "" : `, with a threshold of ${threshold}`}`;

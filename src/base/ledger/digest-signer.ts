@@ -15,13 +15,12 @@ import {
   copyRequest,
   getAddress,
   getBigInt,
-  getBytes,
   hashAuthorization,
   hashMessage,
   resolveAddress,
 } from "ethers";
 
-import { toHex0x } from "../encoding/hex.js";
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import type { RemoteAccount } from "./account.js";
 
@@ -84,12 +83,12 @@ export class DigestSigner extends AbstractSigner implements RemoteAccount {
       ...fields,
       to: to ? await resolveAddress(to, this) : null,
     } as TransactionLike);
-    transaction.signature = await this.signDigest(getBytes(transaction.unsignedHash));
+    transaction.signature = await this.signDigest(fromHex0x(transaction.unsignedHash));
     return transaction.serialized;
   }
 
   async signMessage(message: string | Uint8Array): Promise<string> {
-    return (await this.signDigest(getBytes(hashMessage(message)))).serialized;
+    return (await this.signDigest(fromHex0x(hashMessage(message)))).serialized;
   }
 
   async signTypedData(
@@ -100,7 +99,7 @@ export class DigestSigner extends AbstractSigner implements RemoteAccount {
     const resolved = await TypedDataEncoder.resolveNames(domain, types, value, async (name) =>
       resolveAddress(name, this),
     );
-    return (await this.signDigest(getBytes(TypedDataEncoder.hash(resolved.domain, types, resolved.value)))).serialized;
+    return (await this.signDigest(fromHex0x(TypedDataEncoder.hash(resolved.domain, types, resolved.value)))).serialized;
   }
 
   override async authorize(request: AuthorizationRequest): Promise<Authorization> {
@@ -110,6 +109,6 @@ export class DigestSigner extends AbstractSigner implements RemoteAccount {
       nonce: getBigInt(nonce ?? 0),
       chainId: getBigInt(chainId ?? 0),
     };
-    return { ...fields, signature: await this.signDigest(getBytes(hashAuthorization(fields))) };
+    return { ...fields, signature: await this.signDigest(fromHex0x(hashAuthorization(fields))) };
   }
 }
