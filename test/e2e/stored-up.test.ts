@@ -10,6 +10,8 @@ import { run } from "../tools.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
+const NAMES = ["10.20.0.0/16", "example.test"];
+
 describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
   this.timeout(600_000);
 
@@ -22,7 +24,7 @@ describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
   before(async function () {
     mesh = await StoredMesh.unpack("up of 566d5392", this);
     message = await textOf("message.txt");
-    expect(JSON.parse(await mesh.serve(".", "up", "--json"))).to.include({ ready: true });
+    expect(JSON.parse(await mesh.serve(".", "up", "--json", "--domain", ...NAMES))).to.include({ ready: true });
   });
 
   after(async () => {
@@ -33,6 +35,12 @@ describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
   it("opens a file that a device sealed", async () => {
     const words = ["device", "open", sample("message.sealed"), "--out", "-"];
     expect(await mesh.succeed("devices/lamp", ...words)).to.equal(message);
+  });
+
+  it("permits own names, and grants them to its registrar", async () => {
+    const shown = await mesh.succeed("operator", "mesh", "names", "show", "--json");
+    const { permitted, grants } = JSON.parse(shown) as { permitted: string[]; grants: { space: string }[] };
+    expect([permitted, grants.map(({ space }) => space)]).to.deep.equal([NAMES, NAMES]);
   });
 
   it("certifies its device, and still refuses the revoked one", async () => {

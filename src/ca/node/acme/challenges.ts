@@ -7,6 +7,8 @@ import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
 import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
 import { withoutWildcard } from "../../../base/encoding/x509/name-spaces.js";
@@ -243,7 +245,7 @@ function serverNameOf(name: string): string {
   const address = addressBytes(name);
   if (address === undefined) return name;
   if (address.length === 4) return `${address.toReversed().join(".")}.in-addr.arpa`;
-  return `${[...Buffer.from(address).toString("hex")].reverse().join(".")}.ip6.arpa`;
+  return `${[...bytesToHex(address)].reverse().join(".")}.ip6.arpa`;
 }
 
 /** Whether a certificate has one name and no other; DNS names are compared without case (RFC 8737, section 3). */
