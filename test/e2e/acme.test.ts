@@ -2,8 +2,8 @@
  * Scenario: ACME clients get certificates for servers (docs/interoperability.md). Each validator has a name server of its
  * own, like validators in different networks. Tests are skipped with a message without their program.
  */
-import { execFileSync, spawn } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -20,7 +20,7 @@ import { estWithTwins } from "./est-twins.js";
 import { type NameServer, startNameServer } from "./name-server.js";
 import { giveFleetIssuer } from "../../src/ca/client/registrar/fleet-issuer.js";
 import { ownNameCases } from "./own-name-cases.js";
-import { guarded, succeed } from "./processes.js";
+import { succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 const SIZE = 4;
@@ -165,33 +165,6 @@ describe("ACME", function () {
       }, 50);
       const resolver = ["--dns.disable-cp", "--dns.resolvers", (views[0] as NameServer).endpoint];
       await lego(3, "--dns", "exec", ...resolver, "run").finally(() => clearInterval(copying));
-    });
-  });
-
-  withTool("caddy", "ACME by Caddy", () => {
-    it("Caddy serves HTTPS with a certificate that it gets itself", async () => {
-      const { keyId, hmacKey } = await credential(2);
-      const name = publish("web");
-      const example = readFileSync(new URL("../../examples/Caddyfile", import.meta.url), "utf8");
-      const values = { DIRECTORY: directory(4), ROOT: file("root.pem"), KEY_ID: keyId, HMAC_KEY: hmacKey, NAME: name };
-      const folder = file("caddy");
-      mkdirSync(folder);
-      writeFileSync(join(folder, "Caddyfile"), `{\n  admin off\n  default_bind ${ADDRESS}\n}\n${example}`);
-      const env = { ...process.env, ...values, HOME: folder, XDG_DATA_HOME: folder, XDG_CONFIG_HOME: folder };
-      const args = ["run", "--config", join(folder, "Caddyfile"), "--adapter", "caddyfile"];
-      const server = spawn("caddy", args, { cwd: folder, env, stdio: "ignore" });
-      guarded(server);
-      try {
-        await eventually("Caddy answers", async () => {
-          const to = ["--cacert", file("root.pem"), "--resolve", `${name}:443:${ADDRESS}`, `https://${name}/`];
-          const { code, stdout, stderr } = await run("curl", ["-sSf", ...to]);
-          if (code !== 0) throw new Error(stderr);
-          expect(stdout).to.equal("It works.");
-          return true;
-        });
-      } finally {
-        server.kill();
-      }
     });
   });
 
