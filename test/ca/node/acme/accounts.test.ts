@@ -256,7 +256,8 @@ describe("ACME accounts", function () {
   });
 
   it("of a release work by their URL, and are found after their first order", async () => {
-    const old = computed(given.credential);
+    const [old, reader] = [computed(given.credential), computed(given.credential)];
+    expect([(await reader.update()).outcome, (await reader.find()).outcome]).to.deep.equal(["200", "200"]);
     expect((await old.order(NAMES)).outcome).to.equal("201");
     expect((await old.at(mesh.at(3)).find()).location).to.equal(old.at(mesh.at(3)).url);
   });

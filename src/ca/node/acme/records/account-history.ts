@@ -76,7 +76,8 @@ export function readChange(account: Uint8Array, key: string, given: AccountReque
   // Prevents: a validator that issues a nonce from the future, whose request no later one could replace.
   if (checks !== undefined && time > (checks.now + 2 * CLOCK_SKEW_SECONDS) * 1e6)
     throw badRequest("its nonce is from the future");
-  const [payload, change] = [payloadOf(jws), { ...given, time }];
+  const payload = jws.payload.length === 0 ? {} : payloadOf(jws);
+  const change = { ...given, time };
   const path = /\/acme\/(new-account$|key-change$|account\?)/.exec(String(url))?.[1];
   if (path === "new-account") {
     if (payload["onlyReturnExisting"] === true) throw badRequest("it only looks for an account");
