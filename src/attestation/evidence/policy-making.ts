@@ -27,10 +27,11 @@ function rulesOf(boot: Boot): BootRules {
   );
   const programs = programsOf(boot).map(({ digest }) => [digest]);
   const isEnforced = objection === undefined;
+  const revocations = distinct(revoked?.fingerprints() ?? []);
   return {
     secureBoot: isEnforced,
     authorities: isEnforced && authorities.length > 0 ? distinct(authorities.map((one) => one.fingerprint)) : undefined,
-    revocations: isEnforced && revoked?.fingerprints.length ? distinct(revoked.fingerprints) : undefined,
+    revocations: isEnforced && revocations.length > 0 ? revocations : undefined,
     bootChains: programs.length > 0 ? [programs] : undefined,
     files: distinct(contentOf(boot, PCR.files).map(({ digest }) => digest)),
     commandLines: lines.length === 0 ? [""] : [...new Set(lines.map(({ text }) => exactPattern(text)))],

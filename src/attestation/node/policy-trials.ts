@@ -13,6 +13,7 @@ import {
   TRIAL_REQUEST_BYTES,
   TRIAL_SECONDS,
   type TrialPage,
+  type TrialVerdict,
   decodeTrialRequest,
   encodeTrialPage,
 } from "../core/policy-trial.js";
@@ -28,6 +29,14 @@ const ENTRY_BYTES = 3_072;
 const EVENT_BYTES = 320;
 /** Pages for one address. */
 const PAGES = { perSecond: 4, burst: 64 } as const;
+/**
+ * Milliseconds that all trials together may take, and after which a page ends. Prevents: a registrar whose logs and policy are
+ * made to be slow, and keep a member from its other duties.
+ */
+const WORK = { perSecond: 100, burst: 4_000 } as const;
+const PAGE_MILLISECONDS = 100;
+/** A page starts only with this much left, since its last verdict may end late. */
+const RESERVED_MILLISECONDS = 1_000;
 
 export interface Shown {
   readonly index: number;
@@ -70,16 +79,15 @@ export class LastClaims {
     this.#used -= weightOf(shown);
   }
 
-  /** Judges the first devices that `isWanted` selects. */
-  page(policy: AttestationPolicy, isWanted: (index: number) => boolean): Omit<TrialPage, "devices"> {
+  /** Judges the first devices that `isWanted` selects: at least one, and no more once it `isLate`. */
+  page(policy: AttestationPolicy, isWanted: (index: number) => boolean, isLate: () => boolean): Omit<TrialPage, "devices"> {
     const all = [...this.#shown.values()].filter(({ index }) => isWanted(index)).toSorted((a, b) => a.index - b.index);
-    const verdicts = all.slice(0, TRIAL_PAGE).map(({ index, issued, kind, claims }) => ({
-      index,
-      issued,
-      kind,
-      ...judge(claims, evidenceKind(kind), policy),
-    }));
-    return { verdicts, next: all[TRIAL_PAGE]?.index ?? null };
+    const verdicts: TrialVerdict[] = [];
+    for (const { index, issued, kind, claims } of all.slice(0, TRIAL_PAGE)) {
+      verdicts.push({ index, issued, kind, ...judge(claims, evidenceKind(kind), policy) });
+      if (isLate()) break;
+    }
+    return { verdicts, next: all[verdicts.length]?.index ?? null };
   }
 }
 
@@ -87,8 +95,10 @@ export class LastClaims {
 export function trialRoute(
   { context, signingStatus, nowSeconds }: Pick<IssuingOptions, "context" | "signingStatus" | "nowSeconds">,
   last: LastClaims,
+  now: () => number = () => performance.now(),
 ): CalledRoute {
   const pages = new TokenBuckets(PAGES);
+  const work = new TokenBuckets({ ...WORK, now });
   return {
     method: "POST",
     path: ATTESTATION_PATH.trial,
@@ -108,7 +118,11 @@ export function trialRoute(
         index >= from && projection.batchOf(BigInt(index))?.fleetId === BigInt(fleetId);
       const batches = projection.fleets.get(BigInt(fleetId))?.batches ?? [];
       const devices = batches.reduce((sum, { count }) => sum + Number(count), 0);
-      return { body: encodeTrialPage({ ...last.page(decodePolicy(policy), isWanted), devices }) };
+      expectToken(work.wait("all", RESERVED_MILLISECONDS), "for trials of policies");
+      const start = now();
+      const page = last.page(decodePolicy(policy), isWanted, () => now() - start >= PAGE_MILLISECONDS);
+      work.take("all", Math.min(now() - start, RESERVED_MILLISECONDS));
+      return { body: encodeTrialPage({ ...page, devices }) };
     },
   };
 }

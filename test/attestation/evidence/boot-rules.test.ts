@@ -147,7 +147,7 @@ describe("rules over the event log", () => {
     expect(detailAfter(lines(8, 4_096), only({ commandLines })))
       .to.match(/ differs at \/a+$/)
       .and.have.length(128);
-    for (const events of [lines(9, 9), lines(1, 4_097)])
+    for (const events of [lines(9, 9), lines(1, 4_097), [grub(`/k${" a".repeat(256)}`)]])
       expect(detailAfter(events, only({ commandLines }))).to.match(/exceeds the limits/);
   });
 

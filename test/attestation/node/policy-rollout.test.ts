@@ -6,6 +6,7 @@ import { Wallet } from "ethers";
 import { expectCommitteeJudges, tryPolicy } from "../../../src/attestation/client/policy-rollout.js";
 import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
 import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
+import { decodeTrialPage, encodeTrialRequest } from "../../../src/attestation/core/policy-trial.js";
 import { decodeVerdictCheck, encodeVerdictCheck } from "../../../src/attestation/core/verdict-check.js";
 import { recordPayload } from "../../../src/attestation/evidence/appraisal.js";
 import { TPM2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
@@ -180,7 +181,7 @@ describe("a trial of a policy", () => {
     bytes: 1_000,
   });
 
-  function member(all: readonly ReturnType<typeof shown>[], room?: number) {
+  function member(all: readonly ReturnType<typeof shown>[], room?: number, now = () => 0) {
     const last = new LastClaims(room);
     for (const one of all) last.add(one);
     const route = trialRoute(
@@ -190,6 +191,7 @@ describe("a trial of a policy", () => {
         nowSeconds: () => 1_000,
       } as never,
       last,
+      now,
     );
     return async ({ body }: { body: Uint8Array }) =>
       (await route.handle({ body, peer: { address: "127.0.0.1" } } as never, {} as never)).body as Uint8Array;
@@ -222,6 +224,23 @@ describe("a trial of a policy", () => {
     );
     const { verdicts } = await tryPolicy(committeeOf([small, small, small, small]), request());
     expect(verdicts.map(({ index }) => index)).to.deep.equal([1, 3]);
+  });
+
+  it("ends a slow page early, and gets only a share of a member's time", async () => {
+    let clock = 0;
+    const slow = member(
+      [1, 2, 3].map((index) => shown(index)),
+      undefined,
+      () => (clock += 200),
+    );
+    const body = encodeTrialRequest({ ...request(), from: 0 });
+    const { verdicts, next } = decodeTrialPage(await slow({ body }));
+    expect([verdicts.length, next]).to.deep.equal([1, 2]);
+    const codes: string[] = [];
+    for (let page = 0; page < 16; page++) codes.push(await codeOf(slow({ body })));
+    expect(codes).to.include("too-many-requests");
+    clock += 10_000;
+    await slow({ body });
   });
 
   it("is refused for others than the registrar, when it is old, and by members without it", async () => {

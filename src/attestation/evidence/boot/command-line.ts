@@ -7,6 +7,7 @@ import { type Objection, isMarker, measuredData } from "./events.js";
 export const MAXIMUM_LINE = 4_096;
 export const MAXIMUM_PATTERNS = 256;
 const MAXIMUM_LINES = 8;
+const MAXIMUM_WORDS = 256;
 
 const LINUX = /^linux(?:efi|16)? /;
 /** Commands of GRUB that start a system whose arguments no `linux` command shows. */
@@ -54,7 +55,7 @@ export function commandLinesOf(
     if (data !== undefined && isWide(data)) lines.push({ event, text: withoutEnd(data.toString("utf16le")) });
     else addOns.push(event);
   }
-  const excess = lines.find(({ text }, at) => at >= MAXIMUM_LINES || text.length > MAXIMUM_LINE);
+  const excess = lines.find(({ text }, at) => at >= MAXIMUM_LINES || text.length > MAXIMUM_LINE || wordsOf(text).length > MAXIMUM_WORDS);
   if (excess === undefined) return { lines, addOns, objection: objections[0] };
   return { lines: [], addOns, objection: { event: excess.event, problem: "exceeds the limits of command lines" } };
 }
@@ -81,7 +82,9 @@ export function patternProblem(pattern: string): string | undefined {
 
 /** Takes the first occurrence of each literal part, and never goes back. */
 function matchesWord(pattern: string, word: string): boolean {
-  const [head = "", ...parts] = pattern.split(/(?<!\\)\*/).map((part) => part.replaceAll("\\*", "*"));
+  const [head = "", ...parts] = pattern.includes("\\*")
+    ? pattern.split(/(?<!\\)\*/).map((part) => part.replaceAll("\\*", "*"))
+    : pattern.split("*");
   if (!word.startsWith(head)) return false;
   let at = head.length;
   for (const [position, part] of parts.entries()) {

@@ -72,7 +72,7 @@ function ofSecureBoot(rule: Rule, boot: Boot, rules: BootRules): Objection[] {
       .filter(({ value }) => !permitted.has(value));
   }
   if (rule !== "revocations") return [];
-  const present = hexSet(revoked?.fingerprints);
+  const present = hexSet(revoked?.fingerprints());
   const [value, ...others] = [...hexSet(rules.revocations)].filter((one) => !present.has(one));
   if (value === undefined) return [];
   const more = others.length > 0 ? ` and ${others.length} more` : "";

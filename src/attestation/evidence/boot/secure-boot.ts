@@ -24,8 +24,8 @@ export interface SecureBoot {
   readonly objection: Objection | undefined;
   /** The entries of db, of the owner's keys or of shim that have authorised a program. */
   readonly authorities: readonly { readonly event: LogEvent; readonly fingerprint: Uint8Array }[];
-  /** The event of dbx, and the fingerprints of its entries. */
-  readonly revoked: { readonly event: LogEvent; readonly fingerprints: readonly Uint8Array[] } | undefined;
+  /** The event of dbx, and the fingerprints of its entries, which may take thousands of hashes. */
+  readonly revoked: { readonly event: LogEvent; readonly fingerprints: () => readonly Uint8Array[] } | undefined;
 }
 
 /** Returns the SHA-256 of a certificate or another entry; the hash of a program is its own fingerprint. */
@@ -84,6 +84,6 @@ export function secureBootOf(events: readonly LogEvent[], bank: Bank): SecureBoo
   else if (state.value.length !== 1 || state.value[0] !== 1)
     objections.unshift({ event: state.event, problem: "shows that it is off" });
   const dbx = configuration.get("dbx");
-  const revoked = dbx && { event: dbx.event, fingerprints: entriesOf(dbx.value) };
+  const revoked = dbx && { event: dbx.event, fingerprints: () => entriesOf(dbx.value) };
   return { objection: objections[0], authorities, revoked };
 }
