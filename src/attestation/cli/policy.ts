@@ -11,6 +11,7 @@ import { refused } from "../../base/statements/errors.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type CommandContext, action, describe, readInput } from "../../cli/shared/command.js";
 import { DEFAULT_REGISTERS } from "../evidence/boot/claims.js";
+import { IMAGE_SIGNER } from "../evidence/boot/image-signature.js";
 import { machineDifferences, policyDifferences } from "../evidence/differences.js";
 import { type Claims, ENDORSEMENT_AUTHORITY } from "../evidence/evidence.js";
 import { type AttestationPolicy, RECORD_AGE, encodePolicy, policyDigest } from "../evidence/policy.js";
@@ -108,6 +109,9 @@ function cautions({ claims }: Machine, { kinds: [own] }: AttestationPolicy, hasR
     hasRules &&
       !own?.rules?.secureBoot &&
       "this machine does not enforce Secure Boot, so the policy does not require it",
+    own?.rules?.authorities !== undefined &&
+      own.rules.bootChains === undefined &&
+      `any other system that the listed authorities have signed can imitate ${IMAGE_SIGNER}: unless they are only your own, add bootChains`,
     versions.length > 0 &&
       claims.status === undefined &&
       `the vendor reports no status: compare the accepted versions (${versions.join(", ")}) with its security bulletins`,

@@ -50,11 +50,14 @@ const OF_PARAVISOR = ["paravisor", "paravisorKey"];
 /** Measurements that the kinds have in Azure, besides their own. */
 export const PARAVISOR_MEASUREMENTS = [...lengths(["paravisor"], 48), ...OF_GUEST];
 
-/** All customers have the same paravisor. PCR 4 has boot loader and kernel, 9 the initrd, 11 a unified kernel image. */
+/**
+ * All customers have the same paravisor. PCR 4 has boot loader and kernel. PCR 9 and 11 are not enough: a system whose loader leaves
+ * them unused can extend them to approved values.
+ */
 export const PARAVISOR_NEEDS: NonNullable<EvidenceKind["needs"]> = [
   {
     listed: OF_PARAVISOR,
-    names: ["vtpmKey", "pcr4", "pcr9", "pcr11", IMAGE_SIGNER],
+    names: ["vtpmKey", "pcr4", IMAGE_SIGNER],
     otherwise: "any confidential machine of Azure",
   },
   {

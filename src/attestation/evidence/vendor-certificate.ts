@@ -59,9 +59,14 @@ function expectUsable({ notBefore, notAfter, critical }: VendorCertificate, time
 }
 
 /** @throws EvidenceError `evidence-unsupported` for the algorithm or the issuer's key; Refusal `malformed` */
-function hasSigned(issuer: VendorCertificate, { x509, algorithm }: VendorCertificate, field: string): boolean {
+function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: VendorCertificate, field: string): boolean {
   // OpenSSL would verify MD5 too.
   signatureAlgorithm(algorithm, field);
+  // It also reads BER after the signed part, which anyone can change, and which members of revision 1 refuse.
+  const outer = readSequence(encoded, field, "certificate");
+  outer.any();
+  if (!outer.skipIf(algorithm)) return false;
+  outer.whole(DER.bitString);
   return x509.verify(keyOfCertificate(issuer, field));
 }
 

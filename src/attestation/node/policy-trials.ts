@@ -80,7 +80,11 @@ export class LastClaims {
   }
 
   /** Judges the first devices that `isWanted` selects: at least one, and no more once it `isLate`. */
-  page(policy: AttestationPolicy, isWanted: (index: number) => boolean, isLate: () => boolean): Omit<TrialPage, "devices"> {
+  page(
+    policy: AttestationPolicy,
+    isWanted: (index: number) => boolean,
+    isLate: () => boolean,
+  ): Omit<TrialPage, "devices"> {
     const all = [...this.#shown.values()].filter(({ index }) => isWanted(index)).toSorted((a, b) => a.index - b.index);
     const verdicts: TrialVerdict[] = [];
     for (const { index, issued, kind, claims } of all.slice(0, TRIAL_PAGE)) {

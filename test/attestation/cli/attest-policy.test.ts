@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { expectConsent } from "../../../src/attestation/cli/machine-files.js";
+import { imageSignatureFor } from "../../../src/attestation/evidence/boot/image-signature.js";
+import { decodeTpm2, encodeTpm2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
 import { encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
 import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
 import { policyFor, policyWith } from "../../../src/attestation/evidence/policy-making.js";
@@ -13,6 +15,7 @@ import { type Outcome, expectSentence, swarmkeep } from "../../cli/command-line.
 import { codeOf } from "../../errors.js";
 import { bootEvents, logOf, registersAfter } from "../evidence/made-boot.js";
 import { type Made, intelMachine, snpMachine, tpmMachine } from "../evidence/made-evidence.js";
+import signed from "../evidence/signed-image.json" with { type: "json" };
 import { NOW } from "../evidence/test-vendor.js";
 
 const ownPolicy = ({ kind, evidence }: Made) => policyFor(kind, kind.verify(evidence, NOW), 3_600);
@@ -68,6 +71,18 @@ describe("attest policy", function () {
     );
     expectSentence(outdated, "refused", "platform-outdated");
     expectSentence(unidentified, "refused", "machine-unidentified");
+  });
+
+  it("warns that other systems of the same authorities can imitate a signed image", async () => {
+    const value = Buffer.from(signed.values.sha256[0]!, "hex");
+    const signatures = Buffer.from(JSON.stringify(signed.signatures));
+    const imageSignature = imageSignatureFor(signatures, signed.publicKey, "sha256", value);
+    const made = tpmMachine({ registers: registersAfter(bootEvents()).set(11, value), eventLog: logOf(bootEvents()) });
+    const evidence = encodeTpm2({ ...decodeTpm2(made.evidence), imageSignature });
+    await writeFile(file("image"), encodeEvidenceFile({ kind: 1, evidence }));
+    const { code, stderr } = await policy("init", "--from", file("image"), "--rules");
+    expect(code, stderr).to.equal(0);
+    expect(stderr).to.match(/^warning: .* can imitate imageSigner/);
   });
 
   it("asks before a policy accepts a vendor's warning or lower versions", async () => {

@@ -9,13 +9,14 @@ import { readVendorFiles } from "../../../src/attestation/client/vendor-folder.j
 import { decodeDcap, encodeDcap } from "../../../src/attestation/evidence/dcap.js";
 import type { Claims } from "../../../src/attestation/evidence/evidence.js";
 import { judge } from "../../../src/attestation/evidence/findings.js";
-import { decodeSevSnp, sevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
+import { decodeSevSnp, encodeSevSnp, sevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
 import type { AttestationPolicy } from "../../../src/attestation/evidence/policy.js";
 import { parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
 import { policyFor, policyWith } from "../../../src/attestation/evidence/policy-making.js";
 import { parseCertificateTable } from "../../../src/attestation/evidence/snp-report.js";
 import { evidenceFromFiles } from "../../../src/attestation/evidence/vendor-files.js";
-import { concatBytes } from "../../../src/base/crypto/bytes.js";
+import { concatBytes, toBytes } from "../../../src/base/crypto/bytes.js";
+import { DER, DerReader, readSequence } from "../../../src/base/encoding/der.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { codeOfCall } from "../../errors.js";
 import { expectFailure } from "../../device/device-fixture.js";
@@ -61,6 +62,24 @@ describe("SEV-SNP of several generations", () => {
       expect(refusal(snpMachine({ root, certifiedChip: new Uint8Array(8).fill(1) }))).to.equal("evidence-forged");
       expect(refusal(snpMachine({ root, certifiedChip: new Uint8Array() }))).to.equal("evidence-forged");
     }
+  });
+
+  it("is refused with BER around the signature of a certificate, as by members of revision 1", () => {
+    const { kind, evidence } = snpMachine();
+    const { report, certificates } = decodeSevSnp(evidence);
+    const parts = readSequence(certificates[0]!, "vcek", "certificate");
+    const [tbs, algorithm] = [parts.whole(DER.sequence), parts.whole(DER.sequence)];
+    const signature = parts.whole(DER.bitString);
+    const sized = (tag: number, content: Uint8Array, bytes: number): Uint8Array =>
+      concatBytes(Uint8Array.of(tag, 0x80 + bytes), toBytes(content.length, bytes), content);
+    const longer = (item: Uint8Array): Uint8Array => sized(item[0]!, new DerReader(item, "item").content(item[0]!), 3);
+    const withEnd = (...end: Uint8Array[]): string => {
+      const changed = certificates.with(0, sized(DER.sequence, concatBytes(tbs, ...end), 2));
+      return refusal({ kind, evidence: encodeSevSnp({ report, certificates: changed }) });
+    };
+    expect(withEnd(algorithm, signature)).to.equal("done");
+    expect(withEnd(algorithm, longer(signature))).to.equal("malformed");
+    expect(withEnd(longer(algorithm), signature)).to.equal("evidence-forged");
   });
 
   it("is held to the minima of its own generation, and refused if only others have any", () => {
@@ -170,6 +189,7 @@ describe("confidential machines of Azure", () => {
     const pcr4 = "02".repeat(32);
     const problem = (measurements: object) => () => policyOf({ measurements });
     expect(problem({ paravisor: LAUNCH })).to.throw(/accepts any confidential machine of Azure/);
+    expect(problem({ paravisor: LAUNCH, pcr9: pcr4, pcr11: pcr4 })).to.throw(/any confidential machine of Azure/);
     expect(problem({ pcr4 })).to.throw(/must list launch/);
     expect(problem({ launch: LAUNCH, pcr4 })).to.throw(/pcr4 needs paravisor/);
     expect(problem({ paravisor: LAUNCH, pcr4 })).not.to.throw();

@@ -14,8 +14,9 @@ export const component = (byte: number): CborValue =>
 export function psaToken(
   nonce: Uint8Array,
   changes: Readonly<Record<number, CborValue | undefined>> = {},
+  namedCurve = "P-256",
 ): PsaEvidence {
-  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve });
   const claims: Record<number, CborValue | undefined> = {
     10: nonce,
     256: new Uint8Array(33).fill(1),

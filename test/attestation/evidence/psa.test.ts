@@ -14,6 +14,10 @@ import { component, psaToken } from "./psa-device.js";
 const verify = (changes: Parameters<typeof psaToken>[1]) => PSA.verify(encodePsa(psaToken(NONCE, changes)), 0);
 
 describe("a token of PSA", () => {
+  it("is refused with a key on P-521, as by members of revision 1", () => {
+    expect(codeOfCall(() => PSA.verify(encodePsa(psaToken(NONCE, {}, "P-521")), 0))).to.equal("evidence-unsupported");
+  });
+
   it("satisfies the policy that is made from its files, which another device does not", () => {
     const { token, key } = psaToken(NONCE);
     const { kind, evidence } = evidenceFromFiles([token, Buffer.from(pem("PUBLIC KEY", key))]);

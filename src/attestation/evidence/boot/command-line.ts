@@ -55,7 +55,9 @@ export function commandLinesOf(
     if (data !== undefined && isWide(data)) lines.push({ event, text: withoutEnd(data.toString("utf16le")) });
     else addOns.push(event);
   }
-  const excess = lines.find(({ text }, at) => at >= MAXIMUM_LINES || text.length > MAXIMUM_LINE || wordsOf(text).length > MAXIMUM_WORDS);
+  const excess = lines.find(
+    ({ text }, at) => at >= MAXIMUM_LINES || text.length > MAXIMUM_LINE || wordsOf(text).length > MAXIMUM_WORDS,
+  );
   if (excess === undefined) return { lines, addOns, objection: objections[0] };
   return { lines: [], addOns, objection: { event: excess.event, problem: "exceeds the limits of command lines" } };
 }

@@ -86,7 +86,12 @@ export const PSA: EvidenceKind = {
     const hash = HASHES.get(protectedHeader.get(COSE_HEADER.alg));
     if (hash === undefined) throw new EvidenceError("evidence-unsupported", field, "is not signed with ES256 or ES384");
     const signed = sigStructure(protectedHeader, new Uint8Array(), payload);
-    if (!isSignedBy(keyOfInfo(key, "evidence.key"), { hash, form: "raw" }, signed, signature)) {
+    const signer = keyOfInfo(key, "evidence.key");
+    // Members of revision 1 refuse this curve, and would lose reputation for it.
+    if (signer.asymmetricKeyDetails?.namedCurve === "secp521r1") {
+      throw new EvidenceError("evidence-unsupported", "evidence.key", "is on P-521, not on that of ES256 or ES384");
+    }
+    if (!isSignedBy(signer, { hash, form: "raw" }, signed, signature)) {
       throw new EvidenceError("evidence-forged", field, "is not signed by the attestation key");
     }
     const claims = decodeCbor(payload, field, LIMITS);
