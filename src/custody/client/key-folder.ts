@@ -15,6 +15,7 @@
  * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
  * other-stanzas     digests of stanzas of age that are for other keys (../age/other-stanzas.ts)
  * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
+ * recovery-notes/   digests and recipients of the encrypted ones
  * ```
  *
  * Files are replaced as a whole, so that commands and an agent may read them while another command writes.

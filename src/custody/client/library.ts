@@ -244,9 +244,9 @@ export class CustodyKeys {
     return this.#whole(name).delete(false);
   }
 
-  /** Cancels the deletion of a key. */
+  /** Cancels the deletion of a key. @throws SwarmkeepError `custody-silent` naming the custodians that may still delete their shares */
   async keep(name: string): Promise<void> {
-    await this.#whole(name).delete(true);
+    await this.#whole(name).keep();
   }
 
   /** What another client needs to use the key, if its policy permits it. */

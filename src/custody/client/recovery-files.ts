@@ -6,6 +6,8 @@
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
+import { sha256 } from "@noble/hashes/sha2.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import { ageFormOf } from "../core/age-format.js";
@@ -24,6 +26,7 @@ import type { KeyFolder } from "./key-folder.js";
 const FORMAT = "swarmkeep recovery 1";
 export const MAXIMUM_RECOVERY_BYTES = 65_536;
 const ENCRYPTED = ".age";
+const NOTES = "recovery-notes";
 
 export interface RecoveryFile {
   readonly path: string;
@@ -32,6 +35,8 @@ export interface RecoveryFile {
   readonly record: KeyRecord | undefined;
   /** Encrypts it when it is written. */
   readonly encrypter?: AgeEncrypter | undefined;
+  /** File in the client's folder by which another attempt recognises the encrypted one: its digest, its pin and its recipient. */
+  readonly note?: { readonly path: string; readonly recipient: string };
 }
 
 export interface RecoveryPlaces {
@@ -73,7 +78,7 @@ export async function readRecoveryFile(path: string, given?: Uint8Array): Promis
   }
 }
 
-export async function writeRecoveryFile({ path, identity, record, encrypter }: RecoveryFile): Promise<void> {
+export async function writeRecoveryFile({ path, identity, record, encrypter, note }: RecoveryFile): Promise<void> {
   const content = {
     format: FORMAT,
     pin: toHex0x(identity.pin),
@@ -81,7 +86,19 @@ export async function writeRecoveryFile({ path, identity, record, encrypter }: R
     record: record === undefined ? null : Buffer.from(encodeRecord(record)).toString("base64"),
   };
   const text = `${JSON.stringify(content, undefined, 2)}\n`;
-  await writeAtomically(path, (await encrypter?.encrypt(text)) ?? text);
+  const encrypted = await encrypter?.encrypt(text);
+  if (encrypted !== undefined && note !== undefined) {
+    await makeFolder(dirname(note.path));
+    await writeAtomically(note.path, [toHex0x(sha256(encrypted)), content.pin, note.recipient].join(" "));
+  }
+  await writeAtomically(path, encrypted ?? text);
+}
+
+/** Returns the pin and the recipient of an encrypted file. @throws SwarmkeepError `recovery-exists` unless this client has written it */
+async function notedAbout(path: string, notePath: string): Promise<readonly string[]> {
+  const [digest, ...noted] = new TextDecoder().decode(await readIfPresent(notePath)).split(" ");
+  if (digest === toHex0x(sha256(await readLimited(path)))) return noted;
+  throw recoveryExists(path);
 }
 
 /** Writes a file with a new private key. @throws SwarmkeepError `recovery-exists`, and those of `ageEncrypter` and of files */
@@ -124,15 +141,19 @@ export async function withRecovery(
     const path = pathOf(folder, name, i, folders) + (recipient === undefined ? "" : ENCRYPTED);
     await (folders[i] === undefined ? makeFolder(dirname(path)) : expectFolder(dirname(path)));
     const exists = (await readIfPresent(path)) !== undefined;
-    const pin = recipient !== undefined && exists ? kept?.[approvers.length] : undefined;
-    if (pin !== undefined) {
-      approvers.push(pin);
-      continue;
+    const notePath = join(folder.path, NOTES, `${name}.${i + 1}`);
+    if (recipient !== undefined && exists) {
+      if ((await folder.find(name))?.pending === undefined) throw recoveryExists(path);
+      const [notedPin, notedRecipient] = await notedAbout(path, notePath);
+      const pin = kept?.[approvers.length];
+      if (pin !== undefined && toHex0x(pin) === notedPin && recipient === notedRecipient) {
+        approvers.push(pin);
+        continue;
+      }
     }
     let file: RecoveryFile;
     if (recipient === undefined) file = await (exists ? readRecoveryFile(path) : newRecoveryFile(path));
-    else if (exists && (await folder.find(name))?.pending === undefined) throw recoveryExists(path);
-    else file = await drawnFile(path, recipient);
+    else file = { ...(await drawnFile(path, recipient)), note: { path: notePath, recipient } };
     if (file.record !== undefined && !equalBytes(file.record.plan.customer, customer)) throw recoveryExists(path);
     files.push(file);
     approvers.push(file.identity.pin);

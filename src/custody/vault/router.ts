@@ -121,7 +121,7 @@ async function dispatch(request: Request, service: Service): Promise<Answer> {
     }
     answer = await found.route.answer({ ...service, mount, grant, parts, name, stored, signal }, fields);
   }
-  return ttl > 0 && answer.body !== undefined ? service.wrapped.wrap(answer, path, ttl) : answer;
+  return ttl > 0 && answer.body !== undefined ? service.wrapped.wrap(answer, path, ttl, token) : answer;
 }
 
 function addressOf({ method, target }: Request): {

@@ -93,7 +93,10 @@ export async function grantOf(path: string, token: string): Promise<Grant | unde
 
 function operationsIn(words: readonly string[], path: string): Permission[] | undefined {
   const named = words.flatMap((word) => (word.startsWith(ALLOW) ? word.slice(ALLOW.length).split(",") : []));
-  const unknown = named.find((one) => !PERMISSIONS.includes(one as Permission));
+  // As the name of a key, a misspelt `allow=` would leave the token all its uses. Earlier releases have tolerated comments.
+  const comment = words.findIndex((word) => word.startsWith("#"));
+  const misspelt = words.slice(0, comment < 0 ? undefined : comment).find((word) => /^(?!allow=).*=/.test(word));
+  const unknown = misspelt ?? named.find((one) => !PERMISSIONS.includes(one as Permission));
   if (unknown === undefined) return named.length === 0 ? undefined : (named as Permission[]);
   throw new SwarmkeepError(`a token in ${path} allows the unknown operation ${JSON.stringify(unknown.slice(0, 20))}`, {
     kind: "environment",

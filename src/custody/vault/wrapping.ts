@@ -8,13 +8,15 @@ import { type Fields, TransitError, quoted } from "./values.js";
 
 /** The longest life of a token in Vault's default configuration: 32 days. */
 export const MAXIMUM_TTL = 2_764_800;
-/** Characters of all answers that are kept. */
-const MAXIMUM_KEPT = 32 << 20;
+/** Characters of the answers that are kept. Any token can ask for large ones, and must not take the room of others. */
+const MAXIMUM_KEPT = { ofEach: 24 << 20, all: 96 << 20 } as const;
 
 interface Wrapped {
   /** JSON. */
   readonly body: string;
   readonly path: string;
+  /** Digest of the token of the request. */
+  readonly owner: string;
   /** Milliseconds since 1970. */
   readonly created: number;
   readonly ttl: number;
@@ -37,21 +39,26 @@ export class WrappedAnswers {
   /** By the digest of the token, so that the time of a search tells nothing about tokens. */
   readonly #kept = new Map<string, Wrapped>();
   #size = 0;
+  readonly #sizes = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** @throws TransitError if there is no room: an answer that was promised is never dropped */
-  wrap({ status, body }: Answer, path: string, ttl: number): Answer {
-    const wrapped = { body: JSON.stringify(body), path, created: this.#clock.now(), ttl };
-    if (this.#size + wrapped.body.length > MAXIMUM_KEPT) this.sweep();
-    if (this.#size + wrapped.body.length > MAXIMUM_KEPT) {
+  wrap({ status, body }: Answer, path: string, ttl: number, asker: string): Answer {
+    const owner = idOf(asker);
+    const wrapped = { body: JSON.stringify(body), path, owner, created: this.#clock.now(), ttl };
+    const { length } = wrapped.body;
+    const isFull = (): boolean =>
+      this.#size + length > MAXIMUM_KEPT.all || (this.#sizes.get(owner) ?? 0) + length > MAXIMUM_KEPT.ofEach;
+    if (isFull()) this.sweep();
+    if (isFull()) {
       throw new TransitError("too many wrapped responses are waiting: unwrap some, or let them expire", 503);
     }
     const token = `hvs.${randomBytes(32).toString("base64url")}`;
     this.#kept.set(idOf(token), wrapped);
-    this.#size += wrapped.body.length;
+    this.#count(owner, length);
     const info = { token, accessor: idOf(token).slice(0, 24), ttl, ...originOf(wrapped) };
     return { status, body: { ...answerWith(null, { type: "" }).body, request_id: "", wrap_info: info } };
   }
@@ -88,9 +95,16 @@ export class WrappedAnswers {
     return this.#clock.now() >= created + 1_000 * ttl;
   }
 
-  #drop(id: string, { body }: Wrapped): void {
+  #drop(id: string, { body, owner }: Wrapped): void {
     this.#kept.delete(id);
-    this.#size -= body.length;
+    this.#count(owner, -body.length);
+  }
+
+  #count(owner: string, change: number): void {
+    this.#size += change;
+    const own = (this.#sizes.get(owner) ?? 0) + change;
+    if (own === 0) this.#sizes.delete(owner);
+    else this.#sizes.set(owner, own);
   }
 }
 

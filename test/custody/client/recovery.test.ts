@@ -177,6 +177,7 @@ describe("the approvers of a key", function () {
       expect(await whole.delete(true)).to.equal(0);
       expect(whole.warnings.join()).to.include(`${lost.endpoint} did not confirm, and may still delete`);
       expect(isSignature(record, MESSAGE, await client.custodians.sign(record, MESSAGE))).to.equal(true);
+      expect(await codeOf(whole.keep())).to.equal("custody-silent");
       await second.stop();
       expect(await codeOf(deleteKey(client, record, true))).to.equal("custody-silent");
       await second.start();
@@ -204,6 +205,23 @@ describe("the approvers of a key", function () {
     const content = await decrypter.decrypt(await readFile(`${recoveryFile(client, "sealed", 2)}.age`));
     const file = await readRecoveryFile("-", content);
     expect([file.identity.pin, file.record]).to.deep.equal([record.plan.policy.approvers?.[1], record]);
+  });
+
+  it("never have an encrypted file of another client or recipient taken for theirs, or overwritten", async () => {
+    const [first, second] = [await generateIdentity(), await generateIdentity()];
+    const away = { ...client, directory: { list: () => Promise.reject({ code: "away" }) } } as unknown as KeyAccess;
+    const create = async (by: KeyAccess, identity: string, recoveryTo: string[] = []) =>
+      createKey(by, "again", { ...key(), recoveryTo, recoveryRecipients: [await identityToRecipient(identity)] });
+    expect(await codeOf(create(away, first))).to.equal("away");
+    const stick = join(path, "shared-stick");
+    await mkdir(stick);
+    await writeFile(join(stick, "again.1.recovery.age"), "of another client");
+    expect(await codeOf(create(client, first, [stick]))).to.equal("recovery-exists");
+    const record = await create(client, second);
+    const decrypter = new Decrypter();
+    decrypter.addIdentity(second);
+    const content = await decrypter.decrypt(await readFile(`${recoveryFile(client, "again", 1)}.age`));
+    expect((await readRecoveryFile("-", content)).identity.pin).to.deep.equal(record.plan.policy.approvers?.[0]);
   });
 
   it("have a client that waits while another process changes its folder", async () => {

@@ -17,6 +17,7 @@ import { FOLLOW_MILLISECONDS, TransitKeys } from "../../../src/custody/vault/key
 import { UPKEEP_MILLISECONDS, startTransitServer } from "../../../src/custody/vault/server.js";
 import { transitNames } from "../../../src/custody/vault/serving.js";
 import { grantOf } from "../../../src/custody/vault/tokens.js";
+import { WrappedAnswers } from "../../../src/custody/vault/wrapping.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { run, withTool } from "../../tools.js";
 import { codeOf, keysClient, newKey } from "../client/custodian-servers.js";
@@ -130,6 +131,32 @@ describe("the server of the transit API", function () {
     const misspelt = join(agent.path, "misspelt");
     await writeFile(misspelt, `${agent.token} allow=encrpyt\n`, { mode: 0o600 });
     expect(await codeOf(grantOf(misspelt, agent.token))).to.equal("token-operation");
+    await writeFile(misspelt, `${agent.token} k alow=encrypt\n`);
+    expect(await codeOf(grantOf(misspelt, agent.token))).to.equal("token-operation");
+    await writeFile(misspelt, `${agent.token} k # owner=shop\n`);
+    expect((await grantOf(misspelt, agent.token))?.permits("decrypt", "k")).to.equal(true);
+  });
+
+  it("knows a key as its own although its creation has failed before the key of its codes", async () => {
+    const { client, custodians } = agent;
+    const sharing = newKey(custodians, 2, client.folder.identity.pin);
+    const keys = new TransitKeys(client, async (name, kind) => {
+      await createKey(client, name, { ...sharing, kind });
+      throw new Error("interrupted");
+    });
+    expect(await keys.create("half", "ed25519").catch(String)).to.include("interrupted");
+    expect([...(await transitNames(client.folder))]).to.include("half");
+  });
+
+  it("keeps room for the wrapped answers of other tokens", () => {
+    const wrapped = new WrappedAnswers(new FakeClock());
+    const answer = { status: 200, body: { data: "x".repeat(20 << 20) } };
+    const wrap = (token: string) => wrapped.wrap(answer, "transit/random", 60, token).body?.["wrap_info"];
+    const first = wrap("greedy") as { token: string };
+    expect(() => wrap("greedy")).to.throw("too many wrapped responses");
+    expect(wrap("other")).to.have.property("token");
+    wrapped.unwrap(first.token);
+    expect(wrap("greedy")).to.have.property("token");
   });
 
   it("rotates a key when its period has passed, and refuses damaged settings", async () => {

@@ -147,9 +147,12 @@ export class WholeKey {
     });
   }
 
-  /** @returns when the last custodian deletes the last subkey; 0 once cancelled. @throws SwarmkeepError as `deleteKey` */
-  async delete(cancel: boolean): Promise<number> {
-    const missing = new Set<string>();
+  /**
+   * @param missing gets the endpoints of custodians that have not confirmed
+   * @returns when the last custodian deletes the last subkey; 0 once cancelled
+   * @throws SwarmkeepError as `deleteKey`
+   */
+  async delete(cancel: boolean, missing = new Set<string>()): Promise<number> {
     const times = await this.#forAll(async (record, access) => {
       const time = await deleteKey(access, record, cancel, (endpoints) => endpoints.forEach((one) => missing.add(one)));
       await noteDeletion(access.folder, record, !cancel);
@@ -159,6 +162,19 @@ export class WholeKey {
     const notes = [...missing].map((one) => `${one} did not confirm, and ${effect}: repeat this if it comes back`);
     this.warnings = [...this.warnings, ...notes];
     return Math.max(...times);
+  }
+
+  /** Cancels a deletion for a program, which sees no warnings. @throws SwarmkeepError `custody-silent` unless all have confirmed */
+  async keep(): Promise<void> {
+    const missing = new Set<string>();
+    await this.delete(true, missing);
+    if (missing.size === 0) return;
+    throw new SwarmkeepError(`the key is kept, but ${[...missing].join(", ")} may still delete shares of it`, {
+      kind: "network",
+      code: "custody-silent",
+      advice: "Cancel the deletion again when they can be reached, or replace them.",
+      details: { missing: [...missing] },
+    });
   }
 
   /** The rotation without custodians that have left the main key already, and that subkeys still have. */
