@@ -10,6 +10,7 @@ const BINARY = Buffer.from("\r\n\r\n\0\r\nQUIT\n", "latin1");
 const BINARY_FIXED_BYTES = 16;
 /** Bytes of an address, by the upper half of the family's byte. */
 const ADDRESS_BYTES: Readonly<Record<number, number>> = { 1: 4, 2: 16 };
+const MAPPED_IPV4 = Buffer.from("00000000000000000000ffff", "hex");
 const MAXIMUM_LINE = 107;
 /** Load balancers add fields of their own to version 2. */
 const MAXIMUM_HEADER = 2_048;
@@ -35,7 +36,7 @@ export function readProxyHeader(received: Buffer): ProxyHeader | "incomplete" | 
   if (bytes === undefined) return { length, address: undefined };
   // Two addresses and two ports.
   if (length < BINARY_FIXED_BYTES + 2 * bytes + 4) return "invalid";
-  return { length, address: addressText(received.subarray(BINARY_FIXED_BYTES, BINARY_FIXED_BYTES + bytes)) };
+  return { length, address: plainText(received.subarray(BINARY_FIXED_BYTES, BINARY_FIXED_BYTES + bytes)) };
 }
 
 function readLine(received: Buffer): ProxyHeader | "incomplete" | "invalid" {
@@ -44,7 +45,7 @@ function readLine(received: Buffer): ProxyHeader | "incomplete" | "invalid" {
   const [, protocol, address = "", ...others] = received.toString("latin1", 0, end).split(" ");
   if (protocol === "UNKNOWN") return { length: end + 2, address: undefined };
   return protocol === `TCP${isIP(address)}` && isIP(address) !== 0 && others.length === 3
-    ? { length: end + 2, address }
+    ? { length: end + 2, address: canonical(address) }
     : "invalid";
 }
 
@@ -77,6 +78,11 @@ export function readProxyHeaders(server: Server, proxies: readonly string[], mil
 }
 
 function canonical(address: string): string {
-  const bytes = addressBytes(address.replace(/^::ffff:(?=\d+\.)/i, ""));
-  return bytes === undefined ? address : addressText(bytes);
+  const bytes = addressBytes(address);
+  return bytes === undefined ? address : plainText(bytes);
+}
+
+/** A proxy that listens on both families names IPv4 clients within IPv6, where all would share the limits of one /64. */
+function plainText(address: Uint8Array): string {
+  return addressText(MAPPED_IPV4.equals(address.subarray(0, 12)) ? address.subarray(12) : address);
 }

@@ -23,6 +23,8 @@ describe("the PROXY protocol", () => {
       [Buffer.from("PROXY UNKNOWN\r\n"), undefined],
       [binary("2111000fc0000207c0000201c35001bb040000"), "192.0.2.7"],
       [binary(`2121002420010db8${"00".repeat(11)}07${"00".repeat(20)}`), "2001:db8::7"],
+      [binary(`21210024${"00".repeat(10)}ffffc0000207${"00".repeat(20)}`), "192.0.2.7"],
+      [Buffer.from("PROXY TCP6 ::ffff:c000:207 ::1 1 2\r\n"), "192.0.2.7"],
       [binary("20000000"), undefined],
     ] as const;
     for (const [header, address] of headers) {
