@@ -6,7 +6,7 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
 import { NAME_SUFFIX } from "../../../base/statements/x509.js";
-import { type NameRights, grantedUntil, nameRefused } from "./name-grants.js";
+import { type RightsBesideHosts, grantedUntil, nameRefused } from "./name-grants.js";
 
 const PLACEHOLDER = /\{(index|serial)\}/;
 
@@ -33,8 +33,8 @@ export function patternName(pattern: string, index: number, serial: string | und
 export interface DeviceNaming {
   readonly patterns: readonly string[];
   readonly serialNumber: string | undefined;
-  /** Called only for a device with a name. `hosts` are the DNS names of validators in the root's certificate. */
-  readonly rights: () => NameRights & { readonly hosts: readonly string[] };
+  /** Called only for a device with a name. */
+  readonly rights: () => RightsBesideHosts;
 }
 
 export interface OwnNames {

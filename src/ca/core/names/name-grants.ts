@@ -78,6 +78,11 @@ export interface NameRights {
   readonly grants: readonly NameGrant[];
 }
 
+/** The same at a member, with the hosts of validators in the root's certificate. */
+export interface RightsBesideHosts extends NameRights {
+  readonly hosts: readonly string[];
+}
+
 export function nameRefused(name: string, rule: string, advice: string): Refusal {
   const message = `${JSON.stringify(name.slice(0, 253))} is not certified: ${rule}`;
   return new Refusal("name-not-allowed", message, { field: "names", advice });

@@ -8,7 +8,8 @@ import { isHostName, isWildcard, withoutWildcard } from "../../../base/encoding/
 import type { AlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
 import { isWithin, scopeDomain } from "../../../base/encoding/x509/x509-names.js";
 import { NAME_SUFFIX } from "../../../base/statements/x509.js";
-import { type NameRights, grantedUntil, nameRefused } from "./name-grants.js";
+import { type RightsBesideHosts, grantedUntil, nameRefused } from "./name-grants.js";
+import { expectNoValidator } from "./validator-hosts.js";
 
 /** Limits of one certificate. With the largest key, its request and its twin stay below 10,240 bytes. */
 export const SERVER_NAMES = { count: 100, characters: 8_000 } as const;
@@ -39,7 +40,7 @@ export interface NamedServer {
   readonly label: string;
   readonly scope: string;
   /** Called only for names outside `swarm.internal`. */
-  readonly rights: () => NameRights;
+  readonly rights: () => RightsBesideHosts;
 }
 
 /**
@@ -55,11 +56,16 @@ export function expectServerNames(names: readonly string[], server: NamedServer)
   if (characters > SERVER_NAMES.characters) {
     throw beyondLimit(`names of ${characters} characters, but a certificate has at most ${SERVER_NAMES.characters}`);
   }
-  let rights: NameRights | undefined;
+  let rights: RightsBesideHosts | undefined;
   const ends = names.map((name) => {
     const address = addressBytes(name);
     if (address === undefined || addressText(address) !== name) expectDnsName(name);
-    if (!isWithin(name, NAME_SUFFIX)) return grantedUntil(name, (rights ??= server.rights()));
+    if (!isWithin(name, NAME_SUFFIX)) {
+      rights ??= server.rights();
+      const until = grantedUntil(name, rights);
+      expectNoValidator(name, rights.hosts);
+      return until;
+    }
     expectInScope(name, scopeDomain(server.label, server.scope));
     return Infinity;
   });

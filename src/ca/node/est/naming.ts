@@ -6,7 +6,7 @@ import { type DeviceNaming, ownNamesOf } from "../../core/names/device-names.js"
 import { NAMES_HEADER } from "../../core/names/names-header.js";
 import { type SerialPage, pageOf, serialIn } from "../../core/names/serial-page.js";
 import { decodeRequest } from "../../core/request.js";
-import { nameRightsOf, neededAuthority } from "../issuing/authority.js";
+import { nameRightsOf } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
 import type { RuleBook, RuleChecks } from "./rule-book.js";
 
@@ -47,8 +47,7 @@ export class Naming {
   #from(index: number, rule: HostNameRule | undefined, page: SerialPage | undefined): DeviceNaming {
     const rights: DeviceNaming["rights"] = () => {
       const { committee, projection } = this.#options.signingStatus.inOffice();
-      const hosts = neededAuthority(projection, committee.generation).hosts.dns;
-      return { ...nameRightsOf(projection, committee.generation, index, this.#options.nowSeconds()), hosts };
+      return nameRightsOf(projection, committee.generation, index, this.#options.nowSeconds());
     };
     return { patterns: rule?.patterns ?? [], serialNumber: serialIn(page, index), rights };
   }

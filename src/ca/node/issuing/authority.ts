@@ -4,7 +4,8 @@ import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { type MeshAuthority, authorityToSign, meshAuthority, permittedHosts } from "../../core/x509/x509-authority.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
 import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
-import { type NameRights, nameGrantsOf } from "../../core/names/name-grants.js";
+import { type RightsBesideHosts, nameGrantsOf } from "../../core/names/name-grants.js";
+import { hostTexts } from "../../core/names/validator-hosts.js";
 import { type MeshFacts, readMeshFacts } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -61,24 +62,35 @@ export function neededAuthority(projection: Projection, generation: number): Kno
 }
 
 /** Returns the inputs of the decision about the own names of a device's registrar. @throws SwarmkeepError `no-bundle` */
-export function nameRightsOf(projection: Projection, generation: number, index: number, now: number): NameRights {
+export function nameRightsOf(
+  projection: Projection,
+  generation: number,
+  index: number,
+  now: number,
+): RightsBesideHosts {
   const fleet = projection.fleets.get(projection.batchOf(BigInt(index))?.fleetId ?? 0n);
+  const { names, hosts } = neededAuthority(projection, generation);
   return {
     registrar: fleet?.registrar ?? "",
-    permitted: neededAuthority(projection, generation).names,
+    permitted: names,
+    hosts: hostTexts(hosts),
     grants: nameGrantsOf(projection.grants.values(), now),
   };
 }
 
+/** The domain of a mesh has the names of devices, servers and other members. */
+const IN_MESH_DOMAIN = /(?:^|\.)[0-9a-f]{8}\.swarm\.internal$/;
+
 /**
  * Returns the hosts of an endpoint that the authority permits, and the shared names. A validator chooses its endpoint, so in the registrars' name
- * spaces it gets only hosts that the root has named.
+ * spaces it gets only hosts that the root has named, and none in the domain of a mesh.
  */
 export function namedHosts(endpoint: string, permitted: MemberHosts, spaces: readonly string[] = []): MemberHosts {
   const { dns, ip } = endpointHosts([endpoint]);
   const isOwnName = (name: string): boolean => spaces.some((space) => isWithin(name, space));
   const { shared = [] } = permitted;
   const isPermitted = (name: string): boolean =>
+    !IN_MESH_DOMAIN.test(name) &&
     permitted.dns.some((host) => (isOwnName(name) || shared.includes(host) ? name === host : isWithin(name, host)));
   return {
     dns: [...new Set([...dns.filter(isPermitted), ...shared])],

@@ -24,6 +24,9 @@ import { endpointHosts } from "../../../base/net/endpoint.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
+import { type NameGrant, nameGrantsOf } from "../../../ca/core/names/name-grants.js";
+import { hostsToName } from "../../../ca/core/names/validator-hosts.js";
+import { permittedHosts } from "../../../ca/core/x509/x509-authority.js";
 import { type MeshLedger, blockTime, overPlaces } from "../ledger.js";
 import type { RootAuthority } from "./root-ca.js";
 
@@ -77,11 +80,21 @@ export async function newestCrossCertificate(ledger: MeshLedger): Promise<X509Ce
   return equalBytes(facts.meshId, meshId) ? decodeX509Certificate(encoded, "crossCertificate") : undefined;
 }
 
+/** Returns the grants of names that have not expired. */
+export async function validNameGrants(ledger: MeshLedger): Promise<NameGrant[]> {
+  const [given, now] = await Promise.all([
+    overPlaces(ledger, ({ fleets }) => fleets.queryFilter(fleets.filters.GrantGiven(), ledger.mesh.deployedBlock)),
+    blockTime(ledger.endpoint, "latest"),
+  ]);
+  const grants = given.map(({ args }) => args);
+  return nameGrantsOf(grants, now);
+}
+
 /** Content of a cross-certificate. */
 export interface CertifiedContent {
   readonly facts: MeshFacts;
-  /** By default those of the registry. */
-  readonly hosts?: MemberHosts;
+  /** Chooses the hosts of members, given those of the registry; by default all of them. */
+  readonly hosts?: (registered: MemberHosts) => MemberHosts;
   /** DNS names for all members. */
   readonly shared: readonly string[];
   /** Name spaces for registrars. */
@@ -97,7 +110,7 @@ export interface CertifiedContent {
 async function crossCertificate(
   ledger: MeshLedger,
   root: RootAuthority,
-  { facts, hosts: given, shared, names }: CertifiedContent,
+  { facts, hosts: choose = (all) => all, shared, names }: CertifiedContent,
   earlier: number,
 ): Promise<Uint8Array> {
   const { endpoint, mesh } = ledger;
@@ -120,7 +133,7 @@ async function crossCertificate(
   ).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
   // A later certificate is created for members that joined or moved after the first one.
-  const hosts = given ?? (await memberHosts(ledger, earlier === 0 ? first?.blockNumber : undefined));
+  const hosts = choose(await memberHosts(ledger, earlier === 0 ? first?.blockNumber : undefined));
   return createCrossCertificate({
     root: root.certificate,
     facts,
@@ -182,8 +195,11 @@ export async function certifyGroupKeys(
 
   await confirm?.();
   const newest = await newestCrossCertificate(ledger);
-  const kept = newest && { names: readOwnNames(newest), shared: readSharedNames(newest) };
-  return postCertificate(ledger, root, sender, { facts, names: [], shared, ...kept });
+  if (newest === undefined) return postCertificate(ledger, root, sender, { facts, names: [], shared });
+  const [names, grants] = [readOwnNames(newest), await validNameGrants(ledger)];
+  const hosts = (registered: MemberHosts): MemberHosts =>
+    hostsToName(registered, permittedHosts(newest.encoded), grants);
+  return postCertificate(ledger, root, sender, { facts, hosts, names, shared: readSharedNames(newest) });
 }
 
 function certifications(ledger: MeshLedger, generation: number) {

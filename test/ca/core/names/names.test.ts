@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { Refusal } from "../../../../src/base/encoding/refusal.js";
 import { checkedNameSpace, covers } from "../../../../src/base/encoding/x509/name-spaces.js";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
+import { endpointHosts } from "../../../../src/base/net/endpoint.js";
 import { isScope } from "../../../../src/base/statements/scope.js";
 import { changedNameSpaces, expectRangesRead } from "../../../../src/ca/client/names/permitting.js";
 import { mergeSerials, readSerialTable } from "../../../../src/ca/client/registrar/serial-numbers.js";
@@ -18,6 +19,7 @@ import {
   scopeOfNameSpace,
 } from "../../../../src/ca/core/names/name-grants.js";
 import { expectServerNames } from "../../../../src/ca/core/names/server-names.js";
+import { hostTexts, hostsToName } from "../../../../src/ca/core/names/validator-hosts.js";
 import { namesOf } from "../../../../src/ca/node/acme/identifiers.js";
 import { namedHosts } from "../../../../src/ca/node/issuing/authority.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
@@ -32,7 +34,7 @@ function rightsOf(registrar: string, given: readonly Given[], now = 0) {
     scopes: Result.fromItems(["grp:city", scopeOfNameSpace(space)]) as string[],
     expiry: BigInt(expiry),
   }));
-  return { registrar, permitted: PERMITTED, grants: nameGrantsOf(grants.reverse(), now) };
+  return { registrar, permitted: PERMITTED, hosts: [], grants: nameGrantsOf(grants.reverse(), now) };
 }
 
 /** Returns the result, or the text and the advice of a refused name. */
@@ -108,6 +110,23 @@ describe("name spaces", () => {
     const named = (host: string) => namedHosts(`${host}:1`, hosts, ["example.test"]).dns.length === 1;
     expect(["example.test", "v.other.test", "www.example.test"].map(named)).to.deep.equal([true, true, false]);
   });
+
+  it("give a validator no name of a device or a server in the mesh's domain", () => {
+    const hosts = { dns: ["0a1b2c3d.swarm.internal", "v1.swarm.internal"], ip: [] };
+    const endpoints = ["www.shop.grp.0a1b2c3d.swarm.internal:1", "0A1B2C3D.swarm.internal:1", "v1.swarm.internal:1"];
+    expect(endpoints.flatMap((endpoint) => namedHosts(endpoint, hosts).dns)).to.deep.equal(["v1.swarm.internal"]);
+  });
+
+  it("keep a validator that moves into a grant out of the root's next certificate", () => {
+    const hosts = (texts: string) => endpointHosts(texts.split(" ").map((host) => `${host}:1`));
+    const { grants } = rightsOf("A", [
+      ["A", "shop.example.test", 100],
+      ["A", "10.1.0.0/16", 100],
+    ]);
+    const registered = hosts("v1.shop.example.test www.shop.example.test v2.example.test 10.1.0.1 10.1.0.2 10.2.0.1");
+    const named = hostsToName(registered, hosts("v1.shop.example.test gone.example.test 10.1.0.1"), grants);
+    expect(hostTexts(named)).to.deep.equal(["v1.shop.example.test", "v2.example.test", "10.1.0.1", "10.2.0.1"]);
+  });
 });
 
 describe("grants of names", () => {
@@ -178,6 +197,23 @@ describe("names of a server", () => {
     expect(endOf(...many(101, 3))).to.include("1 to 100");
     for (const name of ["FD00::1", "a.*.example.test", "a*.example.test", "A.example.test", "a_b.example.test"]) {
       expect(endOf(name), name).to.include("is not certified");
+    }
+  });
+
+  it("match no host of a validator, except on the client's own machine", () => {
+    const permitted = ["example.test", "fd00::/8", "localhost", "127.0.0.0/8"];
+    const { grants } = rightsOf(
+      "A",
+      permitted.map((space) => ["A", space, 200]),
+    );
+    const hosts = ["ca.example.test", "fd00::1", "localhost", "127.0.0.1"];
+    const server = { label: "m1", scope: "grp:shop", rights: () => ({ registrar: "A", permitted, grants, hosts }) };
+    const verdict = (name: string) => outcome(() => expectServerNames([name], server));
+    for (const name of ["ca.example.test", "*.example.test", "fd00::1"]) {
+      expect(verdict(name), name).to.match(/host of a validator.*mesh's operator/);
+    }
+    for (const name of ["example.test", "*.ca.example.test", "fd00::2", "localhost", "127.0.0.1"]) {
+      expect(verdict(name), name).to.equal(200);
     }
   });
 
