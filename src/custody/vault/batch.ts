@@ -2,6 +2,8 @@
  * Operations that take a batch: `batch_input` has the fields of each item, and `batch_results` the result or error of each, in the same
  * order. A parameter beside `batch_input` holds for the items that do not have it themselves.
  */
+import { isDeepStrictEqual } from "node:util";
+
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { isJsonObject } from "../../base/statements/json.js";
@@ -23,6 +25,8 @@ export interface Operation<S extends Shape> extends Omit<Address, "method"> {
   readonly payload: readonly (keyof S & string)[];
   /** Vault's `encrypt` and `decrypt`: an item without its payload fails the batch, and the error of an item decides the status. */
   readonly strict?: "encrypt" | "decrypt";
+  /** Tries a failed item again with its own parameters alone: release 566d5392 encrypted without those beside a batch. */
+  readonly opensEarlier?: true;
   /** The fields that a result in a batch has even if it has no value for them. */
   readonly defaults?: Fields;
   /** Checks what concerns the whole request, and returns the function for one item. A request that is no batch is one item. */
@@ -73,13 +77,21 @@ export function batchRoute<S extends Shape>(operation: Operation<S>): Route {
       return answerWith(await call.queue.run(() => perform(shared)));
     }
     const items = itemsOf(operation, shared, given);
+    const alone = operation.opensEarlier && itemsOf(operation, {} as Values<S>, given);
     const perform = await operation.open(call, items, true);
     const failures: number[] = [];
-    const results = await inParallel(items, AT_ONCE, async (item): Promise<Fields> => {
+    const results = await inParallel(items, AT_ONCE, async (item, i): Promise<Fields> => {
       call.signal.throwIfAborted();
       const { reference = "" } = item;
       try {
-        return { ...defaults, ...(await call.queue.run(() => perform(item))), reference };
+        const result = await call.queue.run(() =>
+          perform(item).catch((error: unknown) => {
+            const own = alone?.[i];
+            if (own === undefined || isDeepStrictEqual(own, item) || describeFailure(error).status !== 400) throw error;
+            return perform(own).catch(() => Promise.reject(error));
+          }),
+        );
+        return { ...defaults, ...result, reference };
       } catch (error) {
         const { status, message } = describeFailure(error);
         failures.push(status);

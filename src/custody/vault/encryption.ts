@@ -159,6 +159,7 @@ const decrypt = batchRoute({
   needs: "decrypt",
   parameters: { ciphertext: text, ...BINDING, padding_scheme: FOR_RSA },
   payload: ["ciphertext"],
+  opensEarlier: true,
   strict: "decrypt",
   defaults: { plaintext: "" },
   async open(call, items) {
@@ -175,6 +176,7 @@ const rewrap = batchRoute({
   needs: "rewrap",
   parameters: { ciphertext: text, ...BINDING, decrypt_padding_scheme: FOR_RSA, encrypt_padding_scheme: FOR_RSA },
   payload: ["ciphertext"],
+  opensEarlier: true,
   async open(call, items) {
     hasContexts(items);
     const key = await call.keys.read(call.stored);

@@ -172,6 +172,13 @@ describe("the transit API", function () {
     await dataOf(post("decrypt/orders", { associated_data: shared.associated_data, batch_input: results }));
   });
 
+  it("decrypts what release 566d5392 has encrypted without the parameters beside its batch", async () => {
+    const { ciphertext } = await dataOf(post("encrypt/orders", { plaintext: PLAINTEXT }));
+    const associated_data = base64("row");
+    await dataOf(post("decrypt/orders", { associated_data, batch_input: [{ ciphertext }] }));
+    expect((await post("decrypt/orders", { batch_input: [{ ciphertext, associated_data }] })).status).to.equal(400);
+  });
+
   it("verifies a code only with the algorithm that made it", async () => {
     const { hmac } = await dataOf(post("hmac/orders/sha3-256", { input: PLAINTEXT }));
     const batch_input = ["sha3-256", "sha2-256"].map((algorithm) => ({ input: PLAINTEXT, hmac, algorithm }));
