@@ -140,7 +140,7 @@ function byCertificate<Code extends EnrolmentCode>(
   let proven: ProvenHandshake | undefined;
   if (!isBound) {
     if (agreed !== undefined || handshake === undefined || serverKey === undefined) throw unsignedKey();
-    proven = verifyHandshake(handshake, current.key, { serverKey, now, signatures });
+    proven = verifyHandshake(handshake, current.key, { serverKey, trust, now, signatures });
   }
   const context = contextOf(current);
   // A registrar that leaves out this join method keeps its devices from trusting one validator with a key.

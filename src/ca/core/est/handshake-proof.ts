@@ -9,7 +9,7 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
-import { malformed } from "../../../base/encoding/refusal.js";
+import { Refusal, malformed } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import {
   HANDSHAKE,
@@ -20,10 +20,11 @@ import {
   readHandshakeMessages,
   suitesOf,
 } from "../../../base/encoding/tls-handshake.js";
-import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { judgedCertificate } from "../issuer/twin.js";
 import { type RequestSignature, isRequestSigned, readEcdsaSignature } from "../x509/csr-signature.js";
+import { type X509Trust, verifyMemberCertificate } from "../x509/x509-leaf.js";
 
 /** The cipher suites of `TLS_PROFILE`. Devices show their certificate with them to t members for each renewal. */
 const OWN_SUITES = [0x1301, 0x1303].join();
@@ -42,6 +43,7 @@ const CLIENT_CONTEXT = utf8ToBytes(`${" ".repeat(64)}TLS 1.3, client Certificate
 export interface HandshakeRules {
   /** SubjectPublicKeyInfo of the registered TLS key of the member that asks. */
   readonly serverKey: Uint8Array;
+  readonly trust: X509Trust;
   /** Seconds since 1970. */
   readonly now: number;
   readonly signatures: DeviceSignatures;
@@ -73,16 +75,27 @@ export function verifyHandshake(encoded: Uint8Array, key: CertifiedKey, rules: H
   if (offered.join() === OWN_SUITES) throw unfit("offers only the cipher suites of Swarmkeep's own protocol");
 
   const suite = TLS13_SUITES.get(suitesOf(answer)[0] ?? 0);
-  const server = decodeX509Certificate(firstCertificate(certificate, suite !== undefined), "handshake.server");
-  if (!equalBytes(subjectPublicKeyInfo(server.key), rules.serverKey) || server.notAfter < rules.now) {
-    throw unfit("was not made with a current certificate of this validator");
-  }
+  const until = endOfServer(firstCertificate(certificate, suite !== undefined), rules);
   const signed = suite === undefined ? joined(messages) : signedInTls13(messages, suite);
   const signature = signatureIn(last, key);
   if (signature === undefined || !isRequestSigned(key, signed, signature, rules.signatures)) {
     throw unfit("is not signed by the current certificate's key with SHA-256 or a longer hash");
   }
-  return { identity: sha256(signed), until: server.notAfter + 1 };
+  return { identity: sha256(signed), until };
+}
+
+/**
+ * Returns the end of the member's certificate, or of the original of its twin. Prevents: a member that meets devices as
+ * another server with the same key, or writes itself a certificate whose handshakes count, and are stored, for ever.
+ */
+function endOfServer(shown: Uint8Array, { serverKey, trust, now, signatures }: HandshakeRules): number {
+  try {
+    const { key, expires } = verifyMemberCertificate(judgedCertificate(shown), trust, now, signatures);
+    if (equalBytes(subjectPublicKeyInfo(key), serverKey)) return expires;
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+  }
+  throw unfit("was not made with a current certificate that the swarm has issued to this validator");
 }
 
 const joined = (messages: readonly HandshakeMessage[]): Uint8Array =>

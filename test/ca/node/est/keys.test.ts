@@ -10,10 +10,12 @@ import type { ConnectionOptions } from "node:tls";
 import { p384 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 
+import type { DeviceKey } from "../../../../src/base/encoding/cose-key.js";
 import { derBitString, derSequence, readSequence } from "../../../../src/base/encoding/der.js";
 import { pem } from "../../../../src/base/encoding/pem.js";
 import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
 import { HANDSHAKE, readHandshakeMessages } from "../../../../src/base/encoding/tls-handshake.js";
+import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { TLS_PROFILE } from "../../../../src/base/net/tls-profile.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
@@ -27,7 +29,7 @@ import { verifyTwin } from "../../../../src/ca/core/issuer/twin.js";
 import { decodeCertificateRequest, verifyCertificateRequest } from "../../../../src/ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../../../src/ca/core/x509/request-identity.js";
 import { meshAuthority, signedBySwarm } from "../../../../src/ca/core/x509/x509-authority.js";
-import { decodeDeviceCertificate, deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
+import { decodeDeviceCertificate, deviceCertificateToSign, memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { readKeyToCertify, readPublicKeys } from "../../../../src/ca/client/registrar/public-keys.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
@@ -71,6 +73,17 @@ describe("keys of EST clients", () => {
       return certified(world, deviceCertificateToSign(fields, [], meshAuthority({ meshId, keys, crlUrl: undefined })));
     }
 
+    /** Returns the TBSCertificate of the validator, as a member or as a device with its TLS key. */
+    function serverToSign(kind: "member" | "device"): Uint8Array {
+      const { key } = decodeX509Certificate(world.identity.certificate, "identity");
+      const fields = { ...certificateFields({ index: BASE, scope: SCOPE, notBefore: NOW, expires: NOW + 900 }), key };
+      const authority = meshAuthority({ meshId, keys: world.signingStatus.inOffice().committee.keys, crlUrl: undefined });
+      if (kind === "device") return deviceCertificateToSign(fields, [], authority);
+      const own = { key: key as DeviceKey, account: new Uint8Array(20).fill(1), hosts: { dns: [], ip: [] } };
+      return memberCertificateToSign({ ...fields, ...own }, authority);
+    }
+    const present = (certificate: Uint8Array): void => world.service.renew({ key: world.identity.key, chain: [certificate] });
+
     /** Returns the code of the error. */
     function send(
       operation: string,
@@ -106,6 +119,7 @@ describe("keys of EST clients", () => {
       world = await estWorld([p256Holder()]);
       const quiet = { log: silentLogger, metrics: createMetrics(false), explain: () => undefined, limits: UNHURRIED };
       ({ port } = await world.service.listen({ listen: "127.0.0.1:0", identity: world.identity, ...quiet }));
+      present(await certified(world, serverToSign("member")));
     });
     afterEach(() => world.close());
     after(removeScratchFolders);
@@ -232,6 +246,21 @@ describe("keys of EST clients", () => {
       expect(await codeOf(judged({ ...order, handshake: changed }))).to.equal("wrong-key");
       expect(await codeOf(judged({ ...order, handshake: handshake.subarray(0, -1) }))).to.equal("malformed");
       expect(await codeOf(judged({ ...order, k: 1, csr: await csrOf("rsa") }))).to.equal("handshake-used");
+    });
+
+    it("a handshake counts only if the server has shown the swarm's certificate of a member, or its twin", async () => {
+      const [own, csr] = [shown("p256", await certificateOf("p256")), await csrOf("next")];
+      const others = {
+        "self-issued": world.identity.certificate,
+        forged: signedBySwarm(serverToSign("member"), new Uint8Array(64)),
+        "of a device": await certified(world, serverToSign("device")),
+      };
+      for (const [name, certificate] of Object.entries(others)) {
+        present(certificate);
+        expect(await send("simplereenroll", csr, own), name).to.equal("wrong-key");
+      }
+      present(twinOf(await certified(world, serverToSign("member")), (await madeTwins(NOW)).older));
+      expect(await send("simplereenroll", csr, own)).to.equal(FORWARDED);
     });
 
     it("a handshake of the own protocol, a forwarded certificate and simpleenroll are no proof for a new key", async () => {
