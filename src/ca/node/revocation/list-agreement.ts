@@ -19,8 +19,11 @@ import {
 } from "../../core/revoked-certificates.js";
 import { type RevokedBook, serialName } from "./revoked-book.js";
 
-/** Sets of records that are kept for one head; each member proposes one or two. */
-const SETS = 8;
+/**
+ * Sets of records that are kept for one head: this member's, and those of each other one. Prevents: a member whose
+ * proposals displace the set that is being signed.
+ */
+const SETS = { own: 8, ofSeat: 2 } as const;
 
 /** The records of a list, ascending by serial. */
 export interface Listed {
@@ -30,6 +33,15 @@ export interface Listed {
 }
 
 type Head = Pick<DrlHead, "number" | "issued">;
+
+interface HeadState {
+  readonly number: number;
+  readonly required: Listed;
+  /** By digest. */
+  readonly own: BoundedMap<string, Listed>;
+  /** By seat and digest. */
+  readonly accepted: Map<number, BoundedMap<string, Listed>>;
+}
 
 export interface ListAgreementOptions {
   readonly book: Pick<RevokedBook, "current" | "verify" | "take">;
@@ -44,7 +56,7 @@ const nameOf = (digest: Uint8Array | undefined): string => bytesToHex(digest ?? 
 
 export class ListAgreement {
   readonly #options: ListAgreementOptions;
-  #head: { readonly number: number; readonly required: Listed; readonly sets: BoundedMap<string, Listed> } | undefined;
+  #head: HeadState | undefined;
 
   constructor(options: ListAgreementOptions) {
     this.#options = options;
@@ -54,9 +66,14 @@ export class ListAgreement {
     return listedOf(this.#options.book.current(issued).filter(({ revoked }) => revoked <= issued));
   }
 
-  #stateOf(head: Head): { readonly required: Listed; readonly sets: BoundedMap<string, Listed> } {
+  #stateOf(head: Head): HeadState {
     if (this.#head?.number !== head.number) {
-      this.#head = { number: head.number, required: this.#due(head), sets: new BoundedMap(SETS) };
+      this.#head = {
+        number: head.number,
+        required: this.#due(head),
+        own: new BoundedMap(SETS.own),
+        accepted: new Map(),
+      };
     }
     return this.#head;
   }
@@ -64,19 +81,19 @@ export class ListAgreement {
   /** Returns this member's records for a head, and keeps them for signers that ask. */
   propose(head: Head): Listed {
     const listed = this.#due(head);
-    this.#stateOf(head).sets.set(nameOf(listed.digest), listed);
+    this.#stateOf(head).own.set(nameOf(listed.digest), listed);
     return listed;
   }
 
-  /** Returns the sets of records that this member has proposed or accepted for a head, the newest first. */
+  /** Returns the sets of records that this member has proposed or accepted for a head, its newest first. */
   known(head: Head): Listed[] {
-    const { required, sets } = this.#stateOf(head);
-    return [...[...sets.values()].toReversed(), required];
+    const { required, own, accepted } = this.#stateOf(head);
+    return [...[own, ...accepted.values()].flatMap((sets) => [...sets.values()].toReversed()), required];
   }
 
   /** Returns a proposal, encoded. @throws SwarmkeepError `proposal-unknown` */
   proposal(digest: string): Uint8Array {
-    const listed = this.#head?.sets.get(digest);
+    const listed = this.#head?.own.get(digest);
     if (listed !== undefined) return encodeRevokedCertificates(listed.records);
     throw refused("proposal-unknown", "this member has proposed no such records", "Wait for the next head.");
   }
@@ -89,7 +106,7 @@ export class ListAgreement {
     const name = nameOf(digest);
     const known = this.known(head).find((one) => nameOf(one.digest) === name);
     if (known !== undefined) return known;
-    const { required, sets } = this.#stateOf(head);
+    const { required, accepted } = this.#stateOf(head);
     const listed = listedOf(digest === undefined ? [] : await this.#fetch(head, seat, name));
     const serials = new Set(listed.records.map(({ serial }) => serialName(serial)));
     const isComplete = required.records.every(({ serial }) => serials.has(serialName(serial)));
@@ -100,6 +117,8 @@ export class ListAgreement {
         "Fetch the records of the other members, and propose the list again.",
       );
     }
+    const sets = accepted.get(seat) ?? new BoundedMap<string, Listed>(SETS.ofSeat);
+    accepted.set(seat, sets);
     sets.set(name, listed);
     return listed;
   }

@@ -29,7 +29,11 @@ import { verifyTwin } from "../../../../src/ca/core/issuer/twin.js";
 import { decodeCertificateRequest, verifyCertificateRequest } from "../../../../src/ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../../../src/ca/core/x509/request-identity.js";
 import { meshAuthority, signedBySwarm } from "../../../../src/ca/core/x509/x509-authority.js";
-import { decodeDeviceCertificate, deviceCertificateToSign, memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
+import {
+  decodeDeviceCertificate,
+  deviceCertificateToSign,
+  memberCertificateToSign,
+} from "../../../../src/ca/core/x509/x509-leaf.js";
 import { readKeyToCertify, readPublicKeys } from "../../../../src/ca/client/registrar/public-keys.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
@@ -77,12 +81,17 @@ describe("keys of EST clients", () => {
     function serverToSign(kind: "member" | "device"): Uint8Array {
       const { key } = decodeX509Certificate(world.identity.certificate, "identity");
       const fields = { ...certificateFields({ index: BASE, scope: SCOPE, notBefore: NOW, expires: NOW + 900 }), key };
-      const authority = meshAuthority({ meshId, keys: world.signingStatus.inOffice().committee.keys, crlUrl: undefined });
+      const authority = meshAuthority({
+        meshId,
+        keys: world.signingStatus.inOffice().committee.keys,
+        crlUrl: undefined,
+      });
       if (kind === "device") return deviceCertificateToSign(fields, [], authority);
       const own = { key: key as DeviceKey, account: new Uint8Array(20).fill(1), hosts: { dns: [], ip: [] } };
       return memberCertificateToSign({ ...fields, ...own }, authority);
     }
-    const present = (certificate: Uint8Array): void => world.service.renew({ key: world.identity.key, chain: [certificate] });
+    const present = (certificate: Uint8Array): void =>
+      world.service.renew({ key: world.identity.key, chain: [certificate] });
 
     /** Returns the code of the error. */
     function send(

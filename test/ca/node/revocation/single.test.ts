@@ -206,6 +206,21 @@ describe("revocation of one certificate", () => {
     expect(await lie([record, { ...record, serial: serialOf(1) }])).to.include("not signed by the group key");
   });
 
+  it("keeps a collector's proposal while another member proposes many", async () => {
+    head = { ...head, number: 1, expires: NOW + 900 };
+    const [{ agreement }, other] = [at(1).frost, at(4)];
+    agreement.propose(head);
+    for (const k of [0, 1, 2, 3]) await revoke(1, request(k));
+    const proposed = agreement.propose(head);
+    const records = [...proposed.records];
+    for (let subset = 1; subset < 15; subset++) {
+      other.book.current = () => records.filter((_, i) => (subset >> i) & 1);
+      await agreement.accept(head, 4, other.frost.agreement.propose(head).digest);
+    }
+    expect(agreement.known(head)).to.include(proposed);
+    expect(() => agreement.proposal(hex(proposed.digest as Uint8Array))).not.to.throw();
+  });
+
   it("splits no list if only one member has the record", async () => {
     const routes = members.map(({ member }) => member.routes);
     for (const { member } of members) member.routes = member.routes.filter(({ method }) => method === "GET");
