@@ -76,8 +76,7 @@ interface InitOptions extends Consent {
 }
 
 /** Replaces the machine's own attestation key by the authority that certifies its TPM. */
-async function endorsedBy(file: string, claims: Claims): Promise<Claims> {
-  const [authority = new Uint8Array()] = await readCertificates([file]);
+function endorsedBy(authority: Uint8Array, claims: Claims): Claims {
   const others = [...claims.measurements].filter(([name]) => name !== "attestationKey");
   return { ...claims, measurements: new Map([[ENDORSEMENT_AUTHORITY, sha256(authority)], ...others]) };
 }
@@ -91,7 +90,9 @@ function expectIdentified({ kind, claims }: Machine, policy: AttestationPolicy):
   throw refused(
     "machine-unidentified",
     `${zeros.length > 0 ? `${zeros.join(" and ")} consist of zeros` : `the files show no ${names.join(" or ")}`}, so that the policy would accept ${otherwise}`,
-    "Use evidence of a machine that is not in debug mode; with an event log, give --endorsement-authority.",
+    zeros.length > 0
+      ? "Use evidence of a machine that is not in debug mode."
+      : "An event log names no machine: give the TPMs' --endorsement-authority, or use a file of `attest evidence`.",
   );
 }
 
@@ -123,13 +124,19 @@ async function init(context: CommandContext, options: InitOptions): Promise<void
   const maximumAge = parseDuration(age, "--age", RECORD_AGE);
   const machine = await readMachine(from);
   const { kind, claims } = machine;
-  const approved = endorsementAuthority === undefined ? claims : await endorsedBy(endorsementAuthority, claims);
+  const [authority, ...unused] =
+    endorsementAuthority === undefined ? [] : await readCertificates([endorsementAuthority]);
+  const approved = authority === undefined ? claims : endorsedBy(authority, claims);
   const policy = policyFor(kind, approved, maximumAge, { rules });
   await expectConsent(undefined, policy, options);
   expectIdentified(machine, policy);
   const text = formatPolicyFile(policy);
   const digest = policyDigest(encodePolicy(parsePolicyFile(Buffer.from(text), "the new policy")));
   const warnings = cautions(machine, policy, rules);
+  if (unused.length > 0) {
+    const count = `only the first of the ${unused.length + 1} certificates in ${endorsementAuthority}`;
+    warnings.push(`the policy names ${count}: add the SHA-256 of other authorities to ${ENDORSEMENT_AUTHORITY}`);
+  }
   if (context.globals.json !== true) for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   if (out === undefined) return context.print({ digest, policy: text, warnings }, text.trimEnd());
   // Values are added by hand, and must not be lost.

@@ -1,6 +1,7 @@
 /** `attest policy init | add | diff | trial` on files. */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { rootCertificates } from "node:tls";
 
 import { expect } from "chai";
 
@@ -83,6 +84,18 @@ describe("attest policy", function () {
     const { code, stderr } = await policy("init", "--from", file("image"), "--rules");
     expect(code, stderr).to.equal(0);
     expect(stderr).to.match(/^warning: .* can imitate imageSigner/);
+  });
+
+  it("warns that it takes only the first of several authorities", async () => {
+    await writeFile(file("authorities.pem"), rootCertificates.slice(0, 3).join("\n"));
+    const { code, stderr } = await policy(
+      "init",
+      "--from",
+      file("next"),
+      "--endorsement-authority",
+      file("authorities.pem"),
+    );
+    expect([code, stderr.includes("only the first of the 3 certificates")], stderr).to.deep.equal([0, true]);
   });
 
   it("asks before a policy accepts a vendor's warning or lower versions", async () => {
