@@ -181,3 +181,10 @@ export function unknownAccount(problem = "there is no account for this request")
     advice: "Register the client with the key identifier and HMAC key from the fleet's registrar.",
   });
 }
+
+/** The shortest encoding of a request. Anybody can add spaces and fields to it, since the signature covers neither. */
+export function shortestJws({ signedText, signature }: Jws): Uint8Array {
+  const [head, payload] = signedText.split(".");
+  const fields = { protected: head, payload, signature: Buffer.from(signature).toString("base64url") };
+  return new TextEncoder().encode(JSON.stringify(fields));
+}

@@ -16,6 +16,7 @@ import {
 } from "../../../../src/ca/core/acme/records.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { accountIn } from "../../../../src/ca/node/acme/jws.js";
+import { readHistory } from "../../../../src/ca/node/acme/records/account-history.js";
 import { applierTo } from "../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { eventually } from "../../../e2e/waiting.js";
@@ -198,6 +199,16 @@ describe("ACME accounts", function () {
     expect((await at(2).update()).json["contact"]).to.deep.equal(["mailto:second@example.test"]);
     await lie(recordOf(user, await user.sign(user.url, { contact: [] }, { nonce: future.toString("base64url") })));
     expect((await at(2).update()).json["contact"]).to.deep.equal(["mailto:second@example.test"]);
+  });
+
+  it("lose no room to a member that pads their requests", async () => {
+    const request = await user.sign(user.url, { contact: ["mailto:next@example.test"] });
+    const padded = Buffer.concat([request, Buffer.alloc(8_000, " ")]);
+    const { encoded, contact: read } = readHistory(recordOf(user, padded), undefined);
+    expect([encoded, read]).to.deep.equal([
+      readHistory(recordOf(user, request), undefined).encoded,
+      ["mailto:next@example.test"],
+    ]);
   });
 
   it("never go to the thief of an old key, even with the help of a member", async () => {

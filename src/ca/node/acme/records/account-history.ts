@@ -13,7 +13,17 @@ import {
 } from "../../../core/acme/records.js";
 import { contactsOf } from "../contacts.js";
 import { type Grant, type GrantChecks, credentialIn, expectGrant, grantOf } from "../grants.js";
-import { type Jws, accountIn, badRequest, canonicalKey, expectSignedBy, jwsIn, parseJws, payloadOf } from "../jws.js";
+import {
+  type Jws,
+  accountIn,
+  badRequest,
+  canonicalKey,
+  expectSignedBy,
+  jwsIn,
+  parseJws,
+  payloadOf,
+  shortestJws,
+} from "../jws.js";
 import { timeOfNonce } from "../nonces.js";
 import { type Held, digestOf } from "./shelf.js";
 
@@ -77,7 +87,8 @@ export function readChange(account: Uint8Array, key: string, given: AccountReque
   if (checks !== undefined && time > (checks.now + 2 * CLOCK_SKEW_SECONDS) * 1e6)
     throw badRequest("its nonce is from the future");
   const payload = jws.payload.length === 0 ? {} : payloadOf(jws);
-  const change = { ...given, time };
+  // Prevents: a member that pads requests until the account has no room for a change of its key.
+  const change = { ...given, request: shortestJws(jws), time };
   const path = /\/acme\/(new-account$|key-change$|account\?)/.exec(String(url))?.[1];
   if (path === "new-account") {
     if (payload["onlyReturnExisting"] === true) throw badRequest("it only looks for an account");
