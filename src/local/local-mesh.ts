@@ -227,6 +227,8 @@ async function startAll(
     ]);
     const failed = starts.find((start) => start.status === "rejected");
     if (failed !== undefined) throw failed.reason;
+    // They are ready in any order, and users keep the address of the first one.
+    running.validators.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     let leaving = 0;
     await until(running, "all validators are in the registry", 60, async () => {
       const entries = await Promise.all(members.map(({ account }) => contracts.registry.validator(account)));
