@@ -36,12 +36,8 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later",
   ],
   [
-    /^custodySecp256k1SignOverFloor3of5$/,
-    "measured while some 20 processes shared two cores; all processor time of a signature (`custodySecp256k1SignsPerSecond3of5`) added to the floor of 400 ms gives 1.24",
-  ],
-  [
-    /^custody(P256|Secp256k1)SignOverFloor7of21$/,
-    "measured while some 20 processes shared two cores; the 13 signers, each of which deals to all others, also share one thread",
+    /^custodySecp256k1SignOverFloor7of21$/,
+    "the 13 signers, each of which deals to all others, share one thread here, and this curve takes more processor time than P-256",
   ],
 ];
 
