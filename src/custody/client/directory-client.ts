@@ -266,8 +266,8 @@ async function signBySwarm(
   );
 }
 
-/** Errors of members while another committee takes office. */
-const HANDOVER = new Set(["not-in-office", "too-few-parts", "no-committee"]);
+/** Errors of members while another committee takes office, which also keeps them busy. */
+const HANDOVER = new Set(["not-in-office", "too-few-parts", "no-committee", "overloaded"]);
 
 /** Repeats work for which the committee in office has to be found again: it may end in the middle. */
 export function throughHandover<T>(work: () => Promise<T>, clock: Clock = systemClock): Promise<T> {
