@@ -19,7 +19,10 @@ describe("requests of custody during a handover", () => {
   };
 
   it("are repeated until the next committee answers, but neither other refusals nor for ever", async () => {
-    expect(await failing(["not-in-office", "too-few-parts", ""])).to.deep.equal({ result: "signed", attempts: 3 });
+    expect(await failing(["not-in-office", "too-few-parts", "overloaded", ""])).to.deep.equal({
+      result: "signed",
+      attempts: 4,
+    });
     expect(await failing(["directory-record"])).to.deep.equal({ result: "directory-record", attempts: 1 });
     expect(await failing(["not-in-office"])).to.deep.equal({ result: "not-in-office", attempts: 16 });
   });
