@@ -25,11 +25,6 @@ export interface MemberHosts {
   readonly shared?: readonly string[];
 }
 
-/** Returns the hosts with other shared names in place of the present ones. */
-export function withSharedNames({ dns, ip, shared: before = [] }: MemberHosts, shared: readonly string[]): MemberHosts {
-  return { dns: [...new Set([...dns.filter((name) => !before.includes(name)), ...shared])], ip, shared };
-}
-
 /** GeneralName tags of the names in a mesh's certificates. */
 const KIND = { dns: 0x82, directory: 0xa4, uri: 0x86, ip: 0x87 } as const;
 
@@ -107,7 +102,13 @@ export function hostsPermittedBy({ nameConstraints }: X509Certificate, hosts: Me
   };
 }
 
-/** Whether an authority's name constraints permit all of a name space, or of a name and those below it. */
+/**
+ * Whether an authority's name constraints permit all of a name space, or of a name and those below it.
+ * @example
+ * ```ts
+ * isPermittedBy(verifyRootCertificate(root, checks.device), "10.20.0.0/16"); // => true
+ * ```
+ */
 export function isPermittedBy({ nameConstraints }: X509Certificate, space: string): boolean {
   const { permitted, excluded } = readConstraints(nameConstraints);
   const range = rangeOf(space);

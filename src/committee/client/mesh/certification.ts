@@ -15,7 +15,7 @@ import {
   isCrlUrl,
   verifyCrossCertificate,
 } from "../../../base/encoding/x509/x509-root.js";
-import { type MemberHosts, withSharedNames } from "../../../base/encoding/x509/x509-root-use.js";
+import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
@@ -144,6 +144,11 @@ async function crossCertificate(
     notAfter,
     sign: (tbs) => root.sign(`cross-certificate-${facts.generation}${suffix(earlier)}`, tbs),
   });
+}
+
+/** Returns the hosts with other shared names in place of the present ones. */
+function withSharedNames({ dns, ip, shared: before = [] }: MemberHosts, shared: readonly string[]): MemberHosts {
+  return { dns: [...new Set([...dns.filter((name) => !before.includes(name)), ...shared])], ip, shared };
 }
 
 export interface Certified {
