@@ -10,7 +10,7 @@ const BINARY = Buffer.from("\r\n\r\n\0\r\nQUIT\n", "latin1");
 const BINARY_FIXED_BYTES = 16;
 /** Bytes of an address, by the upper half of the family's byte. */
 const ADDRESS_BYTES: Readonly<Record<number, number>> = { 1: 4, 2: 16 };
-const MAPPED_IPV4 = Buffer.from("00000000000000000000ffff", "hex");
+const MAPPED_IPV4 = Buffer.alloc(12).fill(0xff, 10);
 const MAXIMUM_LINE = 107;
 /** Load balancers add fields of their own to version 2. */
 const MAXIMUM_HEADER = 2_048;
