@@ -10,7 +10,7 @@ const MAXIMUM_ENTRIES = 10_000;
 const MAXIMUM_DEPTH = 300;
 
 /** No error repeats a part of the body, which may be secret. @throws TransitError */
-export function fieldsOfBody(content: string, contentType = ""): Fields {
+export function parseTransitBody(content: string, contentType = ""): Fields {
   const first = /\S/.exec(content)?.[0];
   if (first === undefined) return {};
   const isContainer = "{[".includes(first);

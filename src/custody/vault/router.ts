@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Clock } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { WorkQueue } from "../../base/runtime/work-queue.js";
-import { fieldsOfBody, fieldsOfForm } from "./body.js";
+import { parseTransitBody, fieldsOfForm } from "./body.js";
 import { ENCRYPTION_ROUTES } from "./encryption.js";
 import { HASHING_ROUTES } from "./hashing.js";
 import type { Health } from "./health.js";
@@ -87,7 +87,7 @@ async function dispatch(request: Request, service: Service): Promise<Answer> {
   }
   const fieldsFor = async (found: Found<unknown>, mount?: Mount): Promise<Fields> => {
     if (!isPermitted(grant, found, mount)) throw permissionDenied();
-    const body = fieldsOfBody(await request.body(isOpen ? OPEN_BODY_BYTES : undefined), headers["content-type"]);
+    const body = parseTransitBody(await request.body(isOpen ? OPEN_BODY_BYTES : undefined), headers["content-type"]);
     const twice = Object.keys(query).find((name) => Object.hasOwn(body, name));
     if (twice !== undefined) throw new TransitError(`parameter ${quoted(twice)} is given twice`);
     // Some clients repeat parts of the path in the body.

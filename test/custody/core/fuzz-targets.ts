@@ -117,7 +117,7 @@ import {
   encodeSubkeysRequest,
 } from "../../../src/custody/core/subkeys.js";
 import { parseCandidates } from "../../../src/custody/client/candidates.js";
-import { fieldsOfBody } from "../../../src/custody/vault/body.js";
+import { parseTransitBody } from "../../../src/custody/vault/body.js";
 import { TransitError, decodeBase64, parseVersioned } from "../../../src/custody/vault/values.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { sharedKeys } from "./shared-key-fixture.js";
@@ -266,7 +266,7 @@ export const custodyTargets: readonly FuzzTarget[] = [
   fuzzTarget("decodeShortRecords", [changeOf(plan.customer, 1, [listed]).records], decodeShortRecords),
   fuzzTarget("decodeShortEntries", [changeOf(plan.customer, 1, [listed]).records], decodeShortEntries),
   transitTarget("decodeBase64", "dGhlIHF1aWNrIGJyb3duIGZveA==", decodeBase64),
-  transitTarget("fieldsOfBody", '{"batch_input":[{"plaintext":"eA==","reference":"\\"a"},{}]}', fieldsOfBody),
+  transitTarget("parseTransitBody", '{"batch_input":[{"plaintext":"eA==","reference":"\\"a"},{}]}', parseTransitBody),
   transitTarget("parseVersioned", "vault:v1:dGhlIHF1aWNrIGJyb3duIGZveA==", (value) =>
     parseVersioned(value, "ciphertext"),
   ),
