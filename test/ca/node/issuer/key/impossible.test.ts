@@ -16,6 +16,7 @@ import {
   decodeSigningSubject,
   encodeSharingSubject,
   encodeSigningSubject,
+  MAXIMUM_ISSUER_REQUEST,
 } from "../../../../../src/ca/core/issuer/key-messages.js";
 import {
   type SignedIssuerRecord,
@@ -323,7 +324,7 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       const list = mesh.at(1).keys.sign(ISSUER_KIND.crl, randomBytes(8), new AbortController().signal);
       expect([await codeOf(list), await codeOf(mesh.at(1).sign())]).to.deep.equal(["done", "too-many-requests"]);
       expect(await mesh.at(1).metric('swarmkeep_issuer_faults_total{kind="silent"}')).to.equal(0);
-      expect(await codeOf(mesh.at(2).sign(1, new Uint8Array(8_193)))).to.equal("issuer-order");
+      expect(await codeOf(mesh.at(2).sign(1, new Uint8Array(MAXIMUM_ISSUER_REQUEST + 1)))).to.equal("issuer-order");
     });
 
     it("of proposals fill a limited part of the disk, and another member's proposal is still taken", async () => {
