@@ -25,7 +25,7 @@ export interface KeySettings {
   readonly threshold?: number | undefined;
   /** Pins of other clients that may use the key. */
   readonly users?: readonly Uint8Array[];
-  /** What an Ed25519 or P-256 key may sign; anything by default. */
+  /** Kinds of messages that an Ed25519 or P-256 key may sign; all by default. */
   readonly operations?: readonly Operation[];
   /** Operations a day that each share takes part in; no limit by default. */
   readonly dailyLimit?: number;

@@ -46,7 +46,7 @@ export interface PartSubject {
   /** Digest of the record whose share was used. */
   readonly record: Uint8Array;
   readonly seat: number;
-  /** What the share was used on: the message, point or element of round one; for ECDSA the statement of an account. */
+  /** The input of the operation: the message, point or element of round one; for ECDSA the statement of an account. */
   readonly input: Uint8Array;
   /** Body of the request of round two. */
   readonly request: Uint8Array;

@@ -79,7 +79,7 @@ export function sshSignatureMessage(namespace: string, digest: Uint8Array): Uint
   return concatBytes(SIGNATURE_MAGIC, sshString(namespace), sshString(""), sshString("sha512"), sshString(digest));
 }
 
-/** What an SSH CA signs for a user's certificate of its own key that ended in 1970. */
+/** The signed content of a user's certificate for the CA's own key. It expired in 1970, so its signature is of no use. */
 export function expiredSshCertificate(nonce: Uint8Array, name: string, publicKey: Uint8Array): Uint8Array {
   return concatBytes(
     ...[SSH_ED25519 + CERTIFICATE, nonce, publicKey].map(sshString),

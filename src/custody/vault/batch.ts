@@ -29,7 +29,7 @@ export interface Operation<S extends Shape> extends Omit<Address, "method"> {
   readonly opensEarlier?: true;
   /** The fields that a result in a batch has even if it has no value for them. */
   readonly defaults?: Fields;
-  /** Checks what concerns the whole request, and returns the function for one item. A request that is no batch is one item. */
+  /** Checks what concerns the whole request, and returns the function for one item. A request that is not a batch is one item. */
   open(call: Call, items: readonly Values<S>[], isBatch: boolean): Promise<(item: Values<S>) => Promise<Fields>>;
 }
 

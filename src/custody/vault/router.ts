@@ -141,7 +141,7 @@ function addressOf({ method, target }: Request): {
 async function authenticate(token: string, { tokens, wrapped, log }: Service): Promise<Grant> {
   if (token === "") throw new TransitError("permission denied", 403);
   const grant = await grantOf(tokens, token).catch((error: unknown) => {
-    // The sender is unknown, and the error tells about the file.
+    // The sender is unknown, and the error describes the file.
     log.error({ error }, "the file of tokens cannot be used");
     throw new TransitError("tokens cannot be checked: see the log of the agent", 503);
   });

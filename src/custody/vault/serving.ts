@@ -1,4 +1,4 @@
-/** Tells keys of the transit API, which programs use with a token, from keys that their user works with. */
+/** Distinguishes keys of the transit API, which programs use with a token, from keys that their user works with. */
 import type { KeyFolder } from "../client/key-folder.js";
 import { subkeysIn } from "../client/whole-key/names.js";
 import { DEFAULT_SETTINGS, keysWithSettings, readSettings } from "./settings.js";

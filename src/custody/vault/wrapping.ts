@@ -36,7 +36,7 @@ export function wrappingTtl({ "x-vault-wrap-ttl": header = "", "x-vault-wrap-for
 
 export class WrappedAnswers {
   readonly #clock: Clock;
-  /** By the digest of the token, so that the time of a search tells nothing about tokens. */
+  /** By the digest of the token, so that the time of a search reveals nothing about tokens. */
   readonly #kept = new Map<string, Wrapped>();
   #size = 0;
   readonly #sizes = new Map<string, number>();

@@ -7,7 +7,7 @@ export interface Reply {
   readonly body: unknown;
 }
 interface Extras {
-  /** Tells the request from others with the same path and fields. */
+  /** Distinguishes the request from others with the same path and fields. */
   readonly label?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }

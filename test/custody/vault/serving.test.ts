@@ -25,7 +25,7 @@ import { type Agent, type Answered, ask, startAgent } from "./agent-fixture.js";
 
 const plaintext = "eA==";
 
-/** Tells when the server's upkeep has ended a round. */
+/** Reports when the server's upkeep has ended a round. */
 class WatchedClock extends FakeClock {
   #onSleep = (): void => undefined;
   #asleep = new Promise<void>((resolve) => (this.#onSleep = resolve));

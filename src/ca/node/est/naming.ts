@@ -93,7 +93,7 @@ export class Naming {
     return learned.includes(true);
   }
 
-  /** Returns the header that tells an agent the names that a certificate like the one of its request may have. */
+  /** Returns the header that lists, for an agent, the names that the requested certificate may have. */
   headersFor(request: Uint8Array): Record<string, string> {
     if (this.#options.hostNames.isEmpty) return {};
     const { index, expires } = decodeRequest(request).request;

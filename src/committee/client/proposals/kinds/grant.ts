@@ -50,7 +50,7 @@ export const MAXIMUM_INDEXES = 256 * MAXIMUM_WORDS;
 
 const namesIn = (scopes: readonly string[]): string[] => scopes.flatMap((scope) => nameSpaceOfScope(scope) ?? []);
 
-/** Validators ignore names that an earlier grant has; this check tells the operators before. @throws Refusal */
+/** Validators ignore names that an earlier grant has; this check reports that in advance. @throws Refusal */
 async function expectNamesFree(
   ledger: MeshLedger,
   { registrar, scopes }: Pick<GrantFields, "registrar" | "scopes">,
