@@ -175,7 +175,9 @@ export function verifyDealingProof(context: CeremonyContext, dealer: number, dea
   const { ephemeralKey, constant, proof } = dealing;
   const minusC = (g1.order - proof.challenge) % g1.order;
   const points = constant === undefined ? [ephemeralKey] : [ephemeralKey, constant];
-  const announced = points.map((point, i) => commit(g1, proof.responses[i] ?? 0n).add(point.multiplyUnsafe(minusC)));
+  const announced = points.map((point, i) =>
+    commit(g1, proof.responses[i] ?? 0n).add(g1.multiplyPublic(point, minusC)),
+  );
   return challenge(TAG.dealingProof, context, [dealer], [...points, ...announced]) === proof.challenge;
 }
 

@@ -19,6 +19,8 @@ export interface NativeG1 {
   decode(encoded: Uint8Array): Uint8Array;
   /** Multiplies the generator in constant time, by 32 bytes, big-endian, from 1 to r - 1. */
   multiplyBase(secret: Uint8Array): Uint8Array;
+  /** Multiplies coordinates of a point of the subgroup by a public scalar from 1 to r - 1. */
+  multiplyPublic(coordinates: Uint8Array, scalar: bigint): Uint8Array;
 }
 
 let native: NativeG1 | undefined;
@@ -49,6 +51,15 @@ export function multiplyG1Base(secret: bigint): G1Point {
   } finally {
     bytes.fill(0);
   }
+}
+
+/** scalar * point, for a point of the subgroup and a public scalar from 0 to r - 1. */
+export function multiplyG1Public(point: G1Point, scalar: bigint): G1Point {
+  if (native === undefined || point.is0() || scalar <= 1n || scalar >= Point.Fn.ORDER) {
+    return point.multiplyUnsafe(scalar);
+  }
+  const { x, y } = point.toAffine();
+  return affine(native.multiplyPublic(concatBytes(toBytes(x, 48), toBytes(y, 48)), scalar));
 }
 
 const HALF_PRIME = (bls12_381.fields.Fp.ORDER - 1n) / 2n;

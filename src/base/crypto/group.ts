@@ -2,16 +2,18 @@
  * Common interface of the two groups in which a ceremony shares keys.
  *
  * Secrets and timing: secret scalars are passed to `commit` and `multiply`, whose sequence of point operations does not
- * depend on the scalar and is blinded (@noble/curves). JavaScript's big integers are still not constant-time, and
- * copies of them remain in memory until garbage collection: see docs/threat-model.md. Byte arrays are erased.
+ * depend on the scalar (@noble/curves; for `commit` blst and libsodium, if loaded). JavaScript's big integers are still
+ * not constant-time, and copies of them remain in memory until garbage collection: see docs/threat-model.md. Byte
+ * arrays are erased.
  */
 import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { ed25519 } from "@noble/curves/ed25519.js";
 
 import { bytesToNumberBE, expectLength, toBytes, type Randomness } from "./bytes.js";
+import { edwards, nobleEdwards } from "./edwards.js";
 import { CryptoError } from "./errors.js";
-import { type G1Point, compressedG1, encodeG1, multiplyG1Base } from "./g1-decoding.js";
+import { type G1Point, compressedG1, encodeG1, multiplyG1Base, multiplyG1Public } from "./g1-decoding.js";
 
 export type { G1Point } from "./g1-decoding.js";
 
@@ -24,6 +26,7 @@ export interface GroupPoint<P> {
   double(): P;
   equals(other: P): boolean;
   is0(): boolean;
+  negate(): P;
   subtract(other: P): P;
   /** Secret scalar from 1 to order - 1. */
   multiply(scalar: bigint): P;
@@ -44,7 +47,7 @@ export interface Group<P extends GroupPoint<P>> {
   readonly pointLength: number;
   /**
    * Decodes the canonical encoding: 48 compressed bytes (ZCash, in the subgroup) or 32 bytes (RFC 8032). Ed25519 points
-   * may have a component of small order, which `clear` removes.
+   * may have a component of small order, which `multiplyPublic` removes.
    * @throws CryptoError `length` or `point`
    */
   decode(bytes: Uint8Array): P;
@@ -53,8 +56,8 @@ export interface Group<P extends GroupPoint<P>> {
   multiplyBase(secret: bigint): P;
   /** The sum of weights[i] * points[i], all public; twice as fast as separate multiplications. */
   weightedSum(points: readonly P[], weights: readonly bigint[]): P;
-  /** The point's component in the prime-order subgroup; deterministic. */
-  clear(point: P): P;
+  /** scalar * the point's component in the prime-order subgroup, for a public scalar from 0 to order - 1. */
+  multiplyPublic(point: P, scalar: bigint): P;
 }
 
 function decoder<P>(what: string, length: number, fromBytes: (bytes: Uint8Array) => P): (bytes: Uint8Array) => P {
@@ -79,7 +82,7 @@ export const g1: Group<G1Point> = {
   encode: encodeG1,
   multiplyBase: multiplyG1Base,
   weightedSum: (points, weights) => mulAddUnsafe(bls12_381.G1.Point, [...points], [...weights]),
-  clear: (point) => point,
+  multiplyPublic: multiplyG1Public,
 };
 
 const ED_ORDER = ed25519.Point.Fn.ORDER;
@@ -97,9 +100,16 @@ export const ed: Group<EdPoint> = {
   pointLength: 32,
   decode: decoder("an Ed25519 point", 32, (bytes) => ed25519.Point.fromBytes(bytes)),
   encode: (point) => point.toBytes(),
-  multiplyBase: (secret) => ed25519.Point.BASE.multiply(secret),
+  multiplyBase: (secret) =>
+    edwards() === nobleEdwards || !ed25519.Point.Fn.isValidNot0(secret)
+      ? ed25519.Point.BASE.multiply(secret)
+      : ed25519.Point.fromBytes(edwards().multiplyBase(secret)),
   weightedSum: (points, weights) => mulAddUnsafe(ed25519.Point, [...points], [...weights]),
-  clear: (point) => point.clearCofactor().multiplyUnsafe(INVERSE_OF_8),
+  multiplyPublic(point, scalar) {
+    const [cleared, factor] = [point.clearCofactor(), (scalar * INVERSE_OF_8) % ED_ORDER];
+    if (edwards() === nobleEdwards || cleared.is0()) return cleared.multiplyUnsafe(factor);
+    return ed25519.Point.fromBytes(edwards().combine([], [cleared.toBytes()], [factor]));
+  },
 };
 
 /** Remainder in [0, modulus), also for negative values. */

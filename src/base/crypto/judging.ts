@@ -89,7 +89,8 @@ export function isShareOf<P extends GroupPoint<P>>(
   } catch {
     return false;
   }
-  return commit(group, scalar).equals(group.clear(evaluateCommitments(group, committed, seat)));
+  const [own, owed] = [commit(group, scalar), evaluateCommitments(group, committed, seat)];
+  return own.equals(owed) || own.equals(group.multiplyPublic(owed, 1n));
 }
 
 export type Judgement =

@@ -8,7 +8,7 @@ import { TAG } from "../statements/tags.js";
 import { concatBytes, type Randomness } from "./bytes.js";
 import type { Dealing } from "./dealing.js";
 import { CryptoError } from "./errors.js";
-import { g1, randomScalar, type G1Point, type GroupName } from "./group.js";
+import { commit, g1, randomScalar, type G1Point, type GroupName } from "./group.js";
 import { decodeCommitments } from "./judging.js";
 import { merklePath } from "./merkle.js";
 import { xHint, yHint } from "./points.js";
@@ -48,7 +48,7 @@ export function proveOpening(
   random: Randomness,
 ): OpeningProof {
   const a = randomScalar(g1, random);
-  const announced = [g1.base.multiply(a), points.ephemeralKey.multiply(a)];
+  const announced = [g1.multiplyBase(a), points.ephemeralKey.multiply(a)];
   const c = openingChallenge(context, dealer, receiver, points, announced);
   return { challenge: c, response: (a + c * secret) % g1.order };
 }
@@ -63,8 +63,8 @@ export function verifyOpening(
   if (proof.challenge >= g1.order || proof.response >= g1.order) return false;
   const minusC = (g1.order - proof.challenge) % g1.order;
   const announced = [
-    g1.base.multiplyUnsafe(proof.response).add(points.receiverKey.multiplyUnsafe(minusC)),
-    points.ephemeralKey.multiplyUnsafe(proof.response).add(points.shared.multiplyUnsafe(minusC)),
+    commit(g1, proof.response).add(g1.multiplyPublic(points.receiverKey, minusC)),
+    g1.multiplyPublic(points.ephemeralKey, proof.response).add(g1.multiplyPublic(points.shared, minusC)),
   ];
   return openingChallenge(context, dealer, receiver, points, announced) === proof.challenge;
 }
@@ -102,7 +102,7 @@ export function openShare(
   const sealedShare = dealing.sealedShares[receiver - 1];
   if (sealedShare === undefined) throw new CryptoError("seats", `the dealing has no share for seat ${receiver}`);
   const { ephemeralKey } = dealing;
-  const points = { receiverKey: g1.base.multiply(secret), ephemeralKey, shared: ephemeralKey.multiply(secret) };
+  const points = { receiverKey: g1.multiplyBase(secret), ephemeralKey, shared: ephemeralKey.multiply(secret) };
   return {
     points,
     proof: proveOpening(context, dealer, receiver, points, secret, random),

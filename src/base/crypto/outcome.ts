@@ -17,7 +17,7 @@ import {
   type GroupPoint,
 } from "./group.js";
 import type { Commitments } from "./judging.js";
-import { evaluateCommitments, expectSeats, lagrangeAtZero } from "./lagrange.js";
+import { evaluateCommitments, expectSeats, lagrangeAtZero, shortLagrangeAtZero } from "./lagrange.js";
 import { merkleLeaf, merklePath, merkleRoot } from "./merkle.js";
 import { blsKeyHash } from "./points.js";
 import type { SharePair } from "./sealing.js";
@@ -53,7 +53,10 @@ function combineCommitments<P extends GroupPoint<P>>(
   dealers: readonly number[],
   committed: readonly (readonly P[])[],
 ): P[] {
-  const lambdas = weights(kind, dealers, group.order);
+  expectSeats(dealers);
+  const { integers, factor } =
+    kind === "generation" ? { integers: dealers.map(() => 1n), factor: 1n } : shortLagrangeAtZero(dealers, group.order);
+  const magnitudes = integers.map((integer) => (integer < 0n ? -integer : integer));
   const [first] = committed;
   if (first === undefined || committed.length !== dealers.length || committed.some((c) => c.length !== first.length)) {
     throw new CryptoError(
@@ -62,8 +65,10 @@ function combineCommitments<P extends GroupPoint<P>>(
     );
   }
   return first.map((_, k) => {
-    const points = committed.map((commitments) => commitments[k] as P);
-    return group.clear(group.weightedSum(points, lambdas));
+    const points = committed.map((commitments, i) =>
+      (integers[i] as bigint) < 0n ? (commitments[k] as P).negate() : (commitments[k] as P),
+    );
+    return group.multiplyPublic(group.weightedSum(points, magnitudes), factor);
   });
 }
 

@@ -4,16 +4,32 @@
  * The order of G2's halves differs: EIP-2537 starts with c0, ZCash with c1.
  */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
-import { ed25519 } from "@noble/curves/ed25519.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
-import { bytesToNumberBE, concatBytes, expectLength, toBytes } from "./bytes.js";
+import { bytesToNumberBE, chunks, concatBytes, expectLength, toBytes } from "./bytes.js";
+import { edwards } from "./edwards.js";
 import { CryptoError } from "./errors.js";
 import { affineG1 } from "./g1-decoding.js";
 import { g1, type EdPoint, type G1Point, type G2Point } from "./group.js";
 
 const G2 = bls12_381.G2.Point;
 const FIELD = bls12_381.fields.Fp.ORDER;
+
+/** Converts a point of G2 between its compressed form and x.c1|x.c0|y.c1|y.c0 (ZCash, 192 bytes). */
+export interface NativeG2 {
+  /** Takes either form without the flag of infinity. Throws any error if the point is outside the subgroup. */
+  convert(encoded: Uint8Array, compress: boolean): Uint8Array;
+}
+
+let nativeG2: NativeG2 | undefined;
+
+/** Sets the native library (`src/base/runtime/blst.ts`); `undefined` restores the JavaScript version. */
+export function useNativeG2(library: NativeG2 | undefined): void {
+  nativeG2 = library;
+}
+
+/** Positions of the four coordinates of one encoding of G2 in the other. */
+const SWAPPED_HALVES = [1, 0, 3, 2];
 
 /** x|y of a G1 point, 96 bytes. @throws CryptoError `point` for infinity */
 export function packG1(point: G1Point): Uint8Array {
@@ -80,7 +96,25 @@ export function g1ForLedger(compressed: Uint8Array): Uint8Array {
 
 /** Converts a compressed signature, 96 bytes, to the ledger's encoding, 256 bytes. */
 export function g2ForLedger(compressed: Uint8Array): Uint8Array {
-  return g2ToEip2537(decodeG2(compressed));
+  const native = nativeG2;
+  expectLength(compressed, 96, "a compressed G2 point");
+  // The flag of infinity; invalid encodings may have it too.
+  if (native === undefined || ((compressed[0] as number) & 0x40) !== 0) return g2ToEip2537(decodeG2(compressed));
+  const parts = chunks(
+    checked(() => native.convert(compressed, false)),
+    48,
+  );
+  return concatBytes(...SWAPPED_HALVES.flatMap((i) => [new Uint8Array(16), parts[i] as Uint8Array]));
+}
+
+/** Converts a signature from the ledger's encoding, 256 bytes, to the compressed one. @throws CryptoError */
+export function g2FromLedger(bytes: Uint8Array): Uint8Array {
+  const native = nativeG2;
+  expectLength(bytes, 256, "an EIP-2537 G2 point");
+  if (native === undefined || bytes.every((byte) => byte === 0)) return g2FromEip2537(bytes).toBytes();
+  const parts = coordinates(bytes);
+  const encoded = concatBytes(...SWAPPED_HALVES.map((i) => toBytes(parts[i] as bigint, 48)));
+  return checked(() => native.convert(encoded, true));
 }
 
 /** keccak256 of the key's 128 bytes on the ledger: `keyHash` and `blsKeyHash` of the statements. */
@@ -102,12 +136,7 @@ export function xHint(point: EdPoint): Uint8Array {
 
 /** Whether the bytes are an Ed25519 key that every verifier accepts: canonical and in the prime-order subgroup. */
 export function isEd25519Key(bytes: Uint8Array): boolean {
-  try {
-    const point = ed25519.Point.fromBytes(bytes);
-    return !point.is0() && point.isTorsionFree();
-  } catch {
-    return false;
-  }
+  return edwards().isValid(bytes);
 }
 
 /** Whether the bytes are a BLS public key: a compressed point of the subgroup other than infinity. */

@@ -5,7 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { toBeHex } from "ethers";
 
 import { concatBytes } from "../crypto/bytes.js";
-import { g1ForLedger, g2ForLedger, g2FromEip2537 } from "../crypto/points.js";
+import { g1ForLedger, g2ForLedger, g2FromLedger } from "../crypto/points.js";
 import type { BLS12381 } from "../../../typechain-types/GroupKeys.js";
 import type { TlsKeyStruct } from "../../../typechain-types/ValidatorRegistry.js";
 import { fromHex0x, toHex0x } from "../encoding/hex.js";
@@ -62,5 +62,5 @@ const G2_WORDS = ["x0Hi", "x0Lo", "x1Hi", "x1Lo", "y0Hi", "y0Lo", "y1Hi", "y1Lo"
 /** The 96 bytes of a signature in an event. @throws CryptoError */
 export function signatureBytes(point: Readonly<Record<string, bigint>>): Uint8Array {
   const words = G2_WORDS.map((name) => fromHex0x(toBeHex(point[name] ?? 0n, 32)));
-  return g2FromEip2537(concatBytes(...words)).toBytes();
+  return g2FromLedger(concatBytes(...words));
 }

@@ -1,6 +1,6 @@
 /**
  * Native implementation of `Bls` for Node, with the fixed domain separation tag DST.signature. Importing this module
- * also enables native decoding and commitments in G1, and FROST by libsodium if that is installed.
+ * also enables native decoding, commitments and public multiples of points, and libsodium if that is installed.
  */
 import { createRequire } from "node:module";
 
@@ -10,6 +10,7 @@ import { equalBytes } from "../crypto/bytes.js";
 import { answer, expectSecret, expectSome, infiniteSum, type Bls } from "../crypto/bls.js";
 import { CryptoError } from "../crypto/errors.js";
 import { type NativeG1, useNativeG1 } from "../crypto/g1-decoding.js";
+import { type NativeG2, useNativeG2 } from "../crypto/points.js";
 import "./sodium.js";
 
 /**
@@ -55,12 +56,39 @@ function secretKey(secret: Uint8Array): Library.SecretKey {
   return translated(() => blst.SecretKey.fromBytes(secret));
 }
 
+/**
+ * The sum of weights[i] * points[i] for public weights; undefined if all are zero. The library adds points but does not
+ * multiply them. Double-and-add with two bits of all weights per call takes a fraction of the time that JavaScript needs.
+ */
+function sumOfMultiples<P>(add: (terms: P[]) => P, points: readonly P[], weights: readonly bigint[]): P | undefined {
+  let sum: P | undefined;
+  const bits = Math.max(...weights.map((weight) => weight.toString(2).length));
+  for (let shift = 2 * Math.ceil(bits / 2) - 2; shift >= 0; shift -= 2) {
+    const terms: P[] = sum === undefined ? [] : [sum, sum, sum, sum];
+    for (const [i, point] of points.entries()) {
+      const digit = Number(((weights[i] ?? 0n) >> BigInt(shift)) & 3n);
+      for (let j = 0; j < digit; j++) terms.push(point);
+    }
+    if (terms.length > 0) sum = add(terms);
+  }
+  return sum;
+}
+
 export const blstG1: NativeG1 = {
   decode: (encoded) => blst.PublicKey.fromBytes(encoded, true).toBytes(false),
   multiplyBase: (secret) => blst.SecretKey.fromBytes(secret).toPublicKey().toBytes(false),
+  multiplyPublic(coordinates, scalar) {
+    const product = sumOfMultiples(blst.aggregatePublicKeys, [blst.PublicKey.fromBytes(coordinates)], [scalar]);
+    return (product as Library.PublicKey).toBytes(false);
+  },
+};
+
+export const blstG2: NativeG2 = {
+  convert: (encoded, compress) => blst.Signature.fromBytes(encoded, true, true).toBytes(compress),
 };
 
 useNativeG1(blstG1);
+useNativeG2(blstG2);
 
 export const blstBls: Bls = {
   publicKey: (secret) => secretKey(secret).toPublicKey().toBytes(),
@@ -74,22 +102,9 @@ export const blstBls: Bls = {
     return blst.aggregateSignatures(signatures.map(signature)).toBytes();
   },
 
-  // The library adds points but does not multiply them. Double-and-add with two bits of all weights per call takes a
-  // fraction of the time that JavaScript needs, most of which goes into decoding.
   weightedSum(signatures, weights) {
     expectSome(signatures);
-    const points = signatures.map(signature);
-    let sum = signature(INFINITY);
-    const bits = Math.max(...weights.map((weight) => weight.toString(2).length));
-    for (let shift = 2 * Math.ceil(bits / 2) - 2; shift >= 0; shift -= 2) {
-      const terms = [sum, sum, sum, sum];
-      for (const [i, point] of points.entries()) {
-        const digit = Number(((weights[i] ?? 0n) >> BigInt(shift)) & 3n);
-        for (let j = 0; j < digit; j++) terms.push(point);
-      }
-      sum = blst.aggregateSignatures(terms);
-    }
-    const bytes = sum.toBytes();
+    const bytes = sumOfMultiples(blst.aggregateSignatures, signatures.map(signature), weights)?.toBytes() ?? INFINITY;
     if (equalBytes(bytes, INFINITY)) throw infiniteSum();
     return bytes;
   },

@@ -42,10 +42,10 @@ function expectWorkingKeys(world: World, n: number): void {
 
   const message = new Uint8Array(32).fill(3);
   const partials = held.map(({ seat, shares }) => ({ seat, signature: blstBls.sign(shares.g1, message) }));
-  const signature = combinePartials(partials.slice(-t));
+  const signature = combinePartials(partials.slice(-t), blstBls);
   expect(nobleBls.verify(keys.bls, message, signature)).to.equal(true);
   expect(blstBls.verify(keys.bls, message, signature)).to.equal(true);
-  expect(blstBls.verify(keys.bls, message, combinePartials(partials.slice(1 - t)))).to.equal(false);
+  expect(blstBls.verify(keys.bls, message, combinePartials(partials.slice(1 - t), blstBls))).to.equal(false);
 
   const verificationKeys = new Map(keys.verificationKeys.map((key) => [key.seat, key.ed25519]));
   const edKey = { groupKey: keys.ed25519, t, n, verificationKeys };

@@ -63,7 +63,9 @@ function expectSameKeys(after: InOffice, before: InOffice): void {
   const { t } = quorumOf(after.keys.verificationKeys.length);
   const seats = [...after.held.keys()];
   expect(seats.length).to.be.at.least(t);
-  expect(blstBls.verify(before.keys.bls, MESSAGE, combinePartials(sign(after, seats.slice(-t))))).to.equal(true);
+  expect(blstBls.verify(before.keys.bls, MESSAGE, combinePartials(sign(after, seats.slice(-t)), blstBls))).to.equal(
+    true,
+  );
 }
 
 describe("resharing, simulated", () => {
@@ -172,7 +174,7 @@ describe("resharing, simulated", () => {
     const world = reshare(before, { n: 4, behaviours: honest(4), firstAccount: 20, ceremony: 2n, seed: "mixed" });
     const after = outcomeOf(world);
     const isSigned = (parts: ReturnType<typeof sign>): boolean =>
-      blstBls.verify(before.keys.bls, MESSAGE, combinePartials(parts));
+      blstBls.verify(before.keys.bls, MESSAGE, combinePartials(parts, blstBls));
     expect(isSigned(sign(before, [1, 2, 3]))).to.equal(true);
     expect(isSigned(sign(after, [1, 2, 3]))).to.equal(true);
     for (const [old, young] of [
