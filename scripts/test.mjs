@@ -47,7 +47,6 @@ const OPTIONS = {
 
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
-const hardhat = (args, options) => start("hardhat", ["test", ...args, "--no-compile"], options);
 const contracts = (mode, options) => start("node", ["scripts/contracts.mjs", mode], options);
 
 const FILES = readdirSync("test", { recursive: true })
@@ -124,7 +123,8 @@ function contains(path, pattern, seen = new Set()) {
 async function mocha(files, settings) {
   const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
   rmSync(path, { force: true });
-  const ended = await hardhat(["mocha", ...files, ...HOOKS], { ...settings, env: { SWARMKEEP_TEST_REPORT: path } });
+  const env = { SWARMKEEP_TEST_REPORT: path };
+  const ended = await start(process.execPath, ["scripts/mocha.mjs", ...files, ...HOOKS], { ...settings, env });
   // A run that crashed has no report.
   return { ...ended, ...(existsSync(path) && readJson(path)) };
 }
@@ -153,12 +153,13 @@ async function runFiles(files, hasSolidity) {
   const solidity = {
     name: "tests in Solidity",
     after: compiler,
-    run: () => hardhat(["solidity"], { niceness: NICENESS }),
+    run: () => start("hardhat", ["test", "solidity", "--no-compile"], { niceness: NICENESS }),
   };
   const jobs = hasSolidity ? [compiler, solidity, ...jobsOf(files, compiler)] : jobsOf(files);
   let ended = 0;
   return runJobs(jobs, LIMITS, ({ name }, { text, ok }, seconds) => {
-    console.log(`${text}[${++ended}/${jobs.length}] ${ok ? "passed" : "FAILED"} in ${Math.round(seconds)} s: ${name}`);
+    const progress = `[${++ended}/${jobs.length} at ${Math.round(process.uptime())} s]`;
+    console.log(`${text}${progress} ${ok ? "passed" : "FAILED"} in ${Math.round(seconds)} s: ${name}`);
   });
 }
 

@@ -118,7 +118,7 @@ describe("the plan of a run", () => {
         describe("an outer", () => it("hook", () => {}));
       });`,
     );
-    const words = ["--import", "tsx", "node_modules/mocha/bin/mocha.js", file, "test/run-report.ts"];
+    const words = ["scripts/mocha.mjs", file, "test/run-report.ts"];
     await runWatched(process.execPath, words, { silenceSeconds: 60, env: { SWARMKEEP_TEST_REPORT: path } });
     const { skipped, durations: measured } = JSON.parse(await readFile(path, "utf8"));
     const [{ file: name }] = skipped;

@@ -1,0 +1,22 @@
+// Runs the given files of tests in this process. Unlike `hardhat test mocha`, it loads Hardhat only if a file imports it.
+import { flushCompileCache } from "node:module";
+
+import Mocha from "mocha";
+
+import "./typescript.mjs";
+
+/** As in hardhat.config.ts. */
+const TIMEOUT_MILLISECONDS = 600_000;
+
+// As under Hardhat: a promise that a test has left behind does not end the other tests.
+process.env.NODE_ENV ??= "test";
+process.on("unhandledRejection", (reason) => console.log(`warning: a rejection was not awaited: ${reason?.message}`));
+
+const mocha = new Mocha({ timeout: TIMEOUT_MILLISECONDS });
+for (const file of process.argv.slice(2)) mocha.addFile(file);
+await mocha.loadFilesAsync();
+// Node would write the cache on exit, too late for the processes that start meanwhile.
+flushCompileCache();
+mocha.run((failures) => {
+  if (failures > 0) process.exitCode = 1;
+});
