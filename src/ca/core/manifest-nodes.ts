@@ -2,11 +2,11 @@
  * Cache for the upper levels of manifests. Devices of a batch share them, so a validator that enrols many devices
  * hashes each pair of nodes only once. Results are the same without the cache.
  */
-import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { treeKeccak } from "../../base/crypto/keccak.js";
 import { type NodePlace, merkleNode } from "../../base/crypto/merkle.js";
 
 const HASH = 32;
@@ -44,10 +44,10 @@ export class ManifestNodes {
     return {
       node(left, right, { height, position }) {
         const level = depth - height;
-        if (level >= LEVELS) return merkleNode(keccak_256, left, right);
+        if (level >= LEVELS) return merkleNode(treeKeccak, left, right);
         const index = 2 ** level + position;
         if (isAt(nodes, 2 * index, left) && isAt(nodes, 2 * index + 1, right)) return at(nodes, index).slice();
-        const parent = merkleNode(keccak_256, left, right);
+        const parent = merkleNode(treeKeccak, left, right);
         hashed.push([index, parent], [2 * index, left], [2 * index + 1, right]);
         return parent;
       },

@@ -2,10 +2,9 @@
  * Manifests: the Merkle tree over a fleet's devices, whose root is on the ledger (docs/protocol.md, section 3.5). Each
  * device stores its own entry and path, so the ledger reveals no device.
  */
-import { keccak_256 } from "@noble/hashes/sha3.js";
-
 import { CryptoError } from "../../base/crypto/errors.js";
 import { chunks, equalBytes, toBytes } from "../../base/crypto/bytes.js";
+import { treeKeccak } from "../../base/crypto/keccak.js";
 import { rootFromPath } from "../../base/crypto/merkle.js";
 import { PackedTree } from "../../base/crypto/packed-tree.js";
 import { MERKLE } from "../../base/statements/tags.js";
@@ -42,7 +41,7 @@ export function manifestLeaf({ index, salt, key, deviceClass }: ManifestEntry): 
   leaf[9 + HASH] = key.type;
   leaf.set(key.bytes, 10 + HASH);
   leaf[leaf.length - 1] = deviceClass;
-  return keccak_256(leaf);
+  return treeKeccak(leaf);
 }
 
 /**
@@ -57,7 +56,7 @@ export function manifestLeaf({ index, salt, key, deviceClass }: ManifestEntry): 
 export class ManifestTree extends PackedTree {
   /** @param leaves in index order, 32 bytes each (`manifestLeaf`), concatenated; at least one. @throws RangeError */
   constructor(leaves: Uint8Array) {
-    super("the manifest", keccak_256, leaves);
+    super("the manifest", treeKeccak, leaves);
   }
 }
 
@@ -93,7 +92,7 @@ export function checkManifest(
   const walk = nodes?.walk(root, count);
   let found: Uint8Array;
   try {
-    found = rootFromPath(keccak_256, manifestLeaf(entry), position, count, chunks(path, HASH), walk?.node);
+    found = rootFromPath(treeKeccak, manifestLeaf(entry), position, count, chunks(path, HASH), walk?.node);
   } catch (error) {
     if (!(error instanceof CryptoError)) throw error;
     throw new Refusal("not-listed", `the manifest path of device ${entry.index} is invalid: ${error.message}`, {

@@ -12,14 +12,17 @@ import {
 import { ManifestNodes } from "../../../src/ca/core/manifest-nodes.js";
 import { chunks } from "../../../src/base/crypto/bytes.js";
 import { merklePath, merkleRoot } from "../../../src/base/crypto/merkle.js";
+import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import type { Refusal } from "../../../src/base/encoding/refusal.js";
+import { loadWasmKeccak } from "../../../src/base/runtime/wasm-keccak.js";
 import { ed25519Holder, expectRefusal, hex, p256Holder, seed } from "./fixtures.js";
 
 const BASE = 512;
+const KEYS = [ed25519Holder("0"), p256Holder("1"), ed25519Holder("2"), p256Holder("3")].map(({ key }) => key);
 const entryAt = (position: number): ManifestEntry => ({
   index: BASE + position,
   salt: seed(`salt ${position}`),
-  key: position % 2 === 0 ? ed25519Holder(`${position % 4}`).key : p256Holder(`${position % 4}`).key,
+  key: KEYS[position % KEYS.length] as DeviceKey,
   deviceClass: position % 3,
 });
 
@@ -107,7 +110,9 @@ describe("manifest", () => {
     expect(() => makeTree(3).tree.path(3)).to.throw(RangeError);
   });
 
-  it("of a million devices can be built, and proves each of them", () => {
+  it("of a million devices can be built, and proves each of them", async () => {
+    // As in a factory.
+    await loadWasmKeccak();
     const count = 1_000_000;
     const leaves = new Uint8Array(count * 32);
     const entry = entryAt(0);

@@ -29,6 +29,7 @@ import {
 import { SwarmkeepError, fileError, systemCode } from "../../../base/runtime/errors.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { type FolderContent, writeTogether } from "../../../base/runtime/file-group.js";
+import { loadWasmKeccak } from "../../../base/runtime/wasm-keccak.js";
 import { JOIN_METHOD, KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";
 import { isScope } from "../../../base/statements/scope.js";
 
@@ -99,7 +100,7 @@ export function decodeRecord(records: Uint8Array, position: number): BatchDevice
 
 /**
  * Computes the manifest of the records for a batch that begins at index `base`. Takes some ten seconds for a million
- * devices.
+ * devices after `loadWasmKeccak`, which opening a batch calls, and a minute without it.
  */
 export function manifestOf(records: Uint8Array, base: number, deviceClass: number): ManifestTree {
   const count = records.length / RECORD_LENGTH;
@@ -162,6 +163,7 @@ export async function removeUnfinishedBatches(folder: string): Promise<void> {
 
 /** @throws SwarmkeepError `no-batch`, `batch-damaged`, and those of files. */
 export async function openBatchFolder(path: string): Promise<BatchFolder> {
+  await loadWasmKeccak();
   try {
     return batchAt(path, parseFacts(await readLimited(join(path, FILE.facts), 65_536)));
   } catch (error) {

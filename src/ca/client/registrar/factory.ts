@@ -23,6 +23,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type FolderContent, replaceTogether } from "../../../base/runtime/file-group.js";
 import type { MeshFile } from "../../../base/runtime/mesh-file.js";
 import { type KdfCost, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
+import { loadWasmKeccak } from "../../../base/runtime/wasm-keccak.js";
 import type { KeyType } from "../../../base/statements/cose.js";
 import {
   type BatchFacts,
@@ -89,6 +90,7 @@ export async function provisionBatch(path: string, order: BatchOrder): Promise<B
       details: { count },
     });
   }
+  await loadWasmKeccak();
   const records = new Uint8Array(count * RECORD_LENGTH);
   const made = makeDevices(order.lots, records);
   const tree = manifestOf(records, order.base, order.deviceClass);

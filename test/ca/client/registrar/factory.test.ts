@@ -27,6 +27,7 @@ import {
 import { validatorPreSharedKey } from "../../../../src/ca/core/pre-shared-key.js";
 import type { MeshFile } from "../../../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF, type Sealer, openSealer } from "../../../../src/base/runtime/sealed-file.js";
+import { loadWasmKeccak } from "../../../../src/base/runtime/wasm-keccak.js";
 import { JOIN_METHOD, KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 
@@ -157,7 +158,8 @@ describe("factory", () => {
     expect(await failure(() => batch.records())).to.equal("batch-damaged");
   });
 
-  it("creates the manifest of a hundred thousand devices in seconds", () => {
+  it("creates the manifest of a hundred thousand devices in seconds", async () => {
+    await loadWasmKeccak();
     const count = 100_000;
     const records = new Uint8Array(count * RECORD_LENGTH);
     const salts = randomBytes(32 * count);
