@@ -148,15 +148,14 @@ interface StatementType {
   readonly typeHash: Uint8Array;
 }
 
-const TYPES = new Map<StatementName, StatementType>(
-  (Object.keys(STATEMENTS) as StatementName[]).map((name) => [
-    name,
-    { fields: fields(STATEMENTS[name]), typeHash: keccak_256(utf8ToBytes(`${name}(${STATEMENTS[name]})`)) },
-  ]),
-);
+/** Filled on demand: hashing all types would delay the start of each command, and most use one or none. */
+const TYPES: Partial<Record<StatementName, StatementType>> = {};
 
 function typeOf(name: StatementName): StatementType {
-  return TYPES.get(name) as StatementType;
+  return (TYPES[name] ??= {
+    fields: fields(STATEMENTS[name]),
+    typeHash: keccak_256(utf8ToBytes(`${name}(${STATEMENTS[name]})`)),
+  });
 }
 
 /** keccak256 of the EIP-712 type string. */
