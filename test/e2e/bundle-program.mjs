@@ -1,8 +1,9 @@
 /**
  * Writes the built program with its libraries as one file into the folder of the first argument (program.ts has the
- * reason). Modules keep the address of their built file, from which they find the package's other files.
+ * reason); a second argument names another entry than the program's. Modules keep the address of their built file,
+ * from which they find the package's other files.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
@@ -21,29 +22,46 @@ const addresses = {
       : undefined,
 };
 
-await build({
+const { output } = await build({
   root,
   configFile: false,
   logLevel: "error",
   plugins: [addresses],
   build: {
     ssr: true,
-    outDir,
+    write: false,
     copyPublicDir: false,
     target: "node20",
     rolldownOptions: {
-      input: { program: join(root, "dist/src/cli/main.js") },
-      output: { codeSplitting: false, keepNames: true },
+      input: { program: process.argv[3] ?? join(root, "dist/src/cli/main.js") },
+      output: { codeSplitting: false, keepNames: true, comments: false },
     },
   },
   ssr: { noExternal: true, external: Object.keys(peerDependencies) },
 });
-writeFileSync(
-  join(outDir, "main.js"),
-  `import module from "node:module";
-import { fileURLToPath } from "node:url";
 
-module.enableCompileCache?.(fileURLToPath(new URL("../compiled", import.meta.url)));
-await import("./program.js");
-`,
-);
+/** Returns the statement that replaces an import of one of Node's modules, which loads none of that module's lazy exports. */
+function required(line) {
+  const [, whole, named, name] = /^import (?:(?:\* as )?([\w$]+),? )?(?:(\{.*\}) )?(?:from )?("[^"]+");$/.exec(line);
+  const targets = [whole, named?.replaceAll(" as ", ": ")].filter((target) => target !== undefined);
+  return [`__load(${name});`, ...targets.map((target) => `const ${target} = __load(${name});`)].join(" ");
+}
+
+/** Converts the module into a function in ASCII, which start-program.cjs reads without decoding and compiles as a script. */
+function asScript(code) {
+  const [head, imports] = /^(?:#!.*\n)?((?:import .*\n)*)/.exec(code);
+  const body = code
+    .slice(head.length)
+    .replace(/^export \{[^}]*\};\s*$/m, "")
+    .replaceAll("import.meta.url", "__address")
+    .replace(/(?<![.\w$])import(?=\((?:"[^"]+"|\w+)\)(?! \{))/g, "__import")
+    .replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  const statements = imports.trimEnd().split("\n").map(required).join("\n");
+  return `(async function (__load, __import, __address) { "use strict";\n${statements}\n${body}\n})`;
+}
+
+mkdirSync(outDir);
+mkdirSync(join(outDir, "..", "compiled"));
+writeFileSync(join(outDir, "program.js"), asScript(output[0].code));
+writeFileSync(join(outDir, "package.json"), '{ "type": "commonjs" }\n');
+copyFileSync(new URL("start-program.cjs", import.meta.url), join(outDir, "main.js"));

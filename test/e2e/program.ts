@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const BUNDLER = fileURLToPath(new URL("./bundle-program.mjs", import.meta.url));
+const STARTER = fileURLToPath(new URL("./start-program.cjs", import.meta.url));
 const BUNDLES = join(ROOT, "cache", "program");
 /** Age from which the bundle of another build is removed: no run of tests uses it any more. */
 const STALE_MILLISECONDS = 6 * 3_600_000;
@@ -23,8 +24,6 @@ export function program(): string {
   const folder = join(BUNDLES, digestOfBuild());
   if (!existsSync(folder)) bundleInto(folder);
   main = join(folder, "cli", "main.js");
-  // Node writes the compiled code when a process exits, and most validators are killed.
-  if (!existsSync(join(folder, "compiled"))) execFileSync(process.execPath, [main, "--version"]);
   return main;
 }
 
@@ -36,6 +35,7 @@ function digestOfBuild(): string {
   const hash = createHash("sha256");
   for (const path of [
     BUNDLER,
+    STARTER,
     join(ROOT, "package-lock.json"),
     ...built.filter((file) => file.endsWith(".js")).sort(),
   ]) {
@@ -53,6 +53,8 @@ function bundleInto(folder: string): void {
   const draft = mkdtempSync(`${folder}-`);
   try {
     execFileSync(process.execPath, [BUNDLER, draft]);
+    // Writes the compiled code with which each group of commands begins.
+    execFileSync(process.execPath, [join(draft, "cli", "main.js"), "--version"]);
     renameSync(draft, folder);
   } catch (error) {
     rmSync(draft, { recursive: true, force: true });
