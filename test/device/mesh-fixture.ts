@@ -23,7 +23,6 @@ import { readSubjectPublicKeyInfo } from "../../src/base/encoding/public-key-inf
 import { Refusal } from "../../src/base/encoding/refusal.js";
 import { verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
 import { REQUEST_KIND, decodeRequest } from "../../src/ca/core/request.js";
-import { nobleSignatures } from "../../src/base/encoding/signatures.js";
 import { successionDigest } from "../../src/committee/core/succession.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
@@ -58,6 +57,7 @@ import { revocationDigest, revocationEntries } from "../../src/ca/core/revocatio
 import { SessionBook } from "../../src/committee/core/sessions.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import type { Clock } from "../../src/base/runtime/clock.js";
+import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../../src/base/statements/cose.js";
 import { sharedKeys } from "../custody/core/shared-key-fixture.js";
@@ -70,7 +70,7 @@ import { Projection } from "../../src/base/ledger/projection.js";
 import { issuanceLedger } from "../../src/ca/node/issuing/issuing.js";
 
 const { NOW, anchor, chainId, externalAad, facts, meshId, registry, revocations, seed } = certificates;
-export const checks = { bls: blstBls, device: nobleSignatures };
+export const checks = { bls: blstBls, device: nativeSignatures };
 export const PERIOD_SECONDS = 86_400;
 export const LIFETIME_SECONDS = 3_600;
 const HEAD_SECONDS = 900;
@@ -589,7 +589,10 @@ export class TestMesh {
   /** Returns the BLS signature that t members would create. */
   groupSign(message: Uint8Array, { blsShares, bls } = this.keys): Uint8Array {
     const seats = [...blsShares].slice(0, bls.t);
-    return combinePartials(seats.map(([seat, share]) => ({ seat, signature: blstBls.sign(share, message) })));
+    return combinePartials(
+      seats.map(([seat, share]) => ({ seat, signature: blstBls.sign(share, message) })),
+      blstBls,
+    );
   }
 
   /** Returns the Ed25519 signature that t members would create by FROST. */

@@ -26,9 +26,11 @@ import {
 } from "../../../src/base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../src/base/encoding/x509/x509-root-use.js";
 import { nobleBls } from "../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
 import { COSE_ALG, type GroupAlgorithm, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { domainSeparator } from "../../../src/base/statements/eip712.js";
 
+/** The portable implementations, which `swarmkeep/verify` offers. */
 export const checks: SignatureChecks = { bls: nobleBls, device: nobleSignatures };
 
 /** Returns 32 bytes that depend only on `label`. */
@@ -52,13 +54,13 @@ export const trust = {
   externalAad,
   revocations,
   generation: 1,
-  keys: { bls: nobleBls.publicKey(blsSecret), ed25519: ed25519.getPublicKey(edSecret) },
+  keys: { bls: blstBls.publicKey(blsSecret), ed25519: ed25519.getPublicKey(edSecret) },
 };
 
 /** Returns the signature that t members of the committee would create. */
 export function groupSign(algorithm: GroupAlgorithm, message: Uint8Array): Uint8Array {
   if (algorithm === COSE_ALG.eddsa) return ed25519.sign(message, edSecret);
-  return nobleBls.sign(blsSecret, message);
+  return blstBls.sign(blsSecret, message);
 }
 
 /** Signs a TBS structure with the mesh's Ed25519 key, as in X.509 certificates and lists. */

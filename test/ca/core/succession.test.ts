@@ -15,7 +15,7 @@ import { drlHeadToSign, verifyDrlHead } from "../../../src/ca/core/drl.js";
 import { HeadMemory } from "../../../src/ca/core/head-memory.js";
 import type { GroupKeys } from "../../../src/base/encoding/signatures.js";
 import { type Succession, successionDigest } from "../../../src/committee/core/succession.js";
-import { nobleBls } from "../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
 import { COSE_ALG, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import {
   NOW,
@@ -39,8 +39,8 @@ interface Holder {
 
 function generationOf(label: string): Holder {
   const bls = seed(label).fill(1, 0, 1);
-  const keys: GroupKeys = { bls: nobleBls.publicKey(bls), ed25519: ed25519.getPublicKey(seed(label)) };
-  return { keys, sign: (message: Uint8Array) => nobleBls.sign(bls, message) };
+  const keys: GroupKeys = { bls: blstBls.publicKey(bls), ed25519: ed25519.getPublicKey(seed(label)) };
+  return { keys, sign: (message: Uint8Array) => blstBls.sign(bls, message) };
 }
 
 const first: Holder = { keys: trust.keys, sign: (message: Uint8Array) => groupSign(COSE_ALG.bls, message) };

@@ -1,5 +1,5 @@
 /** Four members with the keys and the ledger of an `EstWorld`, which call each other's routes and topics directly. */
-import { nobleBls } from "../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
 import type { Exchange } from "../../../src/base/net/server.js";
 import { systemClock } from "../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
@@ -73,7 +73,7 @@ export function fourMembers(world: EstWorld): TestMember[] {
       edKey: keys.ed25519,
       registrySeparator: context.separators.registry,
       identity: world.identity,
-      bls: nobleBls,
+      bls: blstBls,
       nowMilliseconds: () => Date.now(),
       expectSpeaking: () => undefined,
     });

@@ -10,7 +10,7 @@ import { Wallet, getBytes, hexlify } from "ethers";
 import { enrolmentAttribute, makeCertificateRequest } from "../../../../src/ca/core/x509/csr-proofs.js";
 import { ManifestNodes } from "../../../../src/ca/core/manifest-nodes.js";
 import { ManifestTree, manifestLeaf } from "../../../../src/ca/core/manifest.js";
-import { nobleBls } from "../../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
@@ -158,7 +158,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
     edKey: keys.ed25519,
     registrySeparator: context.separators.registry,
     identity,
-    bls: nobleBls,
+    bls: blstBls,
     nowMilliseconds: () => Date.now(),
     expectSpeaking: () => undefined,
   });
@@ -215,7 +215,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
     issued: await IssuedBook.open(journal),
     inheritance: { expectKnown: () => undefined } as unknown as Inheritance,
     prover: { prove: async () => undefined } as unknown as WordProver,
-    checks: { bls: nobleBls, device: nativeSignatures },
+    checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),
     devices: new TokenBuckets({ perSecond: 1, burst: 16, now: () => 0 }),
     nowSeconds: () => state.now,

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { toBeHex } from "ethers";
 
-import { nobleBls } from "../../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { meshLabel, scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import type { TickClock } from "../../../../src/base/ledger/ticks.js";
 import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
@@ -102,7 +102,7 @@ describe("revocation of one certificate", () => {
     } as unknown as FrostObjectsOptions);
     const revoking: ServerRevokingOptions = {
       ...world.issuing,
-      bls: nobleBls,
+      bls: blstBls,
       revoked: book,
       signerOf,
       submitted: new Map(),

@@ -7,7 +7,7 @@ import { expect } from "chai";
 import type { VerificationKey } from "../../../../src/base/crypto/outcome.js";
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import { commit, decodeScalar, ed, g1 } from "../../../../src/base/crypto/group.js";
-import { nobleBls } from "../../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { CryptoError } from "../../../../src/base/crypto/errors.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import { type HttpError, RemoteError } from "../../../../src/base/net/error-body.js";
@@ -85,7 +85,7 @@ describe("share repair", () => {
           edKey: keys.ed25519,
           registrySeparator: new Uint8Array(32),
           identity,
-          bls: nobleBls,
+          bls: blstBls,
           nowMilliseconds: () => 0,
           expectSpeaking: () => signingStatus.expectPlace(),
         });
