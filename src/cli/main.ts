@@ -5,7 +5,7 @@
  */
 import { setMaxListeners } from "node:events";
 
-import { endWithOwner } from "./launcher.js";
+import { endWithOwner } from "../base/runtime/owner.js";
 
 const REQUIRED_MAJOR = 20;
 /** Exit code for problems of the environment (src/base/runtime/errors.ts). */

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { OWNED_ENVIRONMENT } from "../cli/launcher.js";
+import { OWNED_ENVIRONMENT } from "../base/runtime/owner.js";
 
 export interface DaemonOptions {
   readonly name: string;

@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { MAIN } from "./command-line.js";
-import { OWNED_ENVIRONMENT } from "../../src/cli/launcher.js";
+import { MAIN } from "../../cli/command-line.js";
+import { OWNED_ENVIRONMENT } from "../../../src/base/runtime/owner.js";
 
 const built = (path: string): string =>
-  JSON.stringify(fileURLToPath(new URL(`../../dist/src/${path}`, import.meta.url)));
+  JSON.stringify(fileURLToPath(new URL(`../../../dist/src/${path}`, import.meta.url)));
 
 /** Runs a short program. Its child processes write to the same standard output. */
 function runScript(script: string, input: "ignore" | Readable = "ignore"): ChildProcess {
