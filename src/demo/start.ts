@@ -17,7 +17,7 @@ import { enrolGateway, startCandidate } from "./gateway-story.js";
 import { tellRotationStory } from "./rotation-story.js";
 import { tellShardStory } from "./shard-story.js";
 import { keepIssuer, provideIssuer } from "../local/local-issuer.js";
-import { type LocalMesh, ROTATING, type Running, bringUp, together } from "../local/local-mesh.js";
+import { type LocalMesh, ROTATING, type Running, bringUp, holdEpoch, together } from "../local/local-mesh.js";
 import { programWords } from "../local/program-words.js";
 import { closeAll, runSession } from "../local/session.js";
 import { type Workspace, openWorkspace } from "../local/workspace.js";
@@ -73,6 +73,8 @@ function stoppedEarly({ persist }: Workspace): SwarmkeepError {
 }
 
 async function tell(workspace: Workspace, running: Running, progress: Progress): Promise<LocalMesh> {
+  // A handover every 20 s takes most of two cores, and would make the other steps several times as long.
+  holdEpoch(running, true);
   const local = await bringUp(workspace, running, progress, {
     parameters: ROTATING,
     customers: [await createCustomer(workspace)],
@@ -89,6 +91,7 @@ async function tell(workspace: Workspace, running: Running, progress: Progress):
     isLogged ? tellAttestationStory(local, fleet, kiosk, progress) : undefined,
     tellCustodyStory(local, progress),
   );
+  holdEpoch(running, false);
   await tellRotationStory(local, fleet, gateway, progress);
   // Releases the folders for the commands that are printed next.
   await closeAll(running);

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { OWNED_ENVIRONMENT } from "../base/runtime/owner.js";
+import { OWNED_ENVIRONMENT, type OwnerMessage } from "../base/runtime/owner.js";
 
 export interface DaemonOptions {
   readonly name: string;
@@ -20,6 +20,8 @@ export interface DaemonOptions {
    * indefinitely.
    */
   readonly signal: AbortSignal;
+  /** Reaches the process before it begins its work. */
+  readonly firstMessage?: OwnerMessage;
 }
 
 export interface DaemonProcess {
@@ -31,6 +33,8 @@ export interface DaemonProcess {
   readonly ready: Readonly<Record<string, unknown>>;
   /** Resolves when the process exits: with undefined after `stop`, otherwise with the reason. */
   readonly ended: Promise<SwarmkeepError | undefined>;
+  /** Does nothing if the process has exited. */
+  send(message: OwnerMessage): void;
   /** Stops the process, and resolves after its exit. */
   stop(): Promise<void>;
 }
@@ -58,6 +62,9 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
     detached: true,
   });
   closeSync(log);
+  // With a callback, a closed channel is not an error of the process; `ended` reports the exit.
+  const send = (message: OwnerMessage): void => void child.send(message, () => undefined);
+  if (options.firstMessage !== undefined && child.pid !== undefined) send(options.firstMessage);
   let stopping = false;
   const ended = new Promise<SwarmkeepError | undefined>((resolve) => {
     child.once("error", (cause) => resolve(endedError(options, "cannot be started", cause)));
@@ -92,6 +99,7 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
     words,
     ready,
     ended,
+    send,
     stop,
   };
 }

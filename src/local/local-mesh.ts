@@ -53,6 +53,8 @@ export interface Running {
   gateway?: ValidatorProcess | undefined;
   /** A custodian in addition to the validators. */
   custodian?: DaemonProcess | undefined;
+  /** Set by `holdEpoch`, for validators that are started later. */
+  holdsEpoch?: boolean;
   closers: (() => Promise<void> | void)[];
   /** Aborted for a shutdown: nothing more is started, and processes that are not ready yet are stopped. */
   readonly stop: AbortController;
@@ -71,6 +73,12 @@ export interface LocalMesh {
   readonly running: Running;
 }
 
+/** Has the validators leave the epoch running beyond its time, or end it again when it is due. */
+export function holdEpoch(running: Running, holdsEpoch: boolean): void {
+  running.holdsEpoch = holdsEpoch;
+  for (const validator of [...running.validators, running.gateway]) validator?.send({ holdsEpoch });
+}
+
 /** Data folder of the gateway's validator. */
 export function gatewayFolder({ folder }: Workspace): string {
   return folder.file("validators", "gateway");
@@ -84,6 +92,7 @@ export async function startGateway(workspace: Workspace, running: Running): Prom
     passphraseFile: workspace.passphraseFile,
     logFile: workspace.folder.file("logs", "gateway.log"),
     signal: running.stop.signal,
+    holdsEpoch: running.holdsEpoch,
   });
 }
 
@@ -221,6 +230,7 @@ async function startAll(
           passphraseFile: workspace.passphraseFile,
           logFile: workspace.folder.file("logs", `validator-${i + 1}.log`),
           signal: running.stop.signal,
+          holdsEpoch: running.holdsEpoch,
         });
         running.validators.push(started);
       }),

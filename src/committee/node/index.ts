@@ -1,4 +1,5 @@
 /** The committee in a validator: ceremonies, terms of office, rotation, repairs of shares, and measurements. */
+import { isEpochHeldByOwner } from "../../base/runtime/owner.js";
 import { PATH } from "../core/api.js";
 import { MeasuringRunner } from "./measuring/measuring.js";
 import { Probed } from "./measuring/probe-answers.js";
@@ -65,7 +66,7 @@ export async function openCommittee(
     onOffice: (committee, signer, office) => term.change(committee, signer, office),
   });
   const { calls } = ceremony;
-  const rotation = new RotationRunner({ ...common, calls, voting, turnSeconds: TURN_SECONDS });
+  const rotation = new RotationRunner({ ...common, calls, voting, turnSeconds: TURN_SECONDS, isEpochHeld: isEpochHeldByOwner });
   atEnd(() => {
     rotation.close();
     instanceLease.close();

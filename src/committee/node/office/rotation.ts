@@ -33,6 +33,8 @@ export interface RotationOptions {
   readonly voting: () => Voting | undefined;
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
+  /** While it is true, this member treats the epoch as endless. Any other account can still end it. */
+  readonly isEpochHeld: () => boolean;
   readonly log: Logger;
 }
 
@@ -101,7 +103,7 @@ export class RotationRunner {
     const { epochSeconds, phaseSeconds, probationSeconds, committeeSize } = genesis.parameters;
     switch (rotationPhase(projection)) {
       case "serving": {
-        const end = since + Number(epochSeconds);
+        const end = this.#options.isEpochHeld() ? Infinity : since + Number(epochSeconds);
         const isTime = now > since + Number(epochSeconds) / 2 && (now >= end || !isMeasuring(projection));
         const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
         const canFreeze = weighted >= (rotation.seats ?? Number(committeeSize));

@@ -143,7 +143,7 @@ describe("outdated weights", () => {
   });
 
   /** Returns the calls of a member with one stale weight, up to a phase after the end of the epoch. */
-  async function callsWith(committeeSize: bigint): Promise<readonly string[]> {
+  async function callsWith(committeeSize: bigint, isHeld = false): Promise<readonly string[]> {
     const since = 1_000;
     const parameters = { epochSeconds: 40n, phaseSeconds: 8n, committeeSize };
     const projection = weighedIn(parameters, event("registry", "StakeAdded", { account, stake: 3n * ETHER }));
@@ -160,6 +160,7 @@ describe("outdated weights", () => {
       } as unknown as RepeatedSender,
       voting: () => undefined,
       turnSeconds: 3,
+      isEpochHeld: () => isHeld,
       log: silentLogger,
     });
     for (const after of [10, 30, 47, 48]) {
@@ -170,6 +171,10 @@ describe("outdated weights", () => {
 
   it("are updated before the epoch ends; a candidate with constant changes does not delay the end", async () => {
     expect(await callsWith(1n)).to.deep.equal(["refresh", "refresh", "freeze"]);
+  });
+
+  it("are still updated while the owner of the process holds the epoch, which this member does not end", async () => {
+    expect(await callsWith(1n, true)).to.deep.equal(["refresh", "refresh", "refresh"]);
   });
 
   it("are still updated later while too few candidates have a weight for a draw", async () => {
