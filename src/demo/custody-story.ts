@@ -10,18 +10,18 @@ import type { Custodian } from "../custody/core/plan.js";
 import type { KeyRecord } from "../custody/core/record.js";
 import { createKey, keepUp, usableRecord } from "../custody/client/custody-keys.js";
 import { contactsOf } from "../committee/client/swarm-signature.js";
-import { systemClock } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { type OpenAccess, openAccess } from "../custody/client/access.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { decryptByAge, signBySsh } from "./custody-tools.js";
 import { type DamagedCustodian, startDamagedCustodian } from "./damaged-custodian.js";
 import { createCustomer, customerFolder } from "../local/local-custody.js";
-import { type LocalMesh, together } from "../local/local-mesh.js";
+import { type LocalMesh, together, until } from "../local/local-mesh.js";
 
 const [SIGNING, DECRYPTING] = ["deploy", "backup"];
 const [CUSTODIANS, THRESHOLD] = [5, 3];
-const LOOK = 100;
+/** Long enough for a second custodian to take its turn after a minute, and a third one. */
+const REPAIR_SECONDS = 240;
 const RELEASE = new TextEncoder().encode("release 7 of the lamp's firmware");
 
 /** Founding validators in the committee; the gateway's keeps no keys. */
@@ -53,7 +53,7 @@ export async function tellCustodyStory(local: LocalMesh, progress: Progress): Pr
       const detail = `${THRESHOLD} of ${CUSTODIANS} custodians ${uses.join(" and ")}, with keys that none of them has`;
       return { detail, value: started };
     });
-    if (damaged !== undefined) await tellRepair(access, damaged, progress);
+    if (damaged !== undefined) await tellRepair(local, access, damaged, progress);
   } finally {
     for (const stop of stops.reverse()) await stop();
   }
@@ -100,16 +100,16 @@ async function createKeys(
   return damaged;
 }
 
-function tellRepair(access: OpenAccess, damaged: DamagedCustodian, progress: Progress): Promise<void> {
+function tellRepair({ running }: LocalMesh, access: OpenAccess, damaged: DamagedCustodian, progress: Progress): Promise<void> {
   return progress.step("repair", async () => {
     const { folder, custodians } = access;
     const before = await usableRecord(folder, SIGNING);
     await damaged.damage(before.plan.keyId);
-    // Until the damaged custodian is among those that sign, and the others have replaced it.
-    while ((await custodians.successor(before)) === undefined) {
+    // The damaged custodian is found out only when it is among those that sign.
+    await until(running, "the other custodians replace the damaged one", REPAIR_SECONDS, async () => {
       await expectSigns(access, before);
-      await systemClock.sleep(LOOK);
-    }
+      return (await custodians.successor(before)) !== undefined;
+    });
     await keepUp(access);
     const after = await usableRecord(folder, SIGNING);
     if (!equalBytes(after.keys.ed25519, before.keys.ed25519)) throw new Error("the public key has changed");

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { connect } from "node:net";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
@@ -56,5 +56,32 @@ describe("a process that is killed", () => {
       socket.on("error", () => undefined),
       "close",
     );
+  });
+});
+
+describe("an owned process", () => {
+  it("holds the epoch from its owner's first message until the next one", async () => {
+    const script = `
+      import { endWithOwner, isEpochHeldByOwner } from ${built("base/runtime/owner.js")};
+      endWithOwner();
+      process.send(isEpochHeldByOwner());
+      process.on("message", () => process.send(isEpochHeldByOwner()));
+      process.stdin.resume();
+    `;
+    const env = { ...process.env, ...OWNED_ENVIRONMENT };
+    const child = spawn(process.execPath, ["--input-type=module", "-e", script], {
+      stdio: ["pipe", "ignore", "inherit", "ipc"],
+      env,
+    });
+    try {
+      const answers = on(child, "message");
+      const next = async () => (await answers.next()).value[0];
+      child.send({ holdsEpoch: true });
+      expect([await next(), await next()]).to.deep.equal([false, true]);
+      child.send({ holdsEpoch: false });
+      expect(await next()).to.equal(false);
+    } finally {
+      child.kill();
+    }
   });
 });
