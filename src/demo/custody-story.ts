@@ -100,7 +100,12 @@ async function createKeys(
   return damaged;
 }
 
-function tellRepair({ running }: LocalMesh, access: OpenAccess, damaged: DamagedCustodian, progress: Progress): Promise<void> {
+function tellRepair(
+  { running }: LocalMesh,
+  access: OpenAccess,
+  damaged: DamagedCustodian,
+  progress: Progress,
+): Promise<void> {
   return progress.step("repair", async () => {
     const { folder, custodians } = access;
     const before = await usableRecord(folder, SIGNING);

@@ -66,7 +66,13 @@ export async function openCommittee(
     onOffice: (committee, signer, office) => term.change(committee, signer, office),
   });
   const { calls } = ceremony;
-  const rotation = new RotationRunner({ ...common, calls, voting, turnSeconds: TURN_SECONDS, isEpochHeld: isEpochHeldByOwner });
+  const rotation = new RotationRunner({
+    ...common,
+    calls,
+    voting,
+    turnSeconds: TURN_SECONDS,
+    isEpochHeld: isEpochHeldByOwner,
+  });
   atEnd(() => {
     rotation.close();
     instanceLease.close();

@@ -61,6 +61,8 @@ const MAXIMUM_PAGES = 512;
 const LIST_MILLISECONDS = 30_000;
 /** Errors of operations whose record may have a successor. */
 const OUTDATED = new Set(["custody-version", "custody-too-few"]);
+/** Limit of a request for which a custodian verifies several signatures and writes files. */
+const STORING = { timeoutMilliseconds: 10_000 } as const;
 
 export class CustodianClient {
   /** How policies name this client. */
@@ -127,7 +129,7 @@ export class CustodianClient {
   /** Has a custodian erase shares that are older than the record's. */
   async finish(target: Target, record: KeyRecord, receipts: readonly Uint8Array[]): Promise<void> {
     const body = encodeFinishRequest({ record: encodeRecord(record), receipts });
-    await this.#connections.post(target, CUSTODY_PATH.finish, { body });
+    await this.#manage(target, CUSTODY_PATH.finish, { body, ...STORING });
   }
 
   /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */
@@ -292,7 +294,7 @@ export class CustodianClient {
 
   /** Sends a custodian the proof that another one is dishonest. */
   async report(target: Target, report: Report): Promise<void> {
-    await this.#connections.post(target, CUSTODY_PATH.report, { body: encodeReport(report) });
+    await this.#manage(target, CUSTODY_PATH.report, { body: encodeReport(report), ...STORING });
   }
 
   /**

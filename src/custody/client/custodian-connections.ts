@@ -15,6 +15,8 @@ import type { ClientUser } from "./client-settings.js";
 const TOO_MANY_REQUESTS = 429;
 /** Ten minutes if a custodian asks for a second each time. Ends a request without a signal of its own. */
 const PATIENT_ATTEMPTS = 600;
+/** Half a minute if a custodian asks for 2 s each time: longer than a validator is busy with a handover. */
+const OVERLOADED_ATTEMPTS = 15;
 /** A custodian connects to the other custodians of all its keys, whose endpoints its customers choose. */
 export const MAXIMUM_CLIENTS = 256;
 
@@ -51,17 +53,18 @@ export class CustodianConnections {
   }
 
   /**
-   * Repeats a request at the time that the custodian names. Many operations at once exceed the rate that it permits, and wait.
+   * Repeats a request at the time that the custodian names. Many operations at once exceed the rate that it permits, and wait. An
+   * overloaded custodian refuses before it does anything, so a request of the second round can be repeated too.
    * @param isWorthwhile selects the errors after which the request is repeated
    */
   postPatiently(
     target: Target,
     path: string,
     request: CustodianRequest,
-    isWorthwhile = ({ status }: RemoteError): boolean => status === TOO_MANY_REQUESTS,
+    isWorthwhile = isPassing,
   ): Promise<Uint8Array> {
-    const delayAfter = (error: unknown): number | undefined =>
-      error instanceof RemoteError && error.retryAfter !== undefined && isWorthwhile(error)
+    const delayAfter = (error: unknown, failed: number): number | undefined =>
+      error instanceof RemoteError && error.retryAfter !== undefined && isWorthwhile(error, failed)
         ? 1_000 * error.retryAfter
         : undefined;
     const limits = { attempts: PATIENT_ATTEMPTS, signal: request.signal };
@@ -93,6 +96,10 @@ export class CustodianConnections {
     if (grant === undefined || path === CUSTODY_PATH.coordinate) return { path, body };
     return { path: CUSTODY_PATH.granted, body: encodeEnvelope({ authority: grant, path, body }) };
   }
+}
+
+function isPassing({ status, code }: RemoteError, failed: number): boolean {
+  return status === TOO_MANY_REQUESTS || (code === "overloaded" && failed < OVERLOADED_ATTEMPTS);
 }
 
 /** Replaces errors of connections whose advice concerns validators. */

@@ -228,6 +228,9 @@ export class Caretaker {
       return;
     }
 
+    // One that missed the end of the key's creation has no mandate yet, and would refuse. It finds the end of later versions itself.
+    if (held.record.plan.previous === null)
+      await Promise.allSettled(custodians.filter((_, i) => !reasons.has(i)).map((one) => this.#finish(one, held)));
     const standby = reasons.size === 0 ? [] : await this.#prepare(id, held, [...reasons.keys()]);
     if (standby.length < reasons.size) {
       log.error(

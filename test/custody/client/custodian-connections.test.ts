@@ -32,4 +32,16 @@ describe("connections to custodians", () => {
     expect(await errorOf(connections.postPatiently(at(1), "/", REQUEST))).to.equal(busy);
     expect(requests).to.equal(600);
   });
+
+  it("wait for an overloaded custodian, but not for long", async () => {
+    const busy = new RemoteError("", { status: 503, kind: "network", code: "overloaded", advice: "", retryAfter: 0 });
+    const refusing = (times: number): Promise<Uint8Array> => {
+      let requests = 0;
+      const request = async () => (requests++ < times ? Promise.reject(busy) : (REQUEST as ClientAnswer));
+      const connections = new CustodianConnections(USER, () => ({ request, close: () => undefined }));
+      return connections.postPatiently(at(1), "/", REQUEST);
+    };
+    expect(await refusing(14)).to.equal(REQUEST.body);
+    expect(await errorOf(refusing(15))).to.equal(busy);
+  });
 });

@@ -73,6 +73,19 @@ describe("custodians of a key with a mandate", function () {
     await removeScratchFolders();
   });
 
+  it("replace one although another missed the end of the key's creation", async () => {
+    const finish = client.custodians.finish.bind(client.custodians);
+    client.custodians.finish = async (target, ...rest) =>
+      target.endpoint === server(2).endpoint ? Promise.reject(new Error("lost")) : finish(target, ...rest);
+    const standby = [{ pin: server(3).identity.pin, endpoint: server(3).endpoint }];
+    const key = newKey(servers.slice(0, 3), 2, client.folder.identity.pin);
+    current = first = await createKey(client, "other", { ...key, mandate: { standby, silence: SILENCE, refresh: 0 } });
+    revoke(1);
+    await look(0);
+    expect(holdersOf(await returned())).to.deep.equal([0, 3, 2]);
+    expect(await signs(current)).to.equal(true);
+  });
+
   it("replace one that has signed a wrong part, under the same public key", async () => {
     await replaceLiar();
     expect(holdersOf(current)).to.deep.equal([0, 3, 2]);

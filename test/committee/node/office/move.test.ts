@@ -233,7 +233,12 @@ describe("a validator of a mesh that moves", () => {
       const sent: RepeatedCall[] = [];
       const calls = { address: walletOf(FIRST).address, send: (call: RepeatedCall) => sent.push(call) };
       const rest = { voting: () => undefined, turnSeconds: 3, log: silentLogger };
-      await new RotationRunner({ isEpochHeld: () => false, ...options, ...rest, calls: calls as unknown as RepeatedSender }).advance(block);
+      await new RotationRunner({
+        isEpochHeld: () => false,
+        ...options,
+        ...rest,
+        calls: calls as unknown as RepeatedSender,
+      }).advance(block);
       return {
         rotates: sent.length > 0,
         handover: await accepts("resharing", block),
