@@ -67,6 +67,10 @@ export const publicEcdsaEngine: PublicEngine = {
     ecdh[curve].setPrivateKey(scalar);
     return plain(ecdh[curve].getPublicKey());
   },
+  multiplyToX(curve, point, scalar) {
+    ecdh[curve].setPrivateKey(scalar);
+    return plain(ecdh[curve].computeSecret(point));
+  },
   verify(curve, publicKey, message, signature) {
     try {
       const key = publicKeys.remember(`${curve}/${bytesToHex(publicKey)}`, () =>
@@ -100,10 +104,6 @@ async function load(): Promise<Engine> {
     ...publicEcdsaEngine,
     scalars: (curve) => fields[curve].scalars,
     coordinates: (curve) => fields[curve].coordinates,
-    multiplyToX(curve, point, scalar) {
-      ecdh[curve].setPrivateKey(scalar);
-      return plain(ecdh[curve].computeSecret(point));
-    },
     sign: signWith,
     wipe() {
       for (const one of Object.values(ecdh)) one.setPrivateKey(scalarBytes(1n));

@@ -1,4 +1,5 @@
-/** Public points and scalars of both curves, by `@noble/curves`. Nothing here may get a secret. */
+/** Public points and scalars of both curves, by `@noble/curves` and the engine. Nothing here may get a secret. */
+import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 import type { WeierstrassPoint } from "@noble/curves/abstract/weierstrass.js";
 import { p256, p256_hasher } from "@noble/curves/nist.js";
 import { secp256k1, secp256k1_hasher } from "@noble/curves/secp256k1.js";
@@ -6,6 +7,7 @@ import { secp256k1, secp256k1_hasher } from "@noble/curves/secp256k1.js";
 import { malformed } from "../../encoding/refusal.js";
 import { TAG } from "../../statements/tags.js";
 import { bytesToNumberBE, concatBytes, toBytes } from "../bytes.js";
+import { shortLagrangeAtZero } from "../lagrange.js";
 import type { PublicEngine } from "./engine.js";
 import type { CurveName } from "./types.js";
 
@@ -85,6 +87,47 @@ export class Curve {
 
   base(engine: PublicEngine, scalar: bigint): Point {
     return scalar === 0n ? this.Point.ZERO : this.computed(engine.multiplyBase(this.name, scalarBytes(scalar)));
+  }
+
+  /**
+   * The sum of scalars[i] * points[i]. OpenSSL has fast code for P-256 only: on secp256k1, the two products that give
+   * one point take longer than JavaScript.
+   */
+  weightedSum(engine: PublicEngine, points: readonly Point[], scalars: readonly bigint[]): Point {
+    const terms = points.map((point, i) => ({ point, scalar: scalars[i] as bigint })).filter(({ point }) => !point.is0());
+    if (this.name === "p256") {
+      return terms.reduce((sum, { point, scalar }) => sum.add(this.#multiply(engine, point, scalar)), this.Point.ZERO);
+    }
+    return mulAddUnsafe(
+      this.Point,
+      terms.map(({ point }) => point),
+      terms.map(({ scalar }) => scalar),
+    );
+  }
+
+  /** Recovers y from the x-coordinates of sP and (s + 1)P, by the formula that `Secrets` documents. */
+  #multiply(engine: PublicEngine, point: Point, scalar: bigint): Point {
+    if (scalar === 0n || point === this.Point.BASE) return this.base(engine, scalar);
+    if (scalar === 1n) return point;
+    if (scalar === this.order - 1n) return point.negate();
+    const { Fp } = this.Point;
+    const { a, b } = this.Point.CURVE();
+    const { x: x0, y: y0 } = point.toAffine();
+    const encoded = concatBytes(Uint8Array.of(4), scalarBytes(x0), scalarBytes(y0));
+    const xOf = (factor: bigint): bigint => bytesToNumberBE(engine.multiplyToX(this.name, encoded, scalarBytes(factor)));
+    const [x1, x2] = [xOf(scalar), xOf(scalar + 1n)];
+    const twice = Fp.create((x0 * x1 + a) * (x0 + x1) + 2n * b - x2 * (x0 - x1) ** 2n);
+    return this.Point.fromAffine({ x: x1, y: Fp.div(twice, Fp.add(y0, y0)) });
+  }
+
+  /** The commitments to the sum of the seats' polynomials, each multiplied by its Lagrange coefficient at zero. */
+  interpolate(engine: PublicEngine, seats: readonly number[], all: readonly (readonly Point[])[]): Point[] {
+    const { integers, factor } = shortLagrangeAtZero(seats, this.order);
+    const magnitudes = integers.map((integer) => (integer < 0n ? -integer : integer));
+    return (all[0] ?? []).map((_, k) => {
+      const column = all.map((points, i) => ((integers[i] as bigint) < 0n ? points[k]?.negate() : points[k]) as Point);
+      return this.weightedSum(engine, [mulAddUnsafe(this.Point, column, magnitudes)], [factor]);
+    });
   }
 
   /** The commitment to a polynomial's value at `seat`, by Horner's rule. */

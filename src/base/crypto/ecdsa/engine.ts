@@ -26,6 +26,8 @@ export interface PublicEngine {
   unseal(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined;
   /** scalar * G in constant time, for a scalar other than zero. */
   multiplyBase(curve: CurveName, scalar: Uint8Array): Uint8Array;
+  /** The x-coordinate of scalar * point in constant time, for a valid point and a scalar other than zero. */
+  multiplyToX(curve: CurveName, point: Uint8Array, scalar: Uint8Array): Uint8Array;
   /** Verifies ECDSA with SHA-256; `signature` is r | s. Returns false for an invalid key. */
   verify(curve: CurveName, publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
 }
@@ -34,8 +36,6 @@ export interface PublicEngine {
 export interface Engine extends PublicEngine {
   scalars(curve: CurveName): Field;
   coordinates(curve: CurveName): Field;
-  /** The x-coordinate of scalar * point in constant time, for a valid point and a scalar other than zero. */
-  multiplyToX(curve: CurveName, point: Uint8Array, scalar: Uint8Array): Uint8Array;
   /** Signs with ECDSA, P-256 and SHA-256; returns r | s. */
   sign(secret: Uint8Array, message: Uint8Array): Uint8Array;
   /** Overwrites the last scalars that native code has kept. */

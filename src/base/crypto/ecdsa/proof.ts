@@ -1,6 +1,4 @@
 /** Schnorr's proof of knowledge for linear relations between points, made non-interactive by Fiat and Shamir. */
-import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
-
 import { concatBytes } from "../bytes.js";
 import { type Curve, type Point, scalarBytes } from "./curve.js";
 import { expand, type PublicEngine, wipe } from "./engine.js";
@@ -37,11 +35,8 @@ export function prove(
 /** @throws Refusal `malformed` for a wrong length, or a scalar that is too large */
 export function isProven(engine: PublicEngine, curve: Curve, claim: Claim, proof: Uint8Array): boolean {
   const [challenge = 0n, ...responses] = curve.scalars(proof, 1 + (claim.rows[0]?.length ?? 0), "proof");
-  const firsts = claim.rows.map((row, i) => {
-    const points = [...row, (claim.images[i] as Point).negate()];
-    const scalars = [...responses, challenge].filter((_, j) => !(points[j] as Point).is0());
-    const finite = points.filter((point) => !point.is0());
-    return mulAddUnsafe(curve.Point, finite, scalars);
-  });
+  const firsts = claim.rows.map((row, i) =>
+    curve.weightedSum(engine, [...row, (claim.images[i] as Point).negate()], [...responses, challenge]),
+  );
   return challengeOf(engine, curve, claim, curve.encode(...firsts)) === challenge;
 }

@@ -1,6 +1,4 @@
 /** Public rules of key generation and handover, which members and proposers apply alike. */
-import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
-
 import { malformed } from "../../encoding/refusal.js";
 import { lagrangeAtZero } from "../lagrange.js";
 import { CURVES, type Point, sumOfCommitments } from "./curve.js";
@@ -63,11 +61,10 @@ export class Sharing {
     const seats = dealings.map(({ dealer }) => dealer.seat);
     const weights = this.#previous === undefined ? seats.map(() => 1n) : lagrangeAtZero(seats, curve.order);
     const all = dealings.map(({ commitments }) => commitments);
-    const column = (i: number): Point[] => all.map((points) => points[i] as Point);
     const commitments =
       this.#previous === undefined
         ? sumOfCommitments(all)
-        : Array.from({ length: this.#to.f + 1 }, (_, i) => mulAddUnsafe(curve.Point, column(i), weights));
+        : curve.interpolate(this.#engine, seats, all);
     if (commitments.some((point) => point.is0())) throw malformed("dealings", "add up to infinity");
     return { key: { term: this.#to, commitments: curve.encode(...commitments) }, commitments, weights };
   }

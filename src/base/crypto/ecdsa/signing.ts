@@ -124,9 +124,9 @@ export function partClaim(engine: PublicEngine, round: Round, { seat, part, mask
   const weight = weightOf(round, seat);
   const nonce = curve.commitmentAt(round.nonce, seat).add(curve.base(engine, round.shift));
   const share = curve.commitmentAt(commitmentsOf(round.key), seat);
-  const forU = nonce.multiplyUnsafe(weight);
-  const forV = share
-    .multiplyUnsafe((weight * round.r) % curve.order)
+  const forU = curve.weightedSum(engine, [nonce], [weight]);
+  const forV = curve
+    .weightedSum(engine, [share], [(weight * round.r) % curve.order])
     .add(curve.base(engine, (weight * round.h) % curve.order));
   const minusH = curve.H.negate();
   return {

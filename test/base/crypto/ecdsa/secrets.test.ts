@@ -4,6 +4,7 @@ import { expect } from "chai";
 import { CURVES, scalarBytes } from "../../../../src/base/crypto/ecdsa/curve.js";
 import { isProven, prove } from "../../../../src/base/crypto/ecdsa/proof.js";
 import { Secrets } from "../../../../src/base/crypto/ecdsa/secrets.js";
+import { lagrangeAtZero } from "../../../../src/base/crypto/lagrange.js";
 import { loadField } from "../../../../src/base/runtime/hacl-field.js";
 import { bigIntField } from "./bigint-field.js";
 import { flipped } from "./cheats.js";
@@ -62,6 +63,20 @@ for (const name of BOTH_CURVES) {
         const expected = BASE.multiplyUnsafe(Fn.add(first, Fn.mul(a, second)));
         const scalars = [first, second, b].map(scalarBytes);
         expect(secrets.combine([BASE, other, ZERO], scalars)).to.deep.equal(curve.encode(expected));
+        expect(curve.weightedSum(engine, [BASE, other, ZERO], [first, second, b]).equals(expected)).to.equal(true);
+      }
+    });
+
+    it("interpolates commitments as the Lagrange coefficients do", () => {
+      for (const seats of [[3], [1, 2], [7, 2, 4], [1, 5, 11, 17, 23, 29, 31]]) {
+        const polynomials = seats.map(() => [curve.reduce(random(48)), 1n]);
+        const weights = lagrangeAtZero(seats, curve.order);
+        const expected = [0, 1].map((k) =>
+          polynomials.reduce((sum, one, i) => Fn.add(sum, Fn.mul(one[k] as bigint, weights[i] as bigint)), 0n),
+        );
+        const commit = (scalars: readonly bigint[]) => scalars.map((scalar) => curve.base(engine, scalar));
+        const commitments = curve.interpolate(engine, seats, polynomials.map(commit));
+        expect(curve.encode(...commitments)).to.deep.equal(curve.encode(...commit(expected)));
       }
     });
 
