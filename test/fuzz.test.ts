@@ -12,7 +12,7 @@ import { custodyTargets } from "./custody/core/fuzz-targets.js";
 import { ecdsaTargets } from "./base/crypto/ecdsa/fuzz-targets.js";
 import { fleetIssuerTargets } from "./ca/core/issuer/fleet-issuer-targets.js";
 import { issuerKeyTargets } from "./ca/core/issuer/key-fuzz-targets.js";
-import { mutate, numbers } from "./fuzz-inputs.js";
+import { drawBytes, mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
 import { protocolTargets } from "./committee/core/fuzz-targets.js";
 import { shardTargets } from "./shards/keys/fuzz-targets.js";
@@ -63,8 +63,11 @@ function attack({ decode, encode }: FuzzTarget, bytes: Uint8Array): void {
     throw new Error(`not a typed error for ${Buffer.from(bytes).toString("hex")}`, { cause: error });
   }
   if (encode === undefined) return;
-  const again = Buffer.from(encode(value as never)).toString("hex");
-  expect(again, "accepted, and not the one encoding").to.equal(Buffer.from(bytes).toString("hex"));
+  const again = encode(value as never);
+  if (Buffer.compare(again, bytes) === 0) return;
+  expect(Buffer.from(again).toString("hex"), "accepted, and not the one encoding").to.equal(
+    Buffer.from(bytes).toString("hex"),
+  );
 }
 
 describe("decoders with hostile inputs", () => {
@@ -109,10 +112,7 @@ describe("decoders with hostile inputs", () => {
       for (let run = 0; run < RUNS; run++) {
         const sample = target.samples[run % target.samples.length] as Uint8Array;
         attack(target, mutate(sample, below));
-        attack(
-          target,
-          Uint8Array.from({ length: below(2 * Math.min(sample.length, 80)) }, () => below(256)),
-        );
+        attack(target, drawBytes(below(2 * Math.min(sample.length, 80)), below));
       }
     }
   }).timeout(1_800_000);
