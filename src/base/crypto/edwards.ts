@@ -69,14 +69,15 @@ export const nobleEdwards: Edwards = {
   hash: (...parts) => sha512(concatBytes(...parts)),
 };
 
-let current = nobleEdwards;
+let current: Edwards | (() => Edwards) = nobleEdwards;
 
 /** The implementation in use. */
 export function edwards(): Edwards {
+  if (typeof current === "function") current = current();
   return current;
 }
 
-/** Replaces the implementation, usually with the native one. */
-export function useEdwards(implementation: Edwards): void {
+/** Replaces the implementation, usually with the native one. A function is called at the first use. */
+export function useEdwards(implementation: Edwards | (() => Edwards)): void {
   current = implementation;
 }

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { createRequire } from "node:module";
 
-import { type Edwards, useEdwards } from "../crypto/edwards.js";
+import { type Edwards, nobleEdwards, useEdwards } from "../crypto/edwards.js";
 
 /**
  * The functions of `sodium-native` that are used here; each writes to its first argument and throws if libsodium
@@ -74,15 +74,16 @@ function edwardsBy(sodium: Sodium): Edwards {
   };
 }
 
-function loaded(): Edwards | undefined {
+let loaded: Edwards | undefined;
+
+/** Returns undefined if the package is not installed or has no binary for this platform. */
+export function loadSodiumEdwards(): Edwards | undefined {
   try {
-    return edwardsBy(createRequire(import.meta.url)("sodium-native") as Sodium);
+    return (loaded ??= edwardsBy(createRequire(import.meta.url)("sodium-native") as Sodium));
   } catch {
     return undefined;
   }
 }
 
-/** Undefined if the package is not installed or has no binary for this platform. */
-export const sodiumEdwards = loaded();
-
-if (sodiumEdwards !== undefined) useEdwards(sodiumEdwards);
+// Loading takes tens of milliseconds, and most commands never need it.
+useEdwards(() => loadSodiumEdwards() ?? nobleEdwards);

@@ -5,9 +5,11 @@ import { bytesToNumberBE, bytesToNumberLE, concatBytes } from "../../../src/base
 import { nobleEdwards } from "../../../src/base/crypto/edwards.js";
 import { FrostNonces, aggregateShares } from "../../../src/base/crypto/frost.js";
 import { ed, encodeScalar } from "../../../src/base/crypto/group.js";
-import { sodiumEdwards } from "../../../src/base/runtime/sodium.js";
+import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { EIGHT_TORSION, seeded } from "./ceremony-fixture.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
+
+const sodiumEdwards = loadSodiumEdwards();
 
 const PRIME = 2n ** 255n - 19n;
 const littleEndian = (value: bigint) => encodeScalar(value).reverse();

@@ -17,10 +17,12 @@ import { commit, ed, encodeScalar } from "../../../src/base/crypto/group.js";
 import { evaluate, evaluateCommitments } from "../../../src/base/crypto/lagrange.js";
 import { isShareOf } from "../../../src/base/crypto/judging.js";
 import { isEd25519Key } from "../../../src/base/crypto/points.js";
-import { sodiumEdwards } from "../../../src/base/runtime/sodium.js";
+import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { fromHex, readVector, withVectors } from "../../vectors.js";
 import { EIGHT_TORSION, seeded } from "./ceremony-fixture.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
+
+const sodiumEdwards = loadSodiumEdwards();
 
 /** Decodes a scalar, which is little-endian in vectors. */
 const scalar = (hex: string) => bytesToNumberBE(fromHex(hex).reverse());

@@ -8,8 +8,10 @@ import { useNativeG1 } from "../../../src/base/crypto/g1-decoding.js";
 import { commit, ed, g1, randomScalar } from "../../../src/base/crypto/group.js";
 import { g2ForLedger, g2FromLedger, useNativeG2 } from "../../../src/base/crypto/points.js";
 import { blstBls, blstG1, blstG2 } from "../../../src/base/runtime/blst.js";
-import { sodiumEdwards } from "../../../src/base/runtime/sodium.js";
+import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { EIGHT_TORSION, seeded } from "./ceremony-fixture.js";
+
+const sodiumEdwards = loadSodiumEdwards();
 
 function useNative(isNative: boolean): void {
   useNativeG1(isNative ? blstG1 : undefined);

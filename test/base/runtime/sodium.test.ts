@@ -1,7 +1,9 @@
 import { expect } from "chai";
 
 import { nobleEdwards } from "../../../src/base/crypto/edwards.js";
-import { sodiumEdwards } from "../../../src/base/runtime/sodium.js";
+import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
+
+const sodiumEdwards = loadSodiumEdwards();
 
 describe("edwards25519 by libsodium", () => {
   it("leaves the points that it adds unchanged, also in a Buffer", function () {

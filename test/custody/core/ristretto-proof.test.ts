@@ -6,9 +6,11 @@ import { bytesToNumberLE } from "../../../src/base/crypto/bytes.js";
 import { edwards, nobleEdwards, useEdwards } from "../../../src/base/crypto/edwards.js";
 import { commit, ed, encodeScalar, randomScalar } from "../../../src/base/crypto/group.js";
 import { decodeElement, encodeElement, isProven, multiplyAndProve } from "../../../src/custody/core/ristretto-proof.js";
-import { sodiumEdwards } from "../../../src/base/runtime/sodium.js";
+import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { fromHex } from "../../vectors.js";
 import { seeded } from "../../base/crypto/ceremony-fixture.js";
+
+const sodiumEdwards = loadSodiumEdwards();
 
 /** RFC 9497, appendix A.1.2.1. */
 const VECTOR = {

@@ -14,9 +14,11 @@ import {
   multiplyByShare,
   verifyPartialSecret,
 } from "../../../src/custody/core/threshold-x25519.js";
-import { sodiumEdwards } from "../../../src/base/runtime/sodium.js";
+import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { EIGHT_TORSION, seeded } from "../../base/crypto/ceremony-fixture.js";
 import { sharedKeys } from "./shared-key-fixture.js";
+
+const sodiumEdwards = loadSodiumEdwards();
 
 const IMPLEMENTATIONS = { "@noble/curves": nobleEdwards, ...(sodiumEdwards && { libsodium: sodiumEdwards }) };
 
