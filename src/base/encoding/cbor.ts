@@ -52,7 +52,7 @@ class StrictTokenizer extends Tokenizer {
   readonly #hasAnyOrder: boolean;
 
   constructor(data: Uint8Array, { maximumDepth, hasAnyOrder = false }: CborLimits) {
-    super(data, DECODE_OPTIONS);
+    super(data, TOKEN_OPTIONS);
     this.#maximumDepth = maximumDepth;
     this.#hasAnyOrder = hasAnyOrder;
   }
@@ -80,17 +80,17 @@ class StrictTokenizer extends Tokenizer {
     } else if (!SCALAR_TYPES.has(token.type)) {
       throw new Error(`a ${token.type.name} is not allowed`);
     } else if (token.type === Type.string && token.byteValue !== undefined) {
-      token.value = textOf(token.byteValue);
+      // One character for each byte, and none replaced: the text is ASCII, which cborg has decoded.
+      const isAscii = token.value.length === token.byteValue.length && !token.value.includes("\uFFFD");
+      if (!isAscii) token.value = textOf(token.byteValue);
     }
     while (this.#open.at(-1)?.remaining === 0) this.#open.pop();
     return token;
   }
 }
 
-const DECODE_OPTIONS = {
+const TOKEN_OPTIONS = {
   strict: true,
-  useMaps: true,
-  rejectDuplicateMapKeys: true,
   allowIndefinite: false,
   allowUndefined: false,
   allowInfinity: false,
@@ -116,7 +116,8 @@ export function decodeCbor(bytes: Uint8Array, name: string, limits: CborLimits =
     throw malformed(name, `has ${bytes.length} bytes, above the limit of ${limits.maximumLength}`);
   }
   try {
-    return decode(bytes, { ...DECODE_OPTIONS, tokenizer: new StrictTokenizer(bytes, limits) });
+    // cborg copies these options for each item, so those of tokens are given to the tokenizer alone.
+    return decode(bytes, { useMaps: true, rejectDuplicateMapKeys: true, tokenizer: new StrictTokenizer(bytes, limits) });
   } catch (error) {
     throw malformed(name, `is not deterministic CBOR (RFC 8949, section 4.2.1) (${(error as Error).message})`, error);
   }
