@@ -98,6 +98,9 @@ export class Curve {
     if (this.name === "p256") {
       return terms.reduce((sum, { point, scalar }) => sum.add(this.#multiply(engine, point, scalar)), this.Point.ZERO);
     }
+    const [first] = terms;
+    // Twice as fast, by the curve's endomorphism.
+    if (first !== undefined && terms.length === 1) return first.point.multiplyUnsafe(first.scalar);
     return mulAddUnsafe(
       this.Point,
       terms.map(({ point }) => point),
