@@ -1,6 +1,7 @@
 import { expect } from "chai";
 
 import { nobleBls } from "../../../src/base/crypto/bls.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
 import {
   type BeaconChain,
   type BeaconLink,
@@ -20,7 +21,7 @@ const SEPARATOR = domainSeparator({ chainId: MESH.chainId, meshId: MESH.meshId, 
 
 function link(epoch: bigint, previous: Uint8Array, secret: Uint8Array): BeaconLink {
   const fields = { epoch, previous, blockNumber: 100n * epoch, prevrandao: filled(32, Number(epoch)) };
-  const signature = nobleBls.sign(secret, statementDigest(SEPARATOR, "Beacon", fields));
+  const signature = blstBls.sign(secret, statementDigest(SEPARATOR, "Beacon", fields));
   return { ...fields, signature, value: beaconValue(signature) };
 }
 
@@ -31,8 +32,8 @@ const chain = ((): BeaconChain => {
     links.push(link(epoch, links.at(-1)?.value ?? MESH.meshId, epoch > 4n ? NEW : OLD));
   }
   const keys = [
-    { fromEpoch: 1n, blsKey: nobleBls.publicKey(OLD) },
-    { fromEpoch: 4n, blsKey: nobleBls.publicKey(NEW) },
+    { fromEpoch: 1n, blsKey: blstBls.publicKey(OLD) },
+    { fromEpoch: 4n, blsKey: blstBls.publicKey(NEW) },
   ];
   return { ...MESH, keys, links };
 })();
@@ -43,7 +44,7 @@ function changed(i: number, change: Partial<BeaconLink>): BeaconChain {
 
 function expectBroken(given: BeaconChain, epoch: string, what: string): void {
   try {
-    verifyBeaconChain(given, nobleBls);
+    verifyBeaconChain(given, blstBls);
   } catch (error) {
     expect(error).to.be.instanceOf(SwarmkeepError);
     expect((error as SwarmkeepError).code).to.equal("beacon-broken");
@@ -56,8 +57,8 @@ function expectBroken(given: BeaconChain, epoch: string, what: string): void {
 
 describe("the chain of beacons", () => {
   it("verifies from the mesh id to its last link, over a change of keys", () => {
-    verifyBeaconChain(chain, nobleBls);
-    verifyBeaconChain({ ...chain, links: [] }, nobleBls);
+    for (const bls of [nobleBls, blstBls]) verifyBeaconChain(chain, bls);
+    verifyBeaconChain({ ...chain, links: [] }, blstBls);
   });
 
   it("is refused if a link is missing, repeated or moved", () => {
@@ -115,7 +116,7 @@ describe("the chain of beacons", () => {
   });
 
   it("is compared with known group keys, in order of generation", () => {
-    const [old, next, other] = [OLD, NEW, filled(32, 9)].map((secret) => nobleBls.publicKey(secret)) as [
+    const [old, next, other] = [OLD, NEW, filled(32, 9)].map((secret) => blstBls.publicKey(secret)) as [
       Uint8Array,
       Uint8Array,
       Uint8Array,
@@ -148,7 +149,7 @@ describe("the chain of beacons", () => {
         expect(error).to.be.instanceOf(SwarmkeepError);
         continue;
       }
-      if (run < 30) expect(() => verifyBeaconChain(parsed, nobleBls)).to.throw(SwarmkeepError, "is invalid");
+      if (run < 30) expect(() => verifyBeaconChain(parsed, blstBls)).to.throw(SwarmkeepError, "is invalid");
     }
   });
 });

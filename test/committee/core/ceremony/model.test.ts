@@ -43,13 +43,17 @@ function explore(world: World): Explored {
 /** Returns the states from which every path reaches `active` if time continues. Adversaries choose the path. */
 function certainToActivate({ graph }: Explored): Set<string> {
   const certain = new Set<string>();
+  // Later states first: certainty spreads backwards, so a few passes suffice.
+  const nodes = [...graph]
+    .map(([key, { state, moves: next }]) => ({ key, state, next: next.map((move) => keyOf(move.next)) }))
+    .reverse();
   for (let grew = true; grew;) {
     grew = false;
-    for (const [key, { state, moves: next }] of graph) {
+    for (const { key, state, next } of nodes) {
       if (certain.has(key)) continue;
       // A phase that can be repeated without end is a path that never ends.
       const isCertain =
-        state.phase === "active" || (next.length > 0 && next.every((move) => certain.has(keyOf(move.next))));
+        state.phase === "active" || (next.length > 0 && next.every((after) => certain.has(after)));
       if (isCertain) {
         certain.add(key);
         grew = true;
