@@ -4,10 +4,9 @@
  * permutation of the candidates: member k is drawn among those without members 0 to k - 1, each with the probability of
  * its weight over the sum of the remaining weights.
  */
-import { keccak_256 } from "@noble/hashes/sha3.js";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 
-import { toHex0x } from "../../base/encoding/hex.js";
+import { treeKeccak } from "../../base/crypto/keccak.js";
 import { SORTITION } from "../../base/statements/sortition.js";
 import { TAG } from "../../base/statements/tags.js";
 
@@ -29,8 +28,12 @@ const DRAW_TAG = utf8ToBytes(TAG.draw);
 
 /** keccak256(tag | beacon | u32 k) modulo `sum`: a bias of at most sum / 2^256, below 2^-224. */
 export function drawPoint(beacon: Uint8Array, k: number, sum: number): number {
-  const counter = Uint8Array.of(k >>> 24, (k >>> 16) & 255, (k >>> 8) & 255, k & 255);
-  return Number(BigInt(toHex0x(keccak_256(concatBytes(DRAW_TAG, beacon, counter)))) % BigInt(sum));
+  const input = new Uint8Array(DRAW_TAG.length + beacon.length + 4);
+  input.set(DRAW_TAG);
+  input.set(beacon, DRAW_TAG.length);
+  input.set([k >>> 24, (k >>> 16) & 255, (k >>> 8) & 255, k & 255], input.length - 4);
+  // Exact in doubles, since the sum of all weights is below 2^32.
+  return treeKeccak(input).reduce((remainder, byte) => (remainder * 256 + byte) % sum, 0);
 }
 
 /**
@@ -67,8 +70,8 @@ export function* permutation(weights: readonly number[], beacon: Uint8Array): Ge
 export function drawMembers(weights: readonly number[], beacon: Uint8Array, from: number, count: number): number[] {
   const members: number[] = [];
   for (const { k, leaf } of permutation(weights, beacon)) {
-    if (k >= from + count) break;
-    if (k >= from) members.push(leaf);
+    if (k >= from && k < from + count) members.push(leaf);
+    if (k + 1 >= from + count) break;
   }
   return members;
 }

@@ -8,6 +8,7 @@ import {
   distribution,
   hypergeometric,
 } from "../../../src/committee/core/committee-odds.js";
+import { loadWasmKeccak } from "../../../src/base/runtime/wasm-keccak.js";
 import { MINIMUM_OPEN_COMMITTEE, quorumOf } from "../../../src/base/statements/quorum.js";
 import { simulateSybil, sybilCharts } from "../../../src/demo/simulation/sybil.js";
 
@@ -92,6 +93,8 @@ describe("odds of a committee", () => {
 });
 
 describe("the simulation of an attacker", () => {
+  before(loadWasmKeccak);
+
   it("matches the exact distribution within five standard deviations", () => {
     const draws = 3_000;
     const rows = simulateSybil({

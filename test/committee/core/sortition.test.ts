@@ -1,7 +1,8 @@
-import { sha256 } from "@noble/hashes/sha2.js";
-import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { createHash } from "node:crypto";
+
 import { expect } from "chai";
 
+import { loadWasmKeccak } from "../../../src/base/runtime/wasm-keccak.js";
 import { drawMembers, permutation } from "../../../src/committee/core/sortition.js";
 import { hypergeometric } from "../../../src/committee/core/committee-odds.js";
 
@@ -14,7 +15,7 @@ const SIGNIFICANCE_Z = 4.75; // 1e-6, one side
 
 /** Derives beacons from a seed; they are as independent as the outputs of SHA-256. */
 function beaconOf(seed: string, i: number): Uint8Array {
-  return sha256(utf8ToBytes(`${seed}/${i}`));
+  return createHash("sha256").update(`${seed}/${i}`).digest();
 }
 
 /** Returns the critical value of chi-square by Wilson and Hilferty (1931). */
@@ -73,6 +74,8 @@ function orderedOutcomes(weights: readonly number[], size: number): Map<string, 
 }
 
 describe("sortition", () => {
+  before(loadWasmKeccak);
+
   describe("100,000 ordered draws of 3 of 6 weighted candidates", () => {
     const weights = [0, 131_071, 60_000, 7, 30_000, 30_000, 90_001];
     const exact = orderedOutcomes(weights, 3);
