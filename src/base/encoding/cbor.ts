@@ -117,7 +117,11 @@ export function decodeCbor(bytes: Uint8Array, name: string, limits: CborLimits =
   }
   try {
     // cborg copies these options for each item, so those of tokens are given to the tokenizer alone.
-    return decode(bytes, { useMaps: true, rejectDuplicateMapKeys: true, tokenizer: new StrictTokenizer(bytes, limits) });
+    return decode(bytes, {
+      useMaps: true,
+      rejectDuplicateMapKeys: true,
+      tokenizer: new StrictTokenizer(bytes, limits),
+    });
   } catch (error) {
     throw malformed(name, `is not deterministic CBOR (RFC 8949, section 4.2.1) (${(error as Error).message})`, error);
   }

@@ -94,7 +94,9 @@ export class Curve {
    * one point take longer than JavaScript.
    */
   weightedSum(engine: PublicEngine, points: readonly Point[], scalars: readonly bigint[]): Point {
-    const terms = points.map((point, i) => ({ point, scalar: scalars[i] as bigint })).filter(({ point }) => !point.is0());
+    const terms = points
+      .map((point, i) => ({ point, scalar: scalars[i] as bigint }))
+      .filter(({ point }) => !point.is0());
     if (this.name === "p256") {
       return terms.reduce((sum, { point, scalar }) => sum.add(this.#multiply(engine, point, scalar)), this.Point.ZERO);
     }
@@ -117,7 +119,8 @@ export class Curve {
     const { a, b } = this.Point.CURVE();
     const { x: x0, y: y0 } = point.toAffine();
     const encoded = concatBytes(Uint8Array.of(4), scalarBytes(x0), scalarBytes(y0));
-    const xOf = (factor: bigint): bigint => bytesToNumberBE(engine.multiplyToX(this.name, encoded, scalarBytes(factor)));
+    const xOf = (factor: bigint): bigint =>
+      bytesToNumberBE(engine.multiplyToX(this.name, encoded, scalarBytes(factor)));
     const [x1, x2] = [xOf(scalar), xOf(scalar + 1n)];
     const twice = Fp.create((x0 * x1 + a) * (x0 + x1) + 2n * b - x2 * (x0 - x1) ** 2n);
     return this.Point.fromAffine({ x: x1, y: Fp.div(twice, Fp.add(y0, y0)) });

@@ -62,9 +62,7 @@ export class Sharing {
     const weights = this.#previous === undefined ? seats.map(() => 1n) : lagrangeAtZero(seats, curve.order);
     const all = dealings.map(({ commitments }) => commitments);
     const commitments =
-      this.#previous === undefined
-        ? sumOfCommitments(all)
-        : curve.interpolate(this.#engine, seats, all);
+      this.#previous === undefined ? sumOfCommitments(all) : curve.interpolate(this.#engine, seats, all);
     if (commitments.some((point) => point.is0())) throw malformed("dealings", "add up to infinity");
     return { key: { term: this.#to, commitments: curve.encode(...commitments) }, commitments, weights };
   }

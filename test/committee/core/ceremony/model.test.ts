@@ -52,8 +52,7 @@ function certainToActivate({ graph }: Explored): Set<string> {
     for (const { key, state, next } of nodes) {
       if (certain.has(key)) continue;
       // A phase that can be repeated without end is a path that never ends.
-      const isCertain =
-        state.phase === "active" || (next.length > 0 && next.every((after) => certain.has(after)));
+      const isCertain = state.phase === "active" || (next.length > 0 && next.every((after) => certain.has(after)));
       if (isCertain) {
         certain.add(key);
         grew = true;
