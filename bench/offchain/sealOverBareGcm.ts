@@ -6,7 +6,7 @@ import { createCipheriv, randomBytes } from "node:crypto";
 
 import { gcmsiv } from "@noble/ciphers/aes.js";
 
-import { memoryBudget, messageKeys, seal } from "../../src/sealing/keys/deterministic-aead.js";
+import { memoryBudget, messageKeys, seal } from "../../src/shards/keys/deterministic-aead.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 

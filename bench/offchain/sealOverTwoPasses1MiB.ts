@@ -4,7 +4,7 @@
  */
 import { createCipheriv, createHmac, randomBytes } from "node:crypto";
 
-import { memoryBudget, messageKeys, seal } from "../../src/sealing/keys/deterministic-aead.js";
+import { memoryBudget, messageKeys, seal } from "../../src/shards/keys/deterministic-aead.js";
 import type { OffchainFigure } from "../figure.js";
 import { WARM_UP_TURNS, median } from "../ratio.js";
 

@@ -7,7 +7,7 @@
  */
 export * from "../shards/keys/cid.js";
 export * from "../shards/keys/derivation.js";
-export * from "../sealing/keys/deterministic-aead.js";
+export * from "../shards/keys/deterministic-aead.js";
 export * from "../shards/keys/entry.js";
 export * from "../shards/core/errors.js";
 export * from "../shards/keys/generate.js";

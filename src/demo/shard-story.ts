@@ -18,7 +18,7 @@ import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { type Generator, countOf, generateShards } from "../shards/client/registrar/shard-runs.js";
 import { invalidateShards } from "../shards/client/registrar/shard-terms.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { open, seal } from "../sealing/keys/deterministic-aead.js";
+import { open, seal } from "../shards/keys/deterministic-aead.js";
 import { messageDigest, verifyOnce } from "../shards/keys/one-time-keys.js";
 import { SCHEME } from "../shards/keys/splitting.js";
 import { KEY_TYPE } from "../base/statements/cose.js";

@@ -2,12 +2,18 @@
 import type { Command } from "commander";
 
 import { type Delegation, type SealingMaster, openSealingMaster } from "../client/shard-opening.js";
-import type { RetentionEnding } from "../client/shard-retention.js";
+import type { RetentionEnding } from "../../shards/client/registrar/shard-retention.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { wipe } from "../../base/runtime/kdf.js";
-import { type FleetKey, MAXIMUM_KEY_BYTES, decodeFleetKey, openWithFleetKey, wipeFleetKey } from "../keys/fleet-key.js";
+import {
+  type FleetKey,
+  MAXIMUM_KEY_BYTES,
+  decodeFleetKey,
+  openWithFleetKey,
+  wipeFleetKey,
+} from "../../shards/keys/fleet-key.js";
 import { MAXIMUM_RETAIN_SECONDS, WHILE_IN_FORCE } from "../../shards/keys/retention.js";
 import type { Origin } from "../keys/sealed-data.js";
 import { when } from "../../base/statements/time.js";

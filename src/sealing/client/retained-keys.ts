@@ -7,7 +7,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { type VersionKeys, openDeviceKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
 import { ShardError } from "../../shards/core/errors.js";
-import { MAXIMUM_KEY_BYTES } from "../keys/fleet-key.js";
+import { MAXIMUM_KEY_BYTES } from "../../shards/keys/fleet-key.js";
 
 export const RETAINED_FILE = "retained-keys.sealed";
 

@@ -13,8 +13,8 @@ import {
   openWithKeys,
   openingKey,
   wipeFleetKey,
-} from "../keys/fleet-key.js";
-import type { Pieces } from "../keys/pieces.js";
+} from "../../shards/keys/fleet-key.js";
+import type { Pieces } from "../../shards/keys/pieces.js";
 import { type OpenedData, type SealedData, joinKeys, openSealed } from "../keys/sealed-data.js";
 import { openSharedRegistrar } from "../../ca/client/registrar/registrar-folder.js";
 import { withFleetLock } from "../../shards/client/registrar/fleet-lock.js";
@@ -26,7 +26,7 @@ import {
   readRetention,
   saveRetention,
   withRows,
-} from "./shard-retention.js";
+} from "../../shards/client/registrar/shard-retention.js";
 
 /** The content of a file with keys, and the versions in it. */
 export interface Delegation {

@@ -8,8 +8,8 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { TAG } from "../../base/statements/tags.js";
 import { hmac, plainView, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH } from "../../shards/keys/derivation.js";
-import { type MessageKeys, memoryBudget, messageKeys, open, seal } from "./deterministic-aead.js";
-import { MAXIMUM_KEY_BYTES, MAXIMUM_RETAINED } from "./fleet-key.js";
+import { type MessageKeys, memoryBudget, messageKeys, open, seal } from "../../shards/keys/deterministic-aead.js";
+import { MAXIMUM_KEY_BYTES, MAXIMUM_RETAINED } from "../../shards/keys/fleet-key.js";
 
 export interface VersionKeys {
   readonly version: number;

@@ -18,9 +18,9 @@ import {
   isSealedUnder,
   openStream,
   sealStream,
-} from "./deterministic-aead.js";
+} from "../../shards/keys/deterministic-aead.js";
 import { ShardError } from "../../shards/core/errors.js";
-import { type Pieces, iterate, takeBytes } from "./pieces.js";
+import { type Pieces, iterate, takeBytes } from "../../shards/keys/pieces.js";
 
 const FORMAT = { bare: 1, labelled: 2 } as const;
 const LABEL_LENGTH = 21;

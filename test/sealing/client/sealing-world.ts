@@ -17,7 +17,7 @@ import type { DeviceShards } from "../../../src/shards/client/device/shards.js";
 import { type Run, readRun, runFolder, saveRun } from "../../../src/shards/client/registrar/shard-folder.js";
 import { type SealingMaster, openSealingMaster } from "../../../src/sealing/client/shard-opening.js";
 import { versionInForce } from "../../../src/shards/client/registrar/shard-recovery.js";
-import type { RetentionEnding } from "../../../src/sealing/client/shard-retention.js";
+import type { RetentionEnding } from "../../../src/shards/client/registrar/shard-retention.js";
 import { type Generator, generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
 import { nextOrder } from "../../../src/shards/client/registrar/shard-settings.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
@@ -25,7 +25,7 @@ import { type Exclusion, excluded } from "../../../src/shards/core/exclusion.js"
 import { decodeShardRequest, encodeShardAnswer } from "../../../src/shards/core/messages.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { deviceRoot } from "../../../src/shards/keys/derivation.js";
-import { inMemory } from "../../../src/sealing/keys/deterministic-aead.js";
+import { inMemory } from "../../../src/shards/keys/deterministic-aead.js";
 import type { OpenedData } from "../../../src/sealing/keys/sealed-data.js";
 import { externalAad, meshId } from "../../ca/core/fixtures.js";
 import { PASSPHRASE } from "../../cli/command-line.js";

@@ -13,9 +13,9 @@ import { generateShards } from "../../../src/shards/client/registrar/shard-runs.
 import { FIRST_ORDER } from "../../../src/shards/client/registrar/shard-settings.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { deviceShardKeys, shardId } from "../../../src/shards/keys/derivation.js";
-import { CHUNK_LENGTH, seal } from "../../../src/sealing/keys/deterministic-aead.js";
+import { CHUNK_LENGTH, seal } from "../../../src/shards/keys/deterministic-aead.js";
 import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
-import { type FleetKey, decodeFleetKey, openWithFleetKey } from "../../../src/sealing/keys/fleet-key.js";
+import { type FleetKey, decodeFleetKey, openWithFleetKey } from "../../../src/shards/keys/fleet-key.js";
 import { holdersOf } from "../../../src/shards/keys/placement.js";
 import { OPENING_INDEX } from "../../../src/shards/keys/retention.js";
 import { contextAt } from "../../../src/sealing/keys/sealed-data.js";

@@ -23,7 +23,7 @@ import {
   sampleContent,
 } from "../../../src/shards/core/messages.js";
 import { decodeEntry, decodePlacedEntry, encodeEntry, encodePlacedEntry } from "../../../src/shards/keys/entry.js";
-import { decodeFleetKey, decodeRetained, encodeFleetKey, encodeRetained } from "../../../src/sealing/keys/fleet-key.js";
+import { decodeFleetKey, decodeRetained, encodeFleetKey, encodeRetained } from "../../../src/shards/keys/fleet-key.js";
 import { decodeOneTimeSignature, encodeOneTimeSignature, signOnce } from "../../../src/shards/keys/one-time-keys.js";
 import { SCHEME } from "../../../src/shards/keys/splitting.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";

@@ -6,7 +6,7 @@ import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-fil
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { KeyedQueues } from "../../../base/runtime/work-queue.js";
 import { isJsonObject } from "../../../base/statements/json.js";
-import { MAXIMUM_MESSAGES, type MessageBudget, budgetSpent } from "../../../sealing/keys/deterministic-aead.js";
+import { MAXIMUM_MESSAGES, type MessageBudget, budgetSpent } from "../../keys/deterministic-aead.js";
 
 /** Number of messages reserved at once; at most this many are skipped when a process exits. */
 const RESERVED_MESSAGES = 1_024;

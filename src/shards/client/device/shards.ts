@@ -46,7 +46,7 @@ import { type Clock, seconds } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { wipe } from "../../../base/runtime/kdf.js";
 import type { ShardContext } from "../../keys/derivation.js";
-import { type MessageBudget, type MessageKeys, messageKeys } from "../../../sealing/keys/deterministic-aead.js";
+import { type MessageBudget, type MessageKeys, messageKeys } from "../../keys/deterministic-aead.js";
 import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { ShardError } from "../../core/errors.js";
 import { type OneTimeSignature, signOnce } from "../../keys/one-time-keys.js";

@@ -21,7 +21,7 @@ import {
   shardId,
 } from "../../keys/derivation.js";
 import { EntryTree, encodePlacedEntry, entryLeaf } from "../../keys/entry.js";
-import { type FleetKey, openingKey, wipeFleetKey } from "../../../sealing/keys/fleet-key.js";
+import { type FleetKey, openingKey, wipeFleetKey } from "../../keys/fleet-key.js";
 import { type GeneratedDevice, generateDevice } from "../../keys/generate.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
 import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
@@ -48,12 +48,7 @@ import {
   reachableHolders,
   registeredHolders,
 } from "./shard-holders.js";
-import {
-  type RetentionEnding,
-  beginVersion,
-  eraseVersions,
-  secretOf,
-} from "../../../sealing/client/shard-retention.js";
+import { type RetentionEnding, beginVersion, eraseVersions, secretOf } from "./shard-retention.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
 
 /** Devices in one chunk. */

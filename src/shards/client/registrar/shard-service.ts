@@ -13,7 +13,7 @@ import { withFleetLock } from "./fleet-lock.js";
 import type { Run } from "./shard-folder.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
 import { type VersionInForce, versionInForce } from "./shard-recovery.js";
-import type { RetentionEnding } from "../../../sealing/client/shard-retention.js";
+import type { RetentionEnding } from "./shard-retention.js";
 import { type Generator, ROTATE_AT, devicesOf, generateShards } from "./shard-runs.js";
 import { type OrderChanges, nextOrder } from "./shard-settings.js";
 

@@ -35,7 +35,7 @@ import { excluded } from "../../../../src/shards/core/exclusion.js";
 import { deviceRevoked } from "../../../../src/base/statements/errors.js";
 import { hmac } from "../../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot, nextChain } from "../../../../src/shards/keys/derivation.js";
-import { memoryBudget, open, seal } from "../../../../src/sealing/keys/deterministic-aead.js";
+import { memoryBudget, open, seal } from "../../../../src/shards/keys/deterministic-aead.js";
 import {
   EntryTree,
   decodeEntry,

@@ -20,7 +20,7 @@ import {
 } from "../../../../src/ca/client/registrar/registrar-folder.js";
 import type { Run } from "../../../../src/shards/client/registrar/shard-folder.js";
 import { openSealingMaster } from "../../../../src/sealing/client/shard-opening.js";
-import { beginVersion, secretOf } from "../../../../src/sealing/client/shard-retention.js";
+import { beginVersion, secretOf } from "../../../../src/shards/client/registrar/shard-retention.js";
 import { FIRST_ORDER } from "../../../../src/shards/client/registrar/shard-settings.js";
 import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
 import { formatMeshFile } from "../../../../src/base/runtime/mesh-file.js";
@@ -29,9 +29,9 @@ import { createTokenSigner, openTokenKey } from "../../../../src/base/runtime/pk
 import { LIGHT_KDF } from "../../../../src/base/runtime/sealed-file.js";
 import { openTokenAccount } from "../../../../src/base/runtime/token-account.js";
 import { type KeySource, deviceRoot, deviceShardKeys, nextChain } from "../../../../src/shards/keys/derivation.js";
-import { inMemory, memoryBudget, messageKeys } from "../../../../src/sealing/keys/deterministic-aead.js";
+import { inMemory, memoryBudget, messageKeys } from "../../../../src/shards/keys/deterministic-aead.js";
 import { decodeEntry } from "../../../../src/shards/keys/entry.js";
-import { openingKey } from "../../../../src/sealing/keys/fleet-key.js";
+import { openingKey } from "../../../../src/shards/keys/fleet-key.js";
 import { generateDevice } from "../../../../src/shards/keys/generate.js";
 import { withSeed } from "../../../../src/shards/keys/reconstruct.js";
 import { sealLabelled, wrapKeys } from "../../../../src/sealing/keys/sealed-data.js";

@@ -16,7 +16,7 @@ import {
   seal,
   sealStream,
   syntheticIv,
-} from "../../../src/sealing/keys/deterministic-aead.js";
+} from "../../../src/shards/keys/deterministic-aead.js";
 import { ShardError } from "../../../src/shards/core/errors.js";
 import { TAG } from "../../../src/base/statements/tags.js";
 import { readVectorBytes, withVectors } from "../../vectors.js";

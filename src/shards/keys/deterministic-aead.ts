@@ -18,8 +18,8 @@ import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
 
 import { TAG } from "../../base/statements/tags.js";
 import { hkdf, hmac, sha256, u64, wipe } from "../../base/runtime/kdf.js";
-import { KEY_LENGTH } from "../../shards/keys/derivation.js";
-import { ShardError } from "../../shards/core/errors.js";
+import { KEY_LENGTH } from "./derivation.js";
+import { ShardError } from "../core/errors.js";
 import { takeBytes } from "./pieces.js";
 
 /** Maximum number of messages under one key in one epoch: beyond it, equal IVs would become too likely. */

@@ -1,5 +1,5 @@
 /** Reads the headers of sealed data that arrives in pieces of any size. */
-import { ShardError } from "../../shards/core/errors.js";
+import { ShardError } from "../core/errors.js";
 
 export type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 

@@ -11,12 +11,12 @@ import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
-import type { Sealer } from "../../base/runtime/sealed-file.js";
-import { u64, wipe } from "../../base/runtime/kdf.js";
-import { KEY_LENGTH, type KeySource, keyStream, nextChain } from "../../shards/keys/derivation.js";
-import { messageKeys } from "../keys/deterministic-aead.js";
-import { decodeEntry } from "../../shards/keys/entry.js";
+import { readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import type { Sealer } from "../../../base/runtime/sealed-file.js";
+import { u64, wipe } from "../../../base/runtime/kdf.js";
+import { KEY_LENGTH, type KeySource, keyStream, nextChain } from "../../keys/derivation.js";
+import { messageKeys } from "../../keys/deterministic-aead.js";
+import { decodeEntry } from "../../keys/entry.js";
 import {
   type FleetKey,
   MAXIMUM_KEY_BYTES,
@@ -28,18 +28,11 @@ import {
   newChain,
   openingKey,
   stepChain,
-} from "../keys/fleet-key.js";
-import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
-import { wrapKeys } from "../keys/sealed-data.js";
-import { joinPieces, splitStream, streamLength } from "../../shards/keys/splitting.js";
-import {
-  type Run,
-  keptRuns,
-  readEntries,
-  removeRun,
-  runFolder,
-  storedChain,
-} from "../../shards/client/registrar/shard-folder.js";
+} from "../../keys/fleet-key.js";
+import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
+import { wrapKeys } from "../../../sealing/keys/sealed-data.js";
+import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
+import { type Run, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
 
 const NO_ROWS = new Uint8Array();
 

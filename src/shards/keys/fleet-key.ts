@@ -10,7 +10,7 @@ import { bytes, list, oneOf, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { TAG } from "../../base/statements/tags.js";
 import { hmac, plainView, u64, wipe } from "../../base/runtime/kdf.js";
-import { KEY_LENGTH, type KeySource } from "../../shards/keys/derivation.js";
+import { KEY_LENGTH, type KeySource } from "./derivation.js";
 import type { Pieces } from "./pieces.js";
 import {
   type Candidate,
@@ -24,7 +24,7 @@ import {
   openWith,
   otherOrigin,
   unwrapKeys,
-} from "./sealed-data.js";
+} from "../../sealing/keys/sealed-data.js";
 
 export const MAXIMUM_KEY_BYTES = 1 << 28;
 export const MAXIMUM_RETAINED = 1 << 20;
