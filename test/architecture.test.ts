@@ -65,6 +65,20 @@ function loadedWith(path: string, loaded = new Set<string>()): Set<string> {
   return loaded;
 }
 
+/** @param targets of each node of a graph */
+function cyclesIn(targets: ReadonlyMap<string, Iterable<string>>): string[] {
+  const done = new Set<string>();
+  const cycles: string[] = [];
+  const follow = (node: string, path: readonly string[]): void => {
+    if (path.includes(node)) cycles.push([...path.slice(path.indexOf(node)), node].join(" -> "));
+    if (done.has(node) || path.includes(node)) return;
+    for (const target of targets.get(node) ?? []) follow(target, [...path, node]);
+    done.add(node);
+  };
+  for (const node of targets.keys()) follow(node, []);
+  return cycles;
+}
+
 describe("architecture", () => {
   it("has a place for every folder of src, and a page for every part", () => {
     expect(readdirSync("src")).to.have.members(["base", ...PARTS, ...PROGRAMS]);
@@ -105,11 +119,22 @@ describe("architecture", () => {
     expect(violations((from, to) => isPart(from) && from.side !== "cli" && isAbove(to))).to.deep.equal([]);
   });
 
-  it("lets only commands use an optional part from another part, except that shards and sealing go together", () => {
-    const unitOf = ({ top }: Source): string => (top === "sealing" ? "shards" : top);
+  it("lets only commands use an optional part from another part, except that sealing builds on shards", () => {
     const isForeign = (from: Source, to: Source): boolean =>
-      OPTIONAL_PARTS.includes(to.top) && unitOf(from) !== unitOf(to);
+      OPTIONAL_PARTS.includes(to.top) && from.top !== to.top && !(from.top === "sealing" && to.top === "shards");
     expect(violations((from, to) => isPart(from) && from.side !== "cli" && isForeign(from, to))).to.deep.equal([]);
+  });
+
+  it("has no cycle between parts, except through the commands of required parts and the committee's tools", () => {
+    const isExempt = (from: Source, to: Source): boolean =>
+      (REQUIRED_PARTS.includes(from.top) && from.side === "cli") ||
+      (from.top === "committee" && from.side === "client" && to.top === "ca");
+    const used = new Map(PARTS.map((part) => [part, new Set<string>()]));
+    for (const { from, to } of imports) {
+      if (to && isPart(to) && from.top !== to.top && !isExempt(from, to)) used.get(from.top)?.add(to.top);
+    }
+    expect(used.get("sealing")).to.include("shards");
+    expect(cyclesIn(used)).to.deep.equal([]);
   });
 
   it("keeps the demonstration and the package's exports out of what operators run", () => {
@@ -140,15 +165,6 @@ describe("architecture", () => {
   it("has no file that imports itself indirectly", () => {
     const imported = new Map<string, string[]>([...sources.keys()].map((path) => [path, []]));
     for (const { from, to } of imports) if (to !== undefined) imported.get(from.path)?.push(to.path);
-    const done = new Set<string>();
-    const circles: string[] = [];
-    const follow = (file: string, path: readonly string[]): void => {
-      if (path.includes(file)) circles.push([...path.slice(path.indexOf(file)), file].join(" -> "));
-      if (done.has(file) || path.includes(file)) return;
-      for (const target of imported.get(file) ?? []) follow(target, [...path, file]);
-      done.add(file);
-    };
-    for (const file of sources.keys()) follow(file, []);
-    expect(circles).to.deep.equal([]);
+    expect(cyclesIn(imported)).to.deep.equal([]);
   });
 });

@@ -5,7 +5,8 @@
  * `swarmkeep shards delegate`, and `sealedByDevice` that of one from `swarmkeep device seal` on `context.device`.
  */
 export { ShardError } from "../shards/core/errors.js";
-export { type FleetKey, type OpenOptions, decodeFleetKey, openWithFleetKey } from "../shards/keys/fleet-key.js";
+export { type FleetKey, decodeFleetKey } from "../shards/keys/fleet-key.js";
+export { type OpenOptions, openWithFleetKey } from "../sealing/keys/fleet-opening.js";
 export type { OpenedData } from "../sealing/keys/sealed-data.js";
 export {
   type Delegation,

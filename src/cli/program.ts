@@ -45,7 +45,7 @@ const GROUPS: readonly GroupEntry[] = [
   {
     name: "shards",
     summary: "keys of devices in shards: generate, rotate, verify",
-    load: () => import("../shards/cli/shards.js"),
+    load: () => import("./shards.js"),
   },
   { name: "holder", summary: "store shards on a gateway-class device", load: () => import("../shards/cli/holder.js") },
   { name: "coap", summary: "run a gateway for devices without TCP", load: () => import("../ca/cli/coap.js") },

@@ -16,7 +16,7 @@ import type { Certificate } from "../ca/core/certificate.js";
 import type { SignedDrlHead } from "../ca/core/drl.js";
 import type { IssuerName } from "../ca/core/issuer/issuer-name.js";
 import type { Nearby, NeighbourOptions } from "../ca/nearby/nearby.js";
-import type { DeviceShards } from "../shards/client/device/shards.js";
+import type { SealingShards } from "../sealing/client/device.js";
 
 export interface AgentOptions {
   readonly store: DeviceStore;
@@ -130,7 +130,7 @@ export interface Agent {
   /** Proves anonymously that this machine satisfies its appraisal policy (experimental); the code is loaded on first use. */
   anonymous(): Promise<AnonymousCredentials>;
   /** Provides the device's key from its shards; the code is loaded on first use. */
-  shards(): Promise<DeviceShards>;
+  shards(): Promise<SealingShards>;
   /**
    * Answers devices on local networks while this one has a valid certificate, until `signal` is aborted: hands over its
    * bundle and data about revocations, and relays connections to the committee.

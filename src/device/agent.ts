@@ -25,7 +25,7 @@ import { finalEnrolment } from "../ca/client/device/early-delivery.js";
 import { tooFewAnswers } from "../ca/client/device/refusals.js";
 import { CRL_LIMITS, proofPath, revocationReaders } from "../ca/client/device/revocation-data.js";
 import { revokeSelf } from "../ca/client/device/revocation.js";
-import type { DeviceShards } from "../shards/client/device/shards.js";
+import type { SealingShards } from "../sealing/client/device.js";
 import { type PemFile, damagedFile } from "../ca/client/device/store.js";
 import { deviceCredentials, keepAuthority, namesIn, storedNames } from "../ca/client/device/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "../ca/client/device/offered-names.js";
@@ -122,7 +122,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     return { want: x509 === true || (names?.length ?? 0) > 0 ? "needed" : "wanted", names: all };
   };
   /** Returns the shards if the device has ever used them: others do not load their code. */
-  const usedShards = async (): Promise<DeviceShards | undefined> =>
+  const usedShards = async (): Promise<SealingShards | undefined> =>
     (await readIfPresent(store.folder.file("shard-map.cbor"))) === undefined ? undefined : agent.shards();
   /** The code `revoked` also stands for a hold. The request for a map tells them apart, and erases after a revocation. */
   const checkShards = async (signal: AbortSignal | undefined): Promise<void> => {
@@ -148,7 +148,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     return issued;
   };
 
-  let shards: DeviceShards | undefined;
+  let shards: SealingShards | undefined;
   let twins: DeviceTwins | undefined;
   let anonymous: AnonymousCredentials | undefined;
   const agent: Agent = {
@@ -359,8 +359,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async shards() {
-      const { createDeviceShards } = await import("../shards/client/device/shards.js");
-      shards ??= createDeviceShards({ store, mesh, transport, checks, clock, keystore, credentials });
+      const { createSealingShards } = await import("../sealing/client/device.js");
+      shards ??= createSealingShards({ store, mesh, transport, checks, clock, keystore, credentials });
       return shards;
     },
 

@@ -5,32 +5,24 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import type { SealOptions, SealedVersion } from "../client/sealing.js";
-import type { DeviceShards } from "../../shards/client/device/shards.js";
+import type { SealingShards } from "../client/device.js";
+import { type WithShards, offlineOption } from "../../shards/cli/device.js";
+import { readPieces } from "../../shards/cli/read-pieces.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { type Source, syntheticIv } from "../../shards/keys/deterministic-aead.js";
 import { MAXIMUM_KEY_BYTES } from "../../shards/keys/fleet-key.js";
 import { contextAt } from "../keys/sealed-data.js";
 import { when } from "../../base/statements/time.js";
-import { type CommandContext, action, readInput } from "../../cli/shared/command.js";
-import { type ContextOptions, contextOptions, dataContextOf, readPieces, writeOpened } from "./sealed-files.js";
-
-/** Opens the device for a command and closes it afterwards. */
-export type WithShards = (
-  context: CommandContext,
-  work: (shards: DeviceShards, signal: AbortSignal) => Promise<void>,
-) => Promise<void>;
+import { action, readInput } from "../../cli/shared/command.js";
+import { type ContextOptions, contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
 
 interface MessageOptions extends ContextOptions {
   readonly offline?: boolean;
 }
 
-export function offlineOption(command: Command): Command {
-  return command.option("--offline", "use only the stored map and shards, without a connection");
-}
-
 /** Adds the commands to the group `device`. */
-export function registerSealingCommands(group: Command, withShards: WithShards): void {
+export function registerSealingCommands(group: Command, withShards: WithShards<SealingShards>): void {
   const command = (name: string, description: string): Command => group.command(name).description(description);
 
   messageOptions(

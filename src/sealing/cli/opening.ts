@@ -2,19 +2,13 @@
 import type { Command } from "commander";
 
 import { type Delegation, type SealingMaster, openSealingMaster } from "../client/shard-opening.js";
-import type { RetentionEnding } from "../../shards/client/registrar/shard-retention.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { parseCount } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { wipe } from "../../base/runtime/kdf.js";
-import {
-  type FleetKey,
-  MAXIMUM_KEY_BYTES,
-  decodeFleetKey,
-  openWithFleetKey,
-  wipeFleetKey,
-} from "../../shards/keys/fleet-key.js";
-import { MAXIMUM_RETAIN_SECONDS, WHILE_IN_FORCE } from "../../shards/keys/retention.js";
+import { type FleetKey, MAXIMUM_KEY_BYTES, decodeFleetKey, wipeFleetKey } from "../../shards/keys/fleet-key.js";
+import { WHILE_IN_FORCE } from "../../shards/keys/retention.js";
+import { openWithFleetKey } from "../keys/fleet-opening.js";
 import type { Origin } from "../keys/sealed-data.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action, readInput } from "../../cli/shared/command.js";
@@ -51,33 +45,6 @@ export function registerOpeningCommands(group: Command): void {
     .option("--replace", "keys that were delegated before do not open versions generated from now on")
     .option("--device <index>", "write only this device's retained keys, encrypted for its `device restore-keys`")
     .action(action(delegate));
-}
-
-/** Parses `--retain`, which unlike other durations may be zero. */
-export function parseRetention(text: string): number {
-  if (/^0+[smhd]?$/.test(text)) return 0;
-  return parseDuration(text, "--retain", { minimum: 0, maximum: MAXIMUM_RETAIN_SECONDS });
-}
-
-/** Writes to the standard error, as one line of JSON with `--json`. */
-export function warnOfEnding({ globals }: CommandContext, ending: RetentionEnding): void {
-  const { fleetId, erasedNow, erasedNext } = ending;
-  const named = (versions: readonly number[]): string =>
-    `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of fleet ${fleetId}`;
-  const lines = [
-    ...(erasedNow.length === 0
-      ? []
-      : [`this rotation destroys the last way to open data sealed under ${named(erasedNow)}`]),
-    ...(erasedNext.length === 0
-      ? []
-      : [`the next rotation may destroy the last way to open data sealed under ${named(erasedNext)}`]),
-  ];
-  const advice = `To keep it, run \`swarmkeep shards delegate --fleet ${fleetId}\` before, or \`device reseal\` on the devices.`;
-  process.stderr.write(
-    globals.json === true
-      ? `${JSON.stringify({ warning: { code: "retention-ending", ...ending } })}\n`
-      : `${lines.map((line) => `warning: ${line}\n`).join("")}  ${advice}\n`,
-  );
 }
 
 async function withMaster<T>(context: CommandContext, work: (master: SealingMaster) => Promise<T>): Promise<T> {

@@ -1,5 +1,4 @@
 /** Shared parts of the commands that open sealed data, on a device and on a backend. */
-import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 
 import type { Command } from "commander";
@@ -7,6 +6,7 @@ import type { Command } from "commander";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { writeCheckedOutput } from "../../base/runtime/output.js";
 import { DEFAULT_DOMAIN, type DataContext, type OpenedData, type Origin } from "../keys/sealed-data.js";
+import { readPieces } from "../../shards/cli/read-pieces.js";
 import { parseHex } from "../../cli/shared/command.js";
 
 export interface ContextOptions {
@@ -22,15 +22,6 @@ export function contextOptions(command: Command): Command {
 
 export function dataContextOf({ domain, associatedData = "" }: ContextOptions): DataContext {
   return { domain, associatedData: parseHex(associatedData, "--associated-data") };
-}
-
-/** Reads a file of any size. @throws SwarmkeepError those of files */
-export async function* readPieces(path: string): AsyncGenerator<Uint8Array> {
-  try {
-    yield* createReadStream(path, { highWaterMark: 1 << 20 }) as AsyncIterable<Uint8Array>;
-  } catch (error) {
-    throw fileError(path, error);
-  }
 }
 
 /**

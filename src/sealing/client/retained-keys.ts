@@ -9,8 +9,6 @@ import { type VersionKeys, openDeviceKeys, sealDeviceKeys, wipeDeviceKeys } from
 import { ShardError } from "../../shards/core/errors.js";
 import { MAXIMUM_KEY_BYTES } from "../../shards/keys/fleet-key.js";
 
-export const RETAINED_FILE = "retained-keys.sealed";
-
 type Versions = readonly VersionKeys[];
 
 export interface RetainedKeys {

@@ -2,18 +2,19 @@
 import type { ShardMapTerms } from "../../shards/core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { GatherError } from "../../committee/core/gather.js";
-import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
 import { type ShardContext, deviceShardKeys, shardId } from "../../shards/keys/derivation.js";
-import { type MessageBudget, type Source, messageKeys } from "../../shards/keys/deterministic-aead.js";
+import { type Source, messageKeys } from "../../shards/keys/deterministic-aead.js";
 import { type VersionKeys, isSameVersion, openDeviceKeys, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";
-import type { ShardEntry } from "../../shards/keys/entry.js";
+import type { InForce, KeyAccess, Retaining, UseOptions } from "../../shards/client/device/key-user.js";
+import { joinKeys, splitKeys, unwrapKeys, wrapKeys } from "../../shards/keys/envelope.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { firstGood } from "../../shards/keys/first-good.js";
 import type { Pieces } from "../../shards/keys/pieces.js";
 import { holdersOf } from "../../shards/keys/placement.js";
-import { type FetchShard, type FetchedShards, withSeed } from "../../shards/keys/reconstruct.js";
+import { withSeed } from "../../shards/keys/reconstruct.js";
 import { OPENING_INDEX, WHILE_IN_FORCE, retainedUntil, retentionOf } from "../../shards/keys/retention.js";
 import {
   type Candidate,
@@ -21,25 +22,15 @@ import {
   type Label,
   type OpenedData,
   type SealedData,
-  joinKeys,
   notRetained,
   openSealed,
   openWith,
   otherOrigin,
   sealLabelled,
-  splitKeys,
-  unwrapKeys,
-  wrapKeys,
 } from "../keys/sealed-data.js";
 import { openShard } from "../../shards/keys/shard.js";
 import { when } from "../../base/statements/time.js";
 import { type RetainedKeys, isDamage } from "./retained-keys.js";
-
-export interface UseOptions {
-  /** Uses only stored data, without a connection. */
-  readonly offline?: boolean;
-  readonly signal?: AbortSignal;
-}
 
 export type SealOptions = UseOptions & DataContext;
 
@@ -75,45 +66,9 @@ export interface DeviceSealing {
   restoreKeys(content: Uint8Array, options?: UseOptions): Promise<readonly number[]>;
 }
 
-/** The version in force, while its seed is rebuilt. */
-export interface InForce {
-  readonly root: Uint8Array;
-  readonly seed: Uint8Array;
-  readonly terms: ShardMapTerms;
-  readonly entry: ShardEntry;
-  /** Prepares requests to holders; missing offline. */
-  readonly connect: (() => Promise<FetchShard>) | undefined;
-  readonly signal: AbortSignal | undefined;
-}
-
-export interface SealingOptions {
-  readonly own: Omit<ShardContext, "version"> & { readonly fleetId: number };
-  readonly clock: Clock;
-  readonly retained: RetainedKeys;
-  readonly budget: MessageBudget;
-  /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
-  root(): Promise<Uint8Array>;
-  /** Rebuilds the seed, and calls `retain` before `use`. */
-  rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: UseOptions): Promise<T>;
-  /** Returns the stored shards of any version, unverified. */
-  storedShards(): Promise<Pick<FetchedShards, "entry" | "sealed"> | undefined>;
-  /** @throws SwarmkeepError while members exclude the device */
-  expectGood(): Promise<void>;
-}
-
-/** Steps of every use of shards. A damaged file of retained keys does not fail them: signing does not depend on it. */
-export interface Retaining {
-  /** Retains the keys of the version in force, and erases those whose time is over. */
-  retain(inForce: InForce): Promise<void>;
-  /**
-   * Retains the keys of the stored shards before these are replaced: earlier releases kept nothing else. The caller has
-   * checked the clock against a map.
-   */
-  retainStored(root: Uint8Array): Promise<void>;
-}
-
-export function createSealing(options: SealingOptions): DeviceSealing & Retaining {
-  const { own, clock, retained, budget } = options;
+/** A damaged file of retained keys does not fail the steps of `Retaining`: signing does not depend on it. */
+export function createSealing(options: KeyAccess, retained: RetainedKeys): DeviceSealing & Retaining {
+  const { own, clock, budget } = options;
   const { meshId, device, fleetId } = own;
 
   /** Adds the keys of the stored shards, if they are missing. */

@@ -4,18 +4,11 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
 import { deviceRoot } from "../../shards/keys/derivation.js";
 import { type VersionKeys, sealDeviceKeys, wipeDeviceKeys } from "../keys/device-keys.js";
-import {
-  type FleetKey,
-  type OpenOptions,
-  encodeFleetKey,
-  listed,
-  newChain,
-  openWithKeys,
-  openingKey,
-  wipeFleetKey,
-} from "../../shards/keys/fleet-key.js";
+import { type FleetKey, encodeFleetKey, newChain, openingKey, wipeFleetKey } from "../../shards/keys/fleet-key.js";
+import { type OpenOptions, listed, openWithKeys } from "../keys/fleet-opening.js";
+import { joinKeys } from "../../shards/keys/envelope.js";
 import type { Pieces } from "../../shards/keys/pieces.js";
-import { type OpenedData, type SealedData, joinKeys, openSealed } from "../keys/sealed-data.js";
+import { type OpenedData, type SealedData, openSealed } from "../keys/sealed-data.js";
 import { openSharedRegistrar } from "../../ca/client/registrar/registrar-folder.js";
 import { withFleetLock } from "../../shards/client/registrar/fleet-lock.js";
 import { openMaster } from "../../shards/client/registrar/shard-master.js";
@@ -23,6 +16,7 @@ import {
   type Retention,
   type RetentionAccess,
   fleetsIn,
+  noVersion,
   readRetention,
   saveRetention,
   withRows,
@@ -45,7 +39,7 @@ export interface SealingMaster {
    */
   delegate(fleetId: number, options?: { readonly replace?: boolean }): Promise<Delegation>;
   /**
-   * Returns the retained keys of one device, encrypted for it, for `DeviceShards.restoreKeys`.
+   * Returns the retained keys of one device, encrypted for it, for `DeviceSealing.restoreKeys`.
    * @throws SwarmkeepError `no-shard-version`, `unknown-device`
    */
   keysOfDevice(fleetId: number, device: number): Promise<Delegation>;
@@ -176,15 +170,6 @@ function versionKeys(key: FleetKey, device: number): VersionKeys[] {
 
 function datesOf(versions: Delegation["versions"]): Delegation["versions"] {
   return versions.map(({ version, until }) => ({ version, until }));
-}
-
-export function noVersion(fleetId: number): SwarmkeepError {
-  return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
-    kind: "usage",
-    code: "no-shard-version",
-    advice: "Run `swarmkeep shards generate` first, with this data folder.",
-    details: { fleetId },
-  });
 }
 
 function unknownDevice(fleetId: number, device: number): SwarmkeepError {

@@ -5,10 +5,7 @@
  *
  *     0x02 | iv (16) | commitment (32) | u64 fleet | u64 device | u32 version | u8 length | envelope | chunks
  */
-import { createCipheriv, createDecipheriv } from "node:crypto";
-
-import { u64, wipe } from "../../base/runtime/kdf.js";
-import { KEY_LENGTH } from "../../shards/keys/derivation.js";
+import { u64 } from "../../base/runtime/kdf.js";
 import {
   HEADER_LENGTH,
   type MessageBudget,
@@ -19,15 +16,12 @@ import {
   openStream,
   sealStream,
 } from "../../shards/keys/deterministic-aead.js";
+import { ENVELOPE_LENGTH } from "../../shards/keys/envelope.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { type Pieces, iterate, takeBytes } from "../../shards/keys/pieces.js";
 
 const FORMAT = { bare: 1, labelled: 2 } as const;
 const LABEL_LENGTH = 21;
-export const ENVELOPE_LENGTH = 2 * KEY_LENGTH + 8;
-/** AES key wrap with its default initial value (RFC 3394), which needs no random numbers. */
-const WRAP = "id-aes256-wrap";
-const WRAP_IV = Buffer.alloc(8, 0xa6);
 
 export interface Origin {
   readonly fleetId: number;
@@ -71,45 +65,6 @@ export interface Candidate extends Origin {
 
 export function contextAt(version: number, { domain, associatedData }: DataContext): MessageContext {
   return { domain: domain ?? DEFAULT_DOMAIN, epoch: version, associatedData: associatedData ?? new Uint8Array() };
-}
-
-/** Returns both keys in 64 bytes, which the caller erases. */
-export function joinKeys({ iv, encryption }: MessageKeys): Uint8Array {
-  const both = new Uint8Array(2 * KEY_LENGTH);
-  both.set(iv);
-  both.set(encryption, KEY_LENGTH);
-  return both;
-}
-
-/** Returns a copy of the keys in `both`. */
-export function splitKeys(both: Uint8Array): MessageKeys {
-  const own = Uint8Array.from(both);
-  return { iv: own.subarray(0, KEY_LENGTH), encryption: own.subarray(KEY_LENGTH), wipe: () => wipe(own) };
-}
-
-export function wrapKeys(openingKey: Uint8Array, keys: MessageKeys): Uint8Array {
-  const both = joinKeys(keys);
-  const cipher = createCipheriv(WRAP, openingKey, WRAP_IV);
-  try {
-    return Buffer.concat([cipher.update(both), cipher.final()]);
-  } finally {
-    wipe(both);
-  }
-}
-
-/** Returns undefined if the envelope was modified, or made with another key. */
-export function unwrapKeys(openingKey: Uint8Array, envelope: Uint8Array): MessageKeys | undefined {
-  const decipher = createDecipheriv(WRAP, openingKey, WRAP_IV);
-  let both: Uint8Array | undefined;
-  try {
-    both = decipher.update(envelope);
-    decipher.final();
-    return splitKeys(both);
-  } catch {
-    return undefined;
-  } finally {
-    wipe(both);
-  }
 }
 
 /** Seals data under the version that `label` names. @throws as `sealStream` */

@@ -2,27 +2,31 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
-import type { Agent } from "../../device/agent.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { encodeOneTimeSignature, messageDigest } from "../keys/one-time-keys.js";
 import { when } from "../../base/statements/time.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action } from "../../cli/shared/command.js";
-import { readPieces } from "../../sealing/cli/sealed-files.js";
-import { type WithShards, offlineOption, registerSealingCommands } from "../../sealing/cli/device.js";
+import type { DeviceShards } from "../client/device/shards.js";
+import { readPieces } from "./read-pieces.js";
 
-type WithAgent = (context: CommandContext, work: (agent: Agent, signal: AbortSignal) => Promise<void>) => Promise<void>;
+/** Opens the device for a command and closes it afterwards. */
+export type WithShards<Shards = DeviceShards> = (
+  context: CommandContext,
+  work: (shards: Shards, signal: AbortSignal) => Promise<void>,
+) => Promise<void>;
 
 interface UseOptions {
   readonly offline?: boolean;
 }
 
-/** Adds the commands to the group `device`. @param withAgent opens the device for a command and closes it afterwards */
-export function registerShardCommands(group: Command, withAgent: WithAgent): void {
-  const withShards: WithShards = (context, work) =>
-    withAgent(context, async (agent, signal) => work(await agent.shards(), signal));
+export function offlineOption(command: Command): Command {
+  return command.option("--offline", "use only the stored map and shards, without a connection");
+}
 
+/** Adds the commands to the group `device`. */
+export function registerShardCommands(group: Command, withShards: WithShards): void {
   offlineOption(
     group
       .command("reconstruct")
@@ -70,6 +74,4 @@ export function registerShardCommands(group: Command, withAgent: WithAgent): voi
       }),
     ),
   );
-
-  registerSealingCommands(group, withShards);
 }

@@ -13,7 +13,7 @@ import { checkHolders, replaceHolders } from "../client/registrar/shard-keeping.
 import { type VersionInForce, versionInForce } from "../client/registrar/shard-recovery.js";
 import { FIRST_ORDER, type OrderChanges, nextOrder } from "../client/registrar/shard-settings.js";
 import { createMaster, createTokenMaster, openMaster } from "../client/registrar/shard-master.js";
-import { noVersion } from "../../sealing/client/shard-opening.js";
+import { noVersion } from "../client/registrar/shard-retention.js";
 import { type Generator, countOf, generateShards } from "../client/registrar/shard-runs.js";
 import { type GeneratorTurn, type ShardEvent, generatorTurns, keepShards } from "../client/registrar/shard-service.js";
 import {
@@ -30,7 +30,7 @@ import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../keys/retention.js";
 import { SCHEME } from "../keys/splitting.js";
 import { when } from "../../base/statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
-import { parseRetention, registerOpeningCommands, warnOfEnding } from "../../sealing/cli/opening.js";
+import { parseRetention, warnOfEnding } from "./retention.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../cli/shared/command.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "../../cli/shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../../cli/shared/sessions.js";
@@ -49,7 +49,7 @@ interface OrderOptions {
   readonly retain?: string;
 }
 
-export function register(group: Command): void {
+export function registerGeneratorCommands(group: Command): void {
   withTokenOptions(
     group.command("init").description("create the master secret from which devices' keys are derived"),
     "it contains the registrar's account",
@@ -105,7 +105,6 @@ export function register(group: Command): void {
     .requiredOption("--device <index>", "index of the gateway")
     .action(action(withdraw));
   registerVerify(group);
-  registerOpeningCommands(group);
 }
 
 /** Without defaults of their own: an option that is not given keeps the value of the version in force. */

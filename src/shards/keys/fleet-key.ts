@@ -11,25 +11,10 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { TAG } from "../../base/statements/tags.js";
 import { hmac, plainView, u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource } from "./derivation.js";
-import type { Pieces } from "./pieces.js";
-import {
-  type Candidate,
-  type DataContext,
-  ENVELOPE_LENGTH,
-  type Label,
-  type OpenedData,
-  type SealedData,
-  notRetained,
-  openSealed,
-  openWith,
-  otherOrigin,
-  unwrapKeys,
-} from "../../sealing/keys/sealed-data.js";
+import { ENVELOPE_LENGTH } from "./envelope.js";
 
 export const MAXIMUM_KEY_BYTES = 1 << 28;
 export const MAXIMUM_RETAINED = 1 << 20;
-/** Steps of the chain for one message, whose label anybody can write: 216 years of rotations every 19 hours. */
-const MAXIMUM_STEPS = 100_000;
 /** A row of `envelopes`: u64 device | envelope. */
 export const ROW_LENGTH = 8 + ENVELOPE_LENGTH;
 const FORMAT = 1;
@@ -55,11 +40,6 @@ export interface FleetKey extends Retained {
   readonly fleetId: number;
   /** The master's part, 32 bytes. */
   readonly key: Uint8Array;
-}
-
-export interface OpenOptions extends DataContext {
-  /** Accepts only data of this device, and tries no other for data that does not name its device. */
-  readonly device?: number | undefined;
 }
 
 /** Returns the master's part of a fleet's key, which the caller erases. */
@@ -144,73 +124,4 @@ export function decodeFleetKey(encoded: Uint8Array): FleetKey {
 export function wipeFleetKey({ key, chain, versions }: FleetKey): void {
   wipe(key, chain);
   for (const { secret } of versions) wipe(secret);
-}
-
-/**
- * Opens data that a device of the fleet sealed, without the device or a connection.
- * @throws ShardError `not-sealed`, `not-retained`, `other-origin`
- * @example
- * ```ts
- * const { device, pieces } = await openWithFleetKey(decodeFleetKey(delegated), [sealedByDevice]);
- * device; // => context.device
- * Buffer.concat(await Array.fromAsync(pieces)).toString(); // => "23.5 degrees"
- * ```
- */
-export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: OpenOptions = {}): Promise<OpenedData> {
-  return openSealed(sealed, (data) => openWithKeys([key], data, options));
-}
-
-/** Opens data with the key of its fleet, or with any key if it names none. @throws as `openWithFleetKey` */
-export function openWithKeys(keys: readonly FleetKey[], data: SealedData, options: OpenOptions): OpenedData {
-  const { label } = data;
-  if (label === undefined) return openWith(data, options, listed(keys, options.device));
-  const key = keys.find(({ fleetId }) => fleetId === label.fleetId);
-  if (key === undefined) throw otherOrigin(label, keys.map(({ fleetId }) => `fleet ${fleetId}`).join(", ") || "others");
-  if (label.device !== (options.device ?? label.device)) throw otherOrigin(label, `device ${options.device}`);
-  const retained = key.versions.find(({ version }) => version === label.version) ?? ahead(key, label);
-  const { fleetId, device, version, envelope } = label;
-  if (envelope === undefined) {
-    if (retained.envelopes.length === 0) throw notRetained(label, "these keys do not cover");
-    return openWith(data, options, listed([{ ...key, versions: [retained] }], device));
-  }
-  const found = unwrapFor(key, retained, device, envelope);
-  return openWith(data, options, found === undefined ? [] : [{ fleetId, device, version, keys: found }]);
-}
-
-function ahead({ next, chain: first }: Retained, label: Label): RetainedVersion {
-  if (label.version < next) throw notRetained(label, "is not retained with these keys");
-  if (label.version - next >= MAXIMUM_STEPS) throw notRetained(label, `is ${MAXIMUM_STEPS} or more after these keys`);
-  let step = stepChain(first);
-  for (let version = next; version < label.version; version++) step = stepChain(step.chain);
-  return { version: label.version, until: 0, secret: step.secret, envelopes: new Uint8Array() };
-}
-
-/** Returns the message keys in the rows of all retained versions, of one device or of all. */
-export function* listed(keys: readonly FleetKey[], only: number | undefined): Generator<Candidate> {
-  for (const key of keys) {
-    for (const retained of key.versions) {
-      const { buffer, byteOffset, length } = retained.envelopes;
-      const rows = Buffer.from(buffer, byteOffset, length);
-      for (let at = 0; at + ROW_LENGTH <= length; at += ROW_LENGTH) {
-        const device = Number(rows.readBigUInt64BE(at));
-        if (!Number.isSafeInteger(device) || device !== (only ?? device)) continue;
-        const found = unwrapFor(key, retained, device, rows.subarray(at + 8, at + ROW_LENGTH));
-        if (found !== undefined) yield { fleetId: key.fleetId, device, version: retained.version, keys: found };
-      }
-    }
-  }
-}
-
-function unwrapFor(
-  { key }: FleetKey,
-  retained: RetainedVersion,
-  device: number,
-  envelope: Uint8Array,
-): Candidate["keys"] | undefined {
-  const opening = openingKey(key, retained, device);
-  try {
-    return unwrapKeys(opening, envelope);
-  } finally {
-    wipe(opening);
-  }
 }

@@ -13,7 +13,7 @@ import {
 } from "../../../src/shards/core/shard-map.js";
 import { tlsTransport } from "../../../src/device/open.js";
 import type { SealOptions, SealedVersion } from "../../../src/sealing/client/sealing.js";
-import type { DeviceShards } from "../../../src/shards/client/device/shards.js";
+import type { SealingShards } from "../../../src/sealing/client/device.js";
 import { type Run, readRun, runFolder, saveRun } from "../../../src/shards/client/registrar/shard-folder.js";
 import { type SealingMaster, openSealingMaster } from "../../../src/sealing/client/shard-opening.js";
 import { versionInForce } from "../../../src/shards/client/registrar/shard-recovery.js";
@@ -44,7 +44,7 @@ export interface SealingWorld {
   readonly registrar: string;
   readonly warnings: RetentionEnding[];
   device: TestDevice;
-  shards: DeviceShards;
+  shards: SealingShards;
   /** Reported by all members. */
   exclusion: Exclusion | undefined;
   generate(changes?: { readonly retainSeconds?: number }): Promise<Run>;

@@ -58,7 +58,9 @@ import {
   withAnnounceOptions,
   withDiscoverOption,
 } from "./nearby.js";
-import { registerShardCommands } from "../../../shards/cli/device.js";
+import { type WithShards, registerShardCommands } from "../../../shards/cli/device.js";
+import { registerSealingCommands } from "../../../sealing/cli/device.js";
+import type { SealingShards } from "../../../sealing/client/device.js";
 
 type Device = Awaited<ReturnType<typeof openDevice>>;
 
@@ -178,7 +180,10 @@ export function register(group: Command): void {
     .option("--bundle <file>", "trust bundle with the new keys, instead of asking a validator")
     .action(action(recover));
 
-  registerShardCommands(group, (context, work) => withDevice(context, {}, ({ agent }, signal) => work(agent, signal)));
+  const withShards: WithShards<SealingShards> = (context, work) =>
+    withDevice(context, {}, async ({ agent }, signal) => work(await agent.shards(), signal));
+  registerShardCommands(group, withShards);
+  registerSealingCommands(group, withShards);
 
   withDiscoverOption(group.command("revoke"))
     .description("revoke this device permanently")

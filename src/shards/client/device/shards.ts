@@ -7,7 +7,6 @@
  * shard-map.cbor    the newest map, signed by the swarm
  * shards.cbor       this device's entry and its sealed shards, as received from holders
  * shard-exclusion   why members exclude this device, while they do
- * retained-keys.sealed  the keys of sealed data, by version of the map
  * one-time.json     the next one-time key, by version of the map
  * messages.json     reserved numbers of sealed messages, by version of the map
  * ```
@@ -57,8 +56,7 @@ import type { DeviceKeystore } from "../../../ca/client/device/keystore.js";
 import type { Mesh } from "../../../ca/client/device/mesh.js";
 import type { Transport } from "../../../ca/client/device/transport.js";
 import { judgeFailures, tooFewAnswers } from "../../../ca/client/device/refusals.js";
-import { RETAINED_FILE, retainedKeys } from "../../../sealing/client/retained-keys.js";
-import { type DeviceSealing, type InForce, type UseOptions, createSealing } from "../../../sealing/client/sealing.js";
+import type { InForce, KeyUser, UseOptions } from "./key-user.js";
 import { durableBudget, takeNumbers } from "./shard-counters.js";
 import { findRoot, noShardRoot } from "./shard-root.js";
 import { EXCLUSION_FILE, exclusionIn, shardStanding } from "./shard-exclusion.js";
@@ -87,7 +85,7 @@ export interface Rebuilt {
   readonly placed: Uint8Array;
 }
 
-export interface DeviceShards extends DeviceSealing {
+export interface DeviceShards {
   /**
    * Returns the map that is currently in force. @throws ShardError `map-ended`, `map-pending`, `map-mismatch`;
    * SwarmkeepError `no-shard-map`; `revoked`, `on-hold` or `map-limited`, also offline once members have said so
@@ -133,7 +131,10 @@ const readCache = tuple({
   sealed: list(tuple({ index: uint(31), bytes: bytes(1, 8_192) }), 1, 32),
 });
 
-export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
+export function createDeviceShards<Methods>(
+  options: DeviceShardsOptions,
+  user: KeyUser<Methods>,
+): DeviceShards & Methods {
   const { store, mesh, transport, checks, clock, keystore } = options;
   const { index, meshId, enrolment } = store.provisioning;
   const file = {
@@ -141,10 +142,9 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
     shards: store.folder.file("shards.cbor"),
     oneTime: store.folder.file("one-time.json"),
     messages: store.folder.file("messages.json"),
-    retained: store.folder.file(RETAINED_FILE),
   };
   // The counters stay, so that no key can be used twice.
-  const standing = shardStanding(store.folder.file(EXCLUSION_FILE), index, [file.shards, file.retained]);
+  const standing = shardStanding(store.folder.file(EXCLUSION_FILE), index, [file.shards, ...user.files]);
   const clients = new Map<string, Client>();
   const own = index + 1;
   let shown: ClientCredentials | undefined;
@@ -348,10 +348,9 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
   };
 
   const budget = durableBudget(file.messages);
-  const { retain, retainStored, ...sealing } = createSealing({
+  const { retain, retainStored, methods } = user.open({
     own: { meshId, device: index, fleetId: enrolment.fleetId },
     clock,
-    retained: retainedKeys(file.retained),
     budget,
     async root() {
       const root = await keystore.shardRoot?.();
@@ -364,7 +363,7 @@ export function createDeviceShards(options: DeviceShardsOptions): DeviceShards {
   });
 
   return {
-    ...sealing,
+    ...methods,
     map: currentMap,
     withSeed: (use, given) => rebuild(({ seed, terms, entry, placed }) => use(seed, { terms, entry, placed }), given),
     withMessageKeys: (use, given) =>

@@ -12,6 +12,7 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { u64, wipe } from "../../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, keyStream, nextChain } from "../../keys/derivation.js";
@@ -30,7 +31,7 @@ import {
   stepChain,
 } from "../../keys/fleet-key.js";
 import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
-import { wrapKeys } from "../../../sealing/keys/sealed-data.js";
+import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
 import { type Run, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
 
@@ -247,4 +248,13 @@ export async function eraseVersions(access: RetentionAccess, key: FleetKey, eras
   }
   const versions = key.versions.filter(({ version }) => !erased.includes(version));
   await saveRetention(access, { key: { ...key, versions }, runs: [] });
+}
+
+export function noVersion(fleetId: number): SwarmkeepError {
+  return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
+    kind: "usage",
+    code: "no-shard-version",
+    advice: "Run `swarmkeep shards generate` first, with this data folder.",
+    details: { fleetId },
+  });
 }

@@ -1,0 +1,100 @@
+/** Opens sealed data with the key of its fleet (docs/protocol.md, section 20.10). */
+import { wipe } from "../../base/runtime/kdf.js";
+import { unwrapKeys } from "../../shards/keys/envelope.js";
+import {
+  type FleetKey,
+  ROW_LENGTH,
+  type Retained,
+  type RetainedVersion,
+  openingKey,
+  stepChain,
+} from "../../shards/keys/fleet-key.js";
+import type { Pieces } from "../../shards/keys/pieces.js";
+import {
+  type Candidate,
+  type DataContext,
+  type Label,
+  type OpenedData,
+  type SealedData,
+  notRetained,
+  openSealed,
+  openWith,
+  otherOrigin,
+} from "./sealed-data.js";
+
+/** Steps of the chain for one message, whose label anybody can write: 216 years of rotations every 19 hours. */
+const MAXIMUM_STEPS = 100_000;
+
+export interface OpenOptions extends DataContext {
+  /** Accepts only data of this device, and tries no other for data that does not name its device. */
+  readonly device?: number | undefined;
+}
+
+/**
+ * Opens data that a device of the fleet sealed, without the device or a connection.
+ * @throws ShardError `not-sealed`, `not-retained`, `other-origin`
+ * @example
+ * ```ts
+ * const { device, pieces } = await openWithFleetKey(decodeFleetKey(delegated), [sealedByDevice]);
+ * device; // => context.device
+ * Buffer.concat(await Array.fromAsync(pieces)).toString(); // => "23.5 degrees"
+ * ```
+ */
+export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: OpenOptions = {}): Promise<OpenedData> {
+  return openSealed(sealed, (data) => openWithKeys([key], data, options));
+}
+
+/** Opens data with the key of its fleet, or with any key if it names none. @throws as `openWithFleetKey` */
+export function openWithKeys(keys: readonly FleetKey[], data: SealedData, options: OpenOptions): OpenedData {
+  const { label } = data;
+  if (label === undefined) return openWith(data, options, listed(keys, options.device));
+  const key = keys.find(({ fleetId }) => fleetId === label.fleetId);
+  if (key === undefined) throw otherOrigin(label, keys.map(({ fleetId }) => `fleet ${fleetId}`).join(", ") || "others");
+  if (label.device !== (options.device ?? label.device)) throw otherOrigin(label, `device ${options.device}`);
+  const retained = key.versions.find(({ version }) => version === label.version) ?? ahead(key, label);
+  const { fleetId, device, version, envelope } = label;
+  if (envelope === undefined) {
+    if (retained.envelopes.length === 0) throw notRetained(label, "these keys do not cover");
+    return openWith(data, options, listed([{ ...key, versions: [retained] }], device));
+  }
+  const found = unwrapFor(key, retained, device, envelope);
+  return openWith(data, options, found === undefined ? [] : [{ fleetId, device, version, keys: found }]);
+}
+
+function ahead({ next, chain: first }: Retained, label: Label): RetainedVersion {
+  if (label.version < next) throw notRetained(label, "is not retained with these keys");
+  if (label.version - next >= MAXIMUM_STEPS) throw notRetained(label, `is ${MAXIMUM_STEPS} or more after these keys`);
+  let step = stepChain(first);
+  for (let version = next; version < label.version; version++) step = stepChain(step.chain);
+  return { version: label.version, until: 0, secret: step.secret, envelopes: new Uint8Array() };
+}
+
+/** Returns the message keys in the rows of all retained versions, of one device or of all. */
+export function* listed(keys: readonly FleetKey[], only: number | undefined): Generator<Candidate> {
+  for (const key of keys) {
+    for (const retained of key.versions) {
+      const { buffer, byteOffset, length } = retained.envelopes;
+      const rows = Buffer.from(buffer, byteOffset, length);
+      for (let at = 0; at + ROW_LENGTH <= length; at += ROW_LENGTH) {
+        const device = Number(rows.readBigUInt64BE(at));
+        if (!Number.isSafeInteger(device) || device !== (only ?? device)) continue;
+        const found = unwrapFor(key, retained, device, rows.subarray(at + 8, at + ROW_LENGTH));
+        if (found !== undefined) yield { fleetId: key.fleetId, device, version: retained.version, keys: found };
+      }
+    }
+  }
+}
+
+function unwrapFor(
+  { key }: FleetKey,
+  retained: RetainedVersion,
+  device: number,
+  envelope: Uint8Array,
+): Candidate["keys"] | undefined {
+  const opening = openingKey(key, retained, device);
+  try {
+    return unwrapKeys(opening, envelope);
+  } finally {
+    wipe(opening);
+  }
+}

@@ -1,0 +1,32 @@
+/** The option and the warnings of `shards generate` and `shards serve` about the retention of keys. */
+import { parseDuration } from "../../base/runtime/option-values.js";
+import type { CommandContext } from "../../cli/shared/command.js";
+import type { RetentionEnding } from "../client/registrar/shard-retention.js";
+import { MAXIMUM_RETAIN_SECONDS } from "../keys/retention.js";
+
+/** Parses `--retain`, which unlike other durations may be zero. */
+export function parseRetention(text: string): number {
+  if (/^0+[smhd]?$/.test(text)) return 0;
+  return parseDuration(text, "--retain", { minimum: 0, maximum: MAXIMUM_RETAIN_SECONDS });
+}
+
+/** Writes to the standard error, as one line of JSON with `--json`. */
+export function warnOfEnding({ globals }: CommandContext, ending: RetentionEnding): void {
+  const { fleetId, erasedNow, erasedNext } = ending;
+  const named = (versions: readonly number[]): string =>
+    `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of fleet ${fleetId}`;
+  const lines = [
+    ...(erasedNow.length === 0
+      ? []
+      : [`this rotation destroys the last way to open data sealed under ${named(erasedNow)}`]),
+    ...(erasedNext.length === 0
+      ? []
+      : [`the next rotation may destroy the last way to open data sealed under ${named(erasedNext)}`]),
+  ];
+  const advice = `To keep it, run \`swarmkeep shards delegate --fleet ${fleetId}\` before, or \`device reseal\` on the devices.`;
+  process.stderr.write(
+    globals.json === true
+      ? `${JSON.stringify({ warning: { code: "retention-ending", ...ending } })}\n`
+      : `${lines.map((line) => `warning: ${line}\n`).join("")}  ${advice}\n`,
+  );
+}
