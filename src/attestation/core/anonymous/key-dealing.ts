@@ -7,7 +7,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { type Bls, answer } from "../../../base/crypto/bls.js";
-import { type Randomness, bytesToNumberBE, concatBytes, toBytes } from "../../../base/crypto/bytes.js";
+import { type Randomness, bytesToNumberBE, concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { type Triple, credentialKeyHash, decodeCredentialKey, mapTriple, thirds } from "./credential.js";
 import { CredentialShares } from "./credential-issuance.js";
 import {
@@ -65,6 +65,16 @@ const SCALARS: Triple<number> = [0, 1, 2];
 /** Takes the place of a ceremony's mesh id, so that no dealing is valid in a ceremony or in another round. */
 function roundId({ separator, number, epoch }: KeyRound): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.credentialRound), separator, toBytes(number, 8), toBytes(epoch, 8)));
+}
+
+export function isSameRound(a: KeyRound, b: KeyRound): boolean {
+  const isSameKey = (key: G1Point | undefined, i: number): boolean => {
+    const other = b.identities[i];
+    return key === undefined || other === undefined ? key === other : key.equals(other);
+  };
+  return (
+    equalBytes(roundId(a), roundId(b)) && a.identities.length === b.identities.length && a.identities.every(isSameKey)
+  );
 }
 
 /** The context of the dealings of one scalar: 0 for x, 1 for y, 2 for z. */

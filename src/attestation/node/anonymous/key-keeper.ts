@@ -18,6 +18,7 @@ import {
   type KeyRound,
   contribute,
   isJustified,
+  isSameRound,
   keyStatement,
   wrongDealings,
 } from "../../core/anonymous/key-dealing.js";
@@ -81,6 +82,8 @@ interface NextKey {
   readonly known: Map<number, CheckedContribution | null>;
   /** Encoded. A new one after a restart does no harm, since only the dealings on the ledger count. */
   own?: Uint8Array;
+  /** The last proposal that this member signed. It usually becomes the key, and large committees take seconds to open one. */
+  signed?: { readonly hash: Uint8Array; readonly seat: number; readonly opened: OpenedKey };
   attempts: number;
 }
 
@@ -150,19 +153,31 @@ export class KeyKeeper {
   }
 
   async #judge(proposer: number, body: Uint8Array): Promise<Uint8Array> {
-    const { signingStatus, files, bls } = this.#options;
+    const { signingStatus, files } = this.#options;
     const { signer, committee } = signingStatus.inOffice();
     const { epoch, number, dealings, complaint } = decodeKeyProposal(body);
-    const { round } = this.#expectNext(epoch, number);
+    const next = this.#expectNext(epoch, number);
+    const { round } = next;
     const excluded = this.#excludedBy(committee, complaint);
-    const opened = await openKey(round, dealings, this.#holder(), bls);
+    const opened = await this.#open(round, dealings);
     if (opened.excluded.join() !== excluded.join()) {
       throw wrongDealings(`they exclude seats [${opened.excluded.join()}] instead of [${excluded.join()}]`);
     }
     if (opened.complaint !== undefined) return encodeProposalAnswer(opened.complaint);
     await files.write(round, proposer, dealings);
     if (signingStatus.inOffice().signer !== signer) throw notInOffice();
+    next.signed = { hash: sha256(dealings), seat: signer.seat, opened };
     return encodeProposalAnswer(signer.partial(keyStatement(round, opened.key, dealings)).partial);
+  }
+
+  async #open(round: KeyRound, dealings: Uint8Array): Promise<OpenedKey> {
+    const holder = this.#holder();
+    const signed = this.#next?.signed;
+    const isKnown =
+      signed?.seat === holder.seat &&
+      equalBytes(signed.hash, sha256(dealings)) &&
+      isSameRound(signed.opened.round, round);
+    return isKnown ? signed.opened : openKey(round, dealings, holder, this.#options.bls);
   }
 
   /** Returns the seats that must not deal the next key. Each replacement adds one, so that a term has at most f. */
@@ -213,7 +228,7 @@ export class KeyKeeper {
     if (newest.epoch === committee.epoch && this.#keyOf(committee) === undefined) {
       const round = this.#roundOf(committee, newest.number);
       const dealings = (await files.read(newest.dealingsHash)) ?? (await this.#fetch(round, newest, peers));
-      this.#opened = await openKey(round, dealings, this.#holder(), this.#options.bls);
+      this.#opened = await this.#open(round, dealings);
       this.#next = undefined;
       await files.prune(newest);
       const { complaint } = this.#opened;
