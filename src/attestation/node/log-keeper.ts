@@ -23,7 +23,6 @@ import {
   BATCH_BYTES,
   type BatchProposal,
   PAGE_RECORDS,
-  contentWith,
   decodeBatchContent,
   decodeBatchProposal,
   encodeBatchAnswer,
@@ -74,6 +73,12 @@ export interface LogKeeperOptions {
   readonly bls: Bls;
   readonly clock: Clock;
   readonly log: Logger;
+}
+
+/** A batch whose records are no longer pending. */
+interface Settled {
+  readonly number: number;
+  readonly payloads: readonly Uint8Array[];
 }
 
 export class LogKeeper {
@@ -164,7 +169,7 @@ export class LogKeeper {
   async sign(body: Uint8Array): Promise<Uint8Array> {
     const { signingStatus, files, deadlines, pending } = this.#options;
     const { signer, finalised } = signingStatus.inOffice();
-    const { payloads, ...batch } = decodeBatchProposal(body);
+    const { payloads: proposed, ...batch } = decodeBatchProposal(body);
     const head = this.#head();
     const { table } = deadlines;
     const isNext = batch.number === head.number + 1 && equalBytes(batch.previousHead, head.digest);
@@ -180,7 +185,8 @@ export class LogKeeper {
         },
       );
     }
-    if (payloads.length === 0) throw malformed("batch.payloads", "is empty");
+    if (proposed.length === 0) throw malformed("batch.payloads", "is empty");
+    const payloads = pending.reuse(proposed);
     const leaves = payloads.map(leafOf);
     expectAscending(leaves, "batch.payloads");
     const unknown = await this.#unknown(leaves);
@@ -217,12 +223,12 @@ export class LogKeeper {
   }
 
   async #continueLog(finalised: FinalisedBlock, interval: number): Promise<void> {
-    const isLarge = await this.#settle(finalised);
+    const settled = await this.#settle(finalised);
     // After a restart, records wait for the next interval: another member may have its turn now.
     this.#done ??= interval;
     // More records may be waiting.
-    if (isLarge) this.#done = interval - 1;
-    const table = await this.#newestDeadlines(finalised);
+    if ((settled?.payloads.length ?? 0) >= PAGE_RECORDS) this.#done = interval - 1;
+    const table = await this.#newestDeadlines(finalised, settled);
     if (table === undefined) return;
     // First, since the next batch replaces the root of its proofs.
     await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
@@ -231,14 +237,13 @@ export class LogKeeper {
   }
 
   /** Returns the deadlines after the newest batch; undefined if they are not available yet. */
-  async #newestDeadlines(finalised: FinalisedBlock): Promise<DeadlineTable | undefined> {
-    const { signingStatus, deadlines, files, log } = this.#options;
+  async #newestDeadlines(finalised: FinalisedBlock, settled: Settled | undefined): Promise<DeadlineTable | undefined> {
+    const { signingStatus, deadlines, log } = this.#options;
     const { projection } = signingStatus;
     const { newest } = projection.stateOf(AttestationBook);
     if (newest === undefined || equalBytes(deadlines.table.root, fromHex0x(newest.deadlines))) return deadlines.table;
     const root = fromHex0x(newest.deadlines);
-    const stored = await files.read(Number(newest.number), fromHex0x(newest.root));
-    const payloads = (stored && contentWith(stored, fromHex0x(newest.root))) ?? [];
+    const payloads = settled?.number === Number(newest.number) ? settled.payloads : await this.#stored(newest);
     const next = deadlines.table.after(heartbeatsOf(projection, payloads, Number(newest.policyBlock)));
     if (await deadlines.adopt(next, root)) return next;
     const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
@@ -251,38 +256,36 @@ export class LogKeeper {
 
   /**
    * Removes the records of new batches from the pending ones, and stores the batches.
-   * @returns whether the newest one has a page of records or more
+   * @returns the newest one; undefined if there is none, or one is not available yet
    */
-  async #settle({ timestamp }: FinalisedBlock): Promise<boolean> {
+  async #settle({ timestamp }: FinalisedBlock): Promise<Settled | undefined> {
     const { signingStatus, pending, files, log } = this.#options;
-    let isLarge = false;
+    let settled: Settled | undefined;
     for (const batch of signingStatus.projection.stateOf(AttestationBook).batchesAfter(BigInt(pending.logged))) {
       const number = Number(batch.number);
       const payloads = await this.#contentOf(batch);
       if (payloads === undefined) {
         log.debug({ number }, "a batch of attestation records is not available yet");
-        return false;
+        return undefined;
       }
-      isLarge = payloads.length >= PAGE_RECORDS;
+      settled = { number, payloads };
       if (payloads.length > 0) await files.write(number, payloads);
       await files.settle(number, batch.root.slice(2), timestamp);
       await pending.remove(number, payloads);
       pending.recent.forget(number, this.#oldestHead(timestamp));
     }
-    return isLarge;
+    return settled;
   }
 
   /** Reads the leaves of recent batches from their files, after a start. */
   async #recall({ timestamp }: FinalisedBlock): Promise<void> {
-    const { signingStatus, pending, files } = this.#options;
+    const { signingStatus, pending } = this.#options;
     const settled = signingStatus.projection
       .stateOf(AttestationBook)
       .batchesAfter(0n)
       .filter((one) => one.number <= pending.logged);
-    for (const { number, root } of settled.toReversed()) {
-      const stored = await files.read(Number(number), fromHex0x(root));
-      const payloads = (stored && contentWith(stored, fromHex0x(root))) ?? [];
-      if (pending.recent.add(Number(number), payloads) < this.#oldestHead(timestamp)) return;
+    for (const batch of settled.toReversed()) {
+      if (pending.recent.add(Number(batch.number), await this.#stored(batch)) < this.#oldestHead(timestamp)) return;
     }
   }
 
@@ -292,10 +295,22 @@ export class LogKeeper {
     return now - Number(lifetime) - CLOCK_SKEW_SECONDS;
   }
 
+  /** Decodes the content of a batch; undefined if it has another root. @throws Refusal `malformed` */
+  #withRoot(encoded: Uint8Array, root: string): readonly Uint8Array[] | undefined {
+    const payloads = this.#options.pending.reuse(decodeBatchContent(encoded));
+    return payloads.length > 0 && equalBytes(rootOf(payloads), fromHex0x(root)) ? payloads : undefined;
+  }
+
+  /** Returns the payloads of a batch from its file; none without an intact one. */
+  async #stored({ number, root }: LoggedBatch): Promise<readonly Uint8Array[]> {
+    const stored = await this.#options.files.read(Number(number), fromHex0x(root));
+    return (stored && this.#withRoot(stored, root)) ?? [];
+  }
+
   /** Returns the payloads of a batch; none if its members deleted it, undefined if too few of them answer. */
   async #contentOf({ number, root }: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
     const own = await this.#options.files.read(Number(number), fromHex0x(root));
-    if (own !== undefined) return contentWith(own, fromHex0x(root));
+    if (own !== undefined) return this.#withRoot(own, root);
     let isGone = true;
     for (const { peers, f } of this.#committees?.witnesses ?? []) {
       let refusals = 0;
@@ -303,7 +318,7 @@ export class LogKeeper {
         try {
           const options = { signal: this.#stop.signal, maximumAnswerBytes: BATCH_BYTES };
           const answer = await peers.get(seat, `${ATTESTATION_PATH.batch}/${number}`, options);
-          const found = contentWith(answer, fromHex0x(root));
+          const found = this.#withRoot(answer, root);
           if (found !== undefined) return found;
         } catch (error) {
           this.#stop.signal.throwIfAborted();

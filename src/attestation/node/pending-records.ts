@@ -8,7 +8,7 @@ import type { Journal } from "../../base/runtime/journal.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type Tenant, TenantCounts, UNKNOWN_TENANT } from "./fair-order.js";
 import { LoggedLeaves } from "./logged-leaves.js";
-import { leafOf, summaryOf } from "./record-summary.js";
+import { hashLeaf, leafOf, summaryOf } from "./record-summary.js";
 
 interface Pending {
   readonly payload: Uint8Array;
@@ -80,6 +80,11 @@ export class PendingRecords {
 
   has(leaf: string): boolean {
     return this.#records.has(leaf);
+  }
+
+  /** Replaces payloads that are pending by the equal ones here, which have been decoded already. */
+  reuse(payloads: readonly Uint8Array[]): readonly Uint8Array[] {
+    return payloads.map((payload) => this.#records.get(hashLeaf(payload))?.payload ?? payload);
   }
 
   /** Payloads on disk, the oldest first. */

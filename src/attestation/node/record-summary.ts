@@ -1,6 +1,9 @@
 /** Leaf and fields of a record's payload. Cached, since each step of a batch needs them for thousands of records. */
+import crypto from "node:crypto";
+
+import { merkleRoot } from "../../base/crypto/merkle.js";
+import { MERKLE } from "../../base/statements/tags.js";
 import { type AttestationRecord, decodeAttestationPayload } from "../../ca/core/attestation-record.js";
-import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
 
 export interface RecordSummary extends Pick<AttestationRecord, "index" | "reason" | "issued" | "expires"> {
   /** SHA-256 of the policy, in hexadecimal digits after `0x`. */
@@ -8,18 +11,38 @@ export interface RecordSummary extends Pick<AttestationRecord, "index" | "reason
 }
 
 const leaves = new WeakMap<Uint8Array, string>();
+const roots = new WeakMap<readonly Uint8Array[], Uint8Array>();
 const summaries = new WeakMap<Uint8Array, RecordSummary>();
+
+const LEAF_TAG = Uint8Array.of(MERKLE.leaf);
+
+/** SHA-256 in hexadecimal digits. The single call exists since Node 20.12, and saves an object for each hash. */
+const digestOf: (bytes: Uint8Array) => string =
+  typeof crypto.hash === "function"
+    ? (bytes) => crypto.hash("sha256", bytes)
+    : (bytes) => crypto.createHash("sha256").update(bytes).digest("hex");
+
+/** Returns `attestationLeaf` in hexadecimal digits, without the cache: for payloads of which most are dropped at once. */
+export function hashLeaf(payload: Uint8Array): string {
+  return digestOf(Buffer.concat([LEAF_TAG, payload]));
+}
 
 /** Returns the leaf in hexadecimal digits. */
 export function leafOf(payload: Uint8Array): string {
   let leaf = leaves.get(payload);
-  if (leaf === undefined) leaves.set(payload, (leaf = Buffer.from(attestationLeaf(payload)).toString("hex")));
+  if (leaf === undefined) leaves.set(payload, (leaf = hashLeaf(payload)));
   return leaf;
 }
 
-/** @param payloads by ascending leaf, at least one */
+/** Returns the same as `batchRoot`. @param payloads by ascending leaf, at least one; the list must not change afterwards */
 export function rootOf(payloads: readonly Uint8Array[]): Uint8Array {
-  return batchRoot(payloads.map((payload) => Buffer.from(leafOf(payload), "hex")));
+  let root = roots.get(payloads);
+  if (root === undefined) {
+    const hash = (bytes: Uint8Array): Uint8Array => Buffer.from(digestOf(bytes), "hex");
+    const hashes = payloads.map((payload) => Buffer.from(leafOf(payload), "hex"));
+    roots.set(payloads, (root = Uint8Array.from(merkleRoot(hash, hashes))));
+  }
+  return root;
 }
 
 /** @throws Refusal `malformed` */

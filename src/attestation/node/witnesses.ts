@@ -16,7 +16,7 @@ import {
   registeredPeers,
   seatOf,
 } from "../../committee/node/published.js";
-import { leafOf } from "./record-summary.js";
+import { hashLeaf } from "./record-summary.js";
 
 /** Milliseconds that remaining members have to answer once n - f have, and until fewer are enough. */
 const TIMES = { graceMilliseconds: 500, patienceMilliseconds: 3_000 } as const;
@@ -103,7 +103,7 @@ async function tallyOf(
       );
       pages++;
       for (const payload of page.payloads) {
-        const leaf = leafOf(payload);
+        const leaf = hashLeaf(payload);
         if (reader.seen.has(leaf)) continue;
         reader.seen.add(leaf);
         const count = (counts.get(leaf) ?? 0) + 1;
