@@ -1,5 +1,5 @@
 /** Chains of certificates of hardware vendors (RFC 5280): finds them among other certificates, and verifies them. */
-import { createHash } from "node:crypto";
+import { type X509Certificate, createHash } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -58,6 +58,9 @@ function expectUsable({ notBefore, notAfter, critical }: VendorCertificate, time
   throw new EvidenceError("evidence-expired", field, period);
 }
 
+/** Issuers whose signature was verified. Only authorities occur again, since vendor-x509.ts caches their objects. */
+const verifiedIssuers = new WeakMap<X509Certificate, X509Certificate>();
+
 /** @throws EvidenceError `evidence-unsupported` for the algorithm or the issuer's key; Refusal `malformed` */
 function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: VendorCertificate, field: string): boolean {
   // OpenSSL would verify MD5 too.
@@ -67,7 +70,10 @@ function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: Vend
   outer.any();
   if (!outer.skipIf(algorithm)) return false;
   outer.whole(DER.bitString);
-  return x509.verify(keyOfCertificate(issuer, field));
+  if (verifiedIssuers.get(x509) === issuer.x509) return true;
+  const isSigned = x509.verify(keyOfCertificate(issuer, field));
+  if (isSigned) verifiedIssuers.set(x509, issuer.x509);
+  return isSigned;
 }
 
 const fingerprint = (encoded: Uint8Array = new Uint8Array()): string =>

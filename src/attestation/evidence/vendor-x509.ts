@@ -6,6 +6,7 @@ import { type KeyObject, X509Certificate } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
 import { pem } from "../../base/encoding/pem.js";
@@ -115,13 +116,19 @@ function pathLengthIn(constraints: Uint8Array | undefined, field: string): numbe
   return reader.done ? Infinity : reader.integer(4).reduce((value, byte) => 256 * value + byte, 0);
 }
 
+/** Authorities by their PEM text. All machines of a vendor send the same few, and parsing one takes longer than a signature. */
+const authorities = new BoundedMap<string, X509Certificate>(64);
+
 /**
  * Gives OpenSSL the certificate as PEM. Prevents: a forged certificate with a genuine one as text in an extension, which Node
  * would read instead.
  */
 function parsedByOpenSsl(encoded: Uint8Array, field: string): X509Certificate {
   try {
-    return new X509Certificate(pem("CERTIFICATE", encoded));
+    const text = pem("CERTIFICATE", encoded);
+    const x509 = authorities.get(text) ?? new X509Certificate(text);
+    if (x509.ca) authorities.set(text, x509);
+    return x509;
   } catch {
     throw malformed(field, "is not an X.509 certificate");
   }

@@ -61,6 +61,15 @@ describe("a vendor's chain of certificates", () => {
     expect(chainCode(forged, authority, root)).to.equal("evidence-forged");
   });
 
+  it("is refused below a root of the same name, also after its authority was verified below the true one", () => {
+    const namesake = issue("root", "P-256", undefined, { isAuthority: true });
+    const chain = [machine, authority, namesake].map(({ certificate }) => certificate);
+    for (let round = 0; round < 2; round++) {
+      expect(chainOf(machine, authority, root)).to.include({ root: "test" });
+      expect(codeOfCall(() => verifyEndorsementChain(chain, NOW))).to.equal("evidence-forged");
+    }
+  });
+
   it("is refused below a certificate that may not issue others", () => {
     const leafOfRoot = issue("leaf", "P-256", root);
     expect(chainCode(issue("child", "P-256", leafOfRoot), leafOfRoot, root)).to.equal("evidence-untrusted");
