@@ -54,14 +54,18 @@ export class Database {
     this.#prepared(sql).run(...values);
   }
 
-  /** Inserts rows, many with each statement: that takes a third of the time. @param into table, for example `INTO blocks` */
+  /**
+   * Inserts rows of equal length, many with each statement: that takes a third of the time.
+   * @param into table, for example `INTO blocks`
+   */
   insert(into: string, rows: readonly (readonly Value[])[]): void {
     let next = 0;
     for (const size of ROWS_OF_A_STATEMENT) {
+      if (next + size > rows.length) continue;
+      const places = `(${rows[next]?.map(() => "?").join(", ")})`;
+      const statement = this.#prepared(`INSERT ${into} VALUES ${Array(size).fill(places).join(", ")}`);
       for (; next + size <= rows.length; next += size) {
-        const group = rows.slice(next, next + size);
-        const places = group.map((row) => `(${row.map(() => "?").join(", ")})`).join(", ");
-        this.#prepared(`INSERT ${into} VALUES ${places}`).run(...group.flat());
+        statement.run(...([] as Value[]).concat(...rows.slice(next, next + size)));
       }
     }
   }

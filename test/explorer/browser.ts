@@ -102,7 +102,7 @@ const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 /** All problems of accessibility that axe-core finds, with their places. */
 export async function accessProblems(page: Page): Promise<string[]> {
   // The page's policy refuses script elements, so the debugger inserts it.
-  await page.evaluate(axe);
+  if (await page.evaluate("typeof axe === 'undefined'")) await page.evaluate(axe);
   const found = (await page.evaluate("axe.run(document, { resultTypes: ['violations'] })")) as {
     violations: { id: string; nodes: { target: string[] }[] }[];
   };

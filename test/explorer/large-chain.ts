@@ -2,13 +2,16 @@
  * A chain of any length, generated while it is read: validators register, fleets grow, devices are revoked, and most
  * blocks are empty. Its logs are encoded with the contracts' ABIs.
  */
-import { type ParamType, ZeroAddress, getBytes, id as keccakOf, toBeHex, zeroPadValue } from "ethers";
+import { createHash } from "node:crypto";
+
+import { type ParamType, ZeroAddress, getBytes, toBeHex, zeroPadValue } from "ethers";
 
 import { encodeHolders } from "../../src/shards/core/shard-map.js";
 import type { ChainBlock, Receipt } from "../../src/explorer/chain.js";
 import type { IndexerOptions } from "../../src/explorer/indexer.js";
 import { type ContractName, INTERFACES, type MeshAddresses, CONTRACT_NAMES } from "../../src/base/ledger/contracts.js";
 import type { LedgerLog } from "../../src/base/ledger/source.js";
+import { type EventEncoder, eventEncoder } from "./quick-logs.js";
 
 export interface Sizes {
   readonly blocks: number;
@@ -29,11 +32,12 @@ export const ADDRESSES = Object.fromEntries(
 ) as unknown as MeshAddresses;
 export const REGISTRAR = zeroPadValue("0xfe", 20);
 
-export const accountOf = (number: number): string => zeroPadValue(toBeHex(0x10_0000 + number), 20);
+export const accountOf = (number: number): string => `0x${(0x10_0000 + number).toString(16).padStart(40, "0")}`;
+const hash = (text: string): string => `0x${createHash("sha256").update(text).digest("hex")}`;
 const point = [1n, 2n, 3n, 4n];
 
 const HOLDERS = encodeHolders(
-  Array.from({ length: 7 }, (_, i) => ({ tlsPin: getBytes(keccakOf(`tls ${i}`)), endpoint: `v${i}.example:8443` })),
+  Array.from({ length: 7 }, (_, i) => ({ tlsPin: getBytes(hash(`tls ${i}`)), endpoint: `v${i}.example:8443` })),
 );
 
 function filled({ baseType, components, arrayChildren, type }: ParamType, value: unknown): unknown {
@@ -52,6 +56,10 @@ function filled({ baseType, components, arrayChildren, type }: ParamType, value:
 export function valuesOf(inputs: readonly ParamType[], values: Readonly<Record<string, unknown>> = {}): unknown[] {
   return inputs.map((input) => filled(input, values[input.name]));
 }
+
+const encoders: Record<string, EventEncoder> = {};
+const encoderOf = (contract: ContractName, event: string): EventEncoder =>
+  (encoders[`${contract} ${event}`] ??= eventEncoder(INTERFACES[contract], event));
 
 interface Emitted {
   readonly contract: ContractName;
@@ -82,7 +90,7 @@ function epochEvents(epoch: number, { validators }: Sizes, time: number): Named[
   return [
     ...weights,
     ["rotation", "Frozen", { epoch, seats: SEATS, candidates: validators }],
-    ["rotation", "BeaconPosted", { epoch, beacon: keccakOf(`beacon ${epoch}`) }],
+    ["rotation", "BeaconPosted", { epoch, beacon: hash(`beacon ${epoch}`) }],
     ["ceremony", "CeremonyStarted", { ...attempt, kind: epoch === 1 ? 0 : 1, seats: SEATS, threshold: 5 }],
     ["ceremony", "Invited", { ...attempt, accounts }],
     ...accounts.map((account): Named => ["ceremony", "Accepted", { ...attempt, account }]),
@@ -94,7 +102,7 @@ function epochEvents(epoch: number, { validators }: Sizes, time: number): Named[
     ["ceremony", "Activated", { ...attempt, epoch, generation: 1 }],
     ["groupKeys", "OfficeTaken", office],
     ["measurement", "RoundOpened", sample],
-    ["measurement", "RoundSettled", { epoch, isMeasured: true, qualities: BigInt(keccakOf(`${epoch}`)) }],
+    ["measurement", "RoundSettled", { epoch, isMeasured: true, qualities: BigInt(hash(`${epoch}`)) }],
     ...accounts.map((account): Named => ["reputation", "Credited", { account, epoch, score: epoch % 16 }]),
   ];
 }
@@ -111,13 +119,13 @@ function emittedIn(number: number, sizes: Sizes): Emitted[] {
   if (number === 1) emit("fleets", "GrantGiven", 1n, REGISTRAR, ["grp:city"], BigInt(2 * devices), 0n, 4_000_000_000n);
   if (number >= 2 && number < 2 + registering) {
     for (let i = (number - 2) * TOGETHER; i < Math.min(validators, (number - 1) * TOGETHER); i++) {
-      emit("registry", "ValidatorAdmitted", accountOf(i), keccakOf(`operator ${i}`));
+      emit("registry", "ValidatorAdmitted", accountOf(i), hash(`operator ${i}`));
       emit(
         "registry",
         "ValidatorRegistered",
         accountOf(i),
         point,
-        keccakOf(`tls ${i}`),
+        hash(`tls ${i}`),
         `v${i}.example:8443`,
         "grp:city",
         10n ** 18n,
@@ -134,7 +142,7 @@ function emittedIn(number: number, sizes: Sizes): Emitted[] {
       "BatchAppended",
       fleet,
       BigInt(batch % FLEET_BATCHES),
-      keccakOf(`batch ${batch}`),
+      hash(`batch ${batch}`),
       BigInt(batch * BATCH),
       BigInt(BATCH),
     );
@@ -145,34 +153,29 @@ function emittedIn(number: number, sizes: Sizes): Emitted[] {
     const entries = `0x${Math.floor(device / 256)
       .toString(16)
       .padStart(8, "0")}${(1n << BigInt(device % 256)).toString(16).padStart(64, "0")}`;
-    emit("revocations", "Revoked", keccakOf(`revocation ${number}`), 1n, entries);
+    emit("revocations", "Revoked", hash(`revocation ${number}`), 1n, entries);
   }
   // Some devices get an individual shard map.
   if (batch >= batches && number % 40 === 0) {
     const from = BigInt(timeOf(number));
     const terms = { version: 1n, scheme: 2n, threshold: 3n, shards: 5n, replicas: 3n, rotationSeconds: 50_000n };
-    const term = { validFrom: from, validUntil: from + 60_000n, graceSeconds: 600n, root: keccakOf(`map ${number}`) };
+    const term = { validFrom: from, validUntil: from + 60_000n, graceSeconds: 600n, root: hash(`map ${number}`) };
     emit("shards", "MapRotated", 1n, BigInt(1 + number / 40), { ...terms, ...term }, HOLDERS);
   }
   const epoch = epochs - (blocks - number) / BLOCKS_OF_EPOCH;
   if (epochs > 0 && Number.isInteger(epoch) && epoch > 0) {
     for (const [contract, event, values] of epochEvents(epoch, sizes, timeOf(number))) {
-      emit(contract, event, ...valuesOf(INTERFACES[contract].getEvent(event)?.inputs ?? [], values));
+      emit(contract, event, ...valuesOf(encoderOf(contract, event).inputs, values));
     }
   } else if (epoch > 0 && number % 10 === 0) {
     const head = { number, issued: timeOf(number), expires: timeOf(number) + 600, words: 4 };
-    emit(
-      "revocations",
-      "HeadPosted",
-      ...valuesOf(INTERFACES.revocations.getEvent("HeadPosted")?.inputs ?? [], { number, head }),
-    );
+    emit("revocations", "HeadPosted", ...valuesOf(encoderOf("revocations", "HeadPosted").inputs, { number, head }));
   }
   if (number === blocks) emit("registry", "Slashed", accountOf(0), 1n, 10n ** 17n, 9n * 10n ** 17n);
   return list;
 }
 
 const timeOf = (number: number): number => 1_700_000_000 + 12 * number;
-const hash = (text: string): string => keccakOf(text);
 
 export function largeChain(sizes: Sizes): IndexerOptions["chain"] {
   const hashOf = (number: number): string => hash(`block ${number}`);
@@ -207,7 +210,7 @@ export function largeChain(sizes: Sizes): IndexerOptions["chain"] {
       const logs: LedgerLog[] = [];
       for (let number = from; number <= to; number++) {
         for (const [logIndex, { contract, event, values }] of emittedIn(number, sizes).entries()) {
-          const { topics, data } = INTERFACES[contract].encodeEventLog(event, values);
+          const { topics, data } = encoderOf(contract, event).encode(values);
           logs.push({
             address: ADDRESSES[contract].toLowerCase(),
             topics,

@@ -3,7 +3,7 @@
  * code as on validators.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { permutation } from "../../../committee/core/sortition.js";
+import { type DrawStep, permutation } from "../../../committee/core/sortition.js";
 import type { Database } from "../../database.js";
 import { type EventRow, argsOf, numberOf, textOf } from "../../records.js";
 import type { IndexedEvent } from "../../view.js";
@@ -51,16 +51,20 @@ function storeDraw(database: Database, { id, block, args }: IndexedEvent): void 
   );
   if (frozen === undefined) return;
   const candidates = numberOf(argsOf(frozen), "candidates");
-  const weights = weightsAt(database, frozen.id).filter(({ rank }) => rank < candidates);
-  const byRank = Array.from({ length: candidates }, () => 0);
-  const accounts = new Map(weights.map(({ rank, account }) => [rank, account]));
-  for (const { rank, weight } of weights) byRank[rank] = weight;
-  const places: DrawnPlace[] = [];
-  for (const { leaf, weight, sum } of permutation(byRank, fromHex0x(textOf(args, "beacon")))) {
-    places.push({ account: accounts.get(leaf) ?? "", weight, left: sum });
-    if (places.length === PLACES) break;
-  }
-  const total = weights.reduce((sum, { weight }) => sum + weight, 0);
+  const weights = weightsAt(database, frozen.id, candidates);
+  const steps: DrawStep[] = [];
+  for (const step of permutation(weights, fromHex0x(textOf(args, "beacon")))) if (steps.push(step) === PLACES) break;
+  const accounts = accountsAt(
+    database,
+    frozen.id,
+    steps.map(({ leaf }) => leaf),
+  );
+  const places = steps.map(({ leaf, weight, sum }): DrawnPlace => ({
+    account: accounts.get(leaf) ?? "",
+    weight,
+    left: sum,
+  }));
+  const total = weights.reduce((sum, weight) => sum + weight, 0);
   database.run("INSERT OR REPLACE INTO draws VALUES (?, ?, ?, ?)", frozen.id, block, total, JSON.stringify(places));
 }
 
@@ -82,12 +86,6 @@ export function forgetDrawsAbove(database: Database, block: number): void {
   if (gone !== null && gone !== undefined) database.run("UPDATE weights SET until = NULL WHERE until >= ?", gone);
 }
 
-interface WeightRow {
-  readonly rank: number;
-  readonly account: string;
-  readonly weight: number;
-}
-
 /** Weight of a candidate at the time of an event; 0 if it had none. */
 export function weightAt(database: Database, account: string, id: number): number {
   const sql =
@@ -102,11 +100,22 @@ export function totalNow(database: Database): number {
   );
 }
 
-/** Weights at the time of an event, by rank. */
-function weightsAt(database: Database, id: number): readonly WeightRow[] {
-  return database.all<WeightRow>(
-    "SELECT rank, account, weight FROM weights WHERE id < ? AND (until IS NULL OR until > ?) ORDER BY rank",
-    id,
-    id,
-  );
+/** Selects the rows that applied at the event whose number is given twice. */
+const AT_EVENT = "id < ? AND (until IS NULL OR until > ?)";
+
+/** Weights at the time of an event, by rank. They are read as one value, since an object for each row costs most of a draw. */
+function weightsAt(database: Database, id: number, candidates: number): number[] {
+  const sql = `SELECT json_group_array(rank) AS ranks, json_group_array(weight) AS weights FROM weights WHERE rank < ? AND ${AT_EVENT}`;
+  const row = database.get<{ ranks: string; weights: string }>(sql, candidates, id, id);
+  const [ranks, weights] = [JSON.parse(row?.ranks ?? "[]") as number[], JSON.parse(row?.weights ?? "[]") as number[]];
+  const byRank = Array<number>(candidates).fill(0);
+  ranks.forEach((rank, i) => (byRank[rank] = weights[i] ?? 0));
+  return byRank;
+}
+
+/** Accounts of some ranks at the time of an event. */
+function accountsAt(database: Database, id: number, ranks: readonly number[]): ReadonlyMap<number, string> {
+  const sql = `SELECT rank, account FROM weights WHERE rank IN (SELECT value FROM json_each(?)) AND ${AT_EVENT}`;
+  const rows = database.all<{ rank: number; account: string }>(sql, JSON.stringify(ranks), id, id);
+  return new Map(rows.map(({ rank, account }) => [rank, account]));
 }
