@@ -3,6 +3,7 @@
  * EIP-2537 on it (big-endian, each coordinate of 48 bytes left-padded to 64; infinity is all zeros; 128 and 256 bytes).
  * The order of G2's halves differs: EIP-2537 starts with c0, ZCash with c1.
  */
+import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
@@ -19,6 +20,8 @@ const FIELD = bls12_381.fields.Fp.ORDER;
 export interface NativeG2 {
   /** Takes either form without the flag of infinity. Throws any error if the point is outside the subgroup. */
   convert(encoded: Uint8Array, compress: boolean): Uint8Array;
+  /** Sums multiples of coordinates with public weights; undefined for infinity. */
+  weightedSum(points: readonly Uint8Array[], weights: readonly bigint[]): Uint8Array | undefined;
 }
 
 let nativeG2: NativeG2 | undefined;
@@ -89,6 +92,40 @@ export function decodeG2(bytes: Uint8Array): G2Point {
   return checked(() => G2.fromBytes(bytes));
 }
 
+function packG2(point: G2Point): Uint8Array {
+  const { x, y } = point.toAffine();
+  return concatBytes(...[x.c1, x.c0, y.c1, y.c0].map((part) => toBytes(part, 48)));
+}
+
+function unpackG2(bytes: Uint8Array): G2Point {
+  const [x1, x0, y1, y0] = chunks(bytes, 48).map(bytesToNumberBE) as [bigint, bigint, bigint, bigint];
+  return G2.fromAffine({ x: { c0: x0, c1: x1 }, y: { c0: y0, c1: y1 } });
+}
+
+/** Operations on G2's subgroup that use the native library if there is one. `decodeG2` never does, for `nobleBls`. */
+export const g2 = {
+  /** @throws CryptoError `length` or `point` */
+  decode(bytes: Uint8Array): G2Point {
+    const native = nativeG2;
+    expectLength(bytes, 96, "a compressed G2 point");
+    // The flag of infinity; invalid encodings may have it too.
+    if (native === undefined || ((bytes[0] as number) & 0x40) !== 0) return decodeG2(bytes);
+    return unpackG2(checked(() => native.convert(bytes, false)));
+  },
+
+  encode: (point: G2Point): Uint8Array =>
+    nativeG2 === undefined || point.is0() ? point.toBytes() : nativeG2.convert(packG2(point), true),
+
+  /** The sum of weights[i] * points[i], for public weights from 0 to order - 1. */
+  weightedSum(points: readonly G2Point[], weights: readonly bigint[]): G2Point {
+    if (nativeG2 === undefined || points.length === 0 || points.some((point) => point.is0())) {
+      return mulAddUnsafe(G2, [...points], [...weights]);
+    }
+    const sum = nativeG2.weightedSum(points.map(packG2), weights);
+    return sum === undefined ? G2.ZERO : unpackG2(sum);
+  },
+} as const;
+
 /** Converts a compressed key, 48 bytes, to the ledger's encoding, 128 bytes. */
 export function g1ForLedger(compressed: Uint8Array): Uint8Array {
   return g1ToEip2537(g1.decode(compressed));
@@ -96,15 +133,7 @@ export function g1ForLedger(compressed: Uint8Array): Uint8Array {
 
 /** Converts a compressed signature, 96 bytes, to the ledger's encoding, 256 bytes. */
 export function g2ForLedger(compressed: Uint8Array): Uint8Array {
-  const native = nativeG2;
-  expectLength(compressed, 96, "a compressed G2 point");
-  // The flag of infinity; invalid encodings may have it too.
-  if (native === undefined || ((compressed[0] as number) & 0x40) !== 0) return g2ToEip2537(decodeG2(compressed));
-  const parts = chunks(
-    checked(() => native.convert(compressed, false)),
-    48,
-  );
-  return concatBytes(...SWAPPED_HALVES.flatMap((i) => [new Uint8Array(16), parts[i] as Uint8Array]));
+  return g2ToEip2537(g2.decode(compressed));
 }
 
 /** Converts a signature from the ledger's encoding, 256 bytes, to the compressed one. @throws CryptoError */

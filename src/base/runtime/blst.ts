@@ -85,6 +85,11 @@ export const blstG1: NativeG1 = {
 
 export const blstG2: NativeG2 = {
   convert: (encoded, compress) => blst.Signature.fromBytes(encoded, true, true).toBytes(compress),
+  weightedSum(points, weights) {
+    const decoded = points.map((point) => blst.Signature.fromBytes(point));
+    const sum = sumOfMultiples(blst.aggregateSignatures, decoded, weights);
+    return sum === undefined || equalBytes(sum.toBytes(), INFINITY) ? undefined : sum.toBytes(false);
+  },
 };
 
 useNativeG1(blstG1);

@@ -6,7 +6,7 @@ import { nobleEdwards, useEdwards } from "../../../src/base/crypto/edwards.js";
 import { CryptoError } from "../../../src/base/crypto/errors.js";
 import { useNativeG1 } from "../../../src/base/crypto/g1-decoding.js";
 import { commit, ed, g1, randomScalar } from "../../../src/base/crypto/group.js";
-import { g2ForLedger, g2FromLedger, useNativeG2 } from "../../../src/base/crypto/points.js";
+import { g2, g2ForLedger, g2FromLedger, g2ToEip2537, useNativeG2 } from "../../../src/base/crypto/points.js";
 import { blstBls, blstG1, blstG2 } from "../../../src/base/runtime/blst.js";
 import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { EIGHT_TORSION, seeded } from "./ceremony-fixture.js";
@@ -64,6 +64,30 @@ describe("groups, natively and in JavaScript", () => {
         for (let i = 0n; i < 8n; i++) {
           const mixed = point.add(EIGHT_TORSION.multiplyUnsafe(i));
           expect(bothWays(() => ed.multiplyPublic(mixed, scalar).equals(expected))).to.deep.equal([true, true]);
+        }
+      }
+    }
+  });
+
+  it("have the same sums and encodings in G2", () => {
+    const { BASE, ZERO } = bls12_381.G2.Point;
+    const other = BASE.double().add(BASE);
+    for (const point of [ZERO, BASE, other, other.negate()]) {
+      const expected = outcomeOf(() => point.toBytes());
+      expect(bothWays(() => outcomeOf(() => g2.encode(point)))).to.deep.equal([expected, expected]);
+    }
+    for (const scalar of scalarsBelow(g1.order)) {
+      for (const points of [
+        [other, BASE],
+        [other, other.negate()],
+        [ZERO, other],
+      ]) {
+        for (const weights of [
+          [scalar, scalar],
+          [5n, scalar],
+        ]) {
+          const [portable, native] = bothWays(() => g2ToEip2537(g2.weightedSum(points, weights)));
+          expect(native).to.deep.equal(portable);
         }
       }
     }

@@ -18,12 +18,11 @@ import {
   claimKey,
   hashToScalar,
   isPairingOne,
-  sumInG2,
 } from "./credential.js";
 import { CryptoError } from "../../../base/crypto/errors.js";
 import { type G2Point, decodeScalar, encodeScalar, g1, modulo, randomScalar } from "../../../base/crypto/group.js";
 import { lagrangeAtZero } from "../../../base/crypto/lagrange.js";
-import { decodeG2, g2ToEip2537 } from "../../../base/crypto/points.js";
+import { g2, g2ToEip2537 } from "../../../base/crypto/points.js";
 
 /** M | P, compressed, the challenge and three responses. */
 export const BLINDED_LENGTH = 2 * 96 + 4 * 32;
@@ -71,7 +70,7 @@ export function blind(claim: bigint, random: Randomness): Blinding {
   const blinded = hide(h, secret, mask);
   const c = challengeOf(claim, [commitment, blinded, hide(commitmentBase(), k, l), hide(h, k, m)]);
   const scalars = [c, k - c * secret, l - c * opening, m - c * mask].map((value) => modulo(value, g1.order));
-  const request = concatBytes(commitment.toBytes(), blinded.toBytes(), ...scalars.map(encodeScalar));
+  const request = concatBytes(g2.encode(commitment), g2.encode(blinded), ...scalars.map(encodeScalar));
   return { request, claim, h, blinded, secret, mask };
 }
 
@@ -90,18 +89,18 @@ export class CredentialShares {
    */
   sign(claim: bigint, request: Uint8Array): Uint8Array {
     expectLength(request, BLINDED_LENGTH, "a blinded request");
-    const [commitment, blinded] = chunks(request.subarray(0, 192), 96).map(decodeG2) as [G2Point, G2Point];
+    const [commitment, blinded] = chunks(request.subarray(0, 192), 96).map(g2.decode) as [G2Point, G2Point];
     const scalars = chunks(request.subarray(192), 32).map((word) => decodeScalar(g1, word));
     const [c = 0n, ofSecret = 0n, ofOpening = 0n, ofMask = 0n] = scalars;
     const h = baseOf(commitment, claim);
-    const first = sumInG2([commitmentBase(), G2_BASE, commitment], [ofSecret, ofOpening, c]);
-    const second = sumInG2([h, G2_BASE, blinded], [ofSecret, ofMask, c]);
+    const first = g2.weightedSum([commitmentBase(), G2_BASE, commitment], [ofSecret, ofOpening, c]);
+    const second = g2.weightedSum([h, G2_BASE, blinded], [ofSecret, ofMask, c]);
     if (challengeOf(claim, [commitment, blinded, first, second]) !== c) {
       throw new CryptoError("proof", "the proof of the blinded request is invalid for this claim");
     }
     const [x, y, z] = this.#shares;
     const signature = h.multiply((x + claim * y) % g1.order).add(blinded.multiply(z));
-    return concatBytes(signature.toBytes(), (this.#z2 ??= G2_BASE.multiply(z).toBytes()));
+    return concatBytes(g2.encode(signature), (this.#z2 ??= g2.encode(G2_BASE.multiply(z))));
   }
 }
 
@@ -109,7 +108,7 @@ type Signed = readonly [signature: G2Point, z2: G2Point];
 
 function decodePart(part: Uint8Array): Signed {
   expectLength(part, CREDENTIAL_PART_LENGTH, "a part of a credential");
-  return [decodeG2(part.subarray(0, 96)), decodeG2(part.subarray(96))];
+  return [g2.decode(part.subarray(0, 96)), g2.decode(part.subarray(96))];
 }
 
 /** Z2 is checked by itself: with a wrong one, members could mark the proofs of one holder. */
@@ -149,7 +148,7 @@ export function unblind(
   const seats = parts.map(({ seat }) => seat);
   const weights = lagrangeAtZero(seats, g1.order);
   const interpolate = (which: 0 | 1): G2Point =>
-    sumInG2(
+    g2.weightedSum(
       decoded.map((one) => one[which]),
       weights,
     );

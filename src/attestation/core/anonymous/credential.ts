@@ -10,7 +10,6 @@
  * A and B are uniform and determine C, so that a proof is independent of its credential, also for the issuers.
  * `contracts/libraries/CredentialProof.sol` verifies the same proofs.
  */
-import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -34,7 +33,7 @@ import {
   modulo,
   randomScalar,
 } from "../../../base/crypto/group.js";
-import { decodeG2, g1ToEip2537, g2ForLedger, g2ToEip2537 } from "../../../base/crypto/points.js";
+import { g1ToEip2537, g2, g2ForLedger, g2ToEip2537 } from "../../../base/crypto/points.js";
 
 export const G2_BASE: G2Point = bls12_381.G2.Point.BASE;
 /** X | Y | Z, compressed. */
@@ -94,11 +93,6 @@ export function claimOf(policy: Uint8Array, period: number): bigint {
   return hashToScalar(TAG.credentialClaim, policy, toBytes(period, 8));
 }
 
-/** Sum of multiples with public scalars. */
-export function sumInG2(points: readonly G2Point[], scalars: readonly bigint[]): G2Point {
-  return mulAddUnsafe(bls12_381.G2.Point, [...points], [...scalars]);
-}
-
 /** Whether the product of the pairings is one. */
 export function isPairingOne(pairs: readonly (readonly [G1Point, G2Point])[]): boolean {
   // A pair with infinity contributes one; the library refuses it.
@@ -109,18 +103,18 @@ export function isPairingOne(pairs: readonly (readonly [G1Point, G2Point])[]): b
 
 /** X + claim Y. */
 export function claimKey([x, y]: CredentialKey, claim: bigint): G1Point {
-  return x.add(y.multiplyUnsafe(claim));
+  return x.add(g1.multiplyPublic(y, claim));
 }
 
 /** The caller erases the bytes. */
 export function encodeCredential({ h, s, z2, secret }: Credential): Uint8Array {
-  return concatBytes(h.toBytes(), s.toBytes(), z2.toBytes(), encodeScalar(secret));
+  return concatBytes(...[h, s, z2].map(g2.encode), encodeScalar(secret));
 }
 
 /** @throws CryptoError `length`, `point` or `scalar` */
 export function decodeCredential(bytes: Uint8Array): Credential {
   expectLength(bytes, CREDENTIAL_LENGTH, "a credential");
-  const [h, s, z2] = mapTriple(thirds(bytes.subarray(0, -32)), decodeG2);
+  const [h, s, z2] = mapTriple(thirds(bytes.subarray(0, -32)), g2.decode);
   return { h, s, z2, secret: decodeScalar(g1, bytes.subarray(-32)) };
 }
 
@@ -139,7 +133,7 @@ export function proveCredential(credential: Credential, subject: ProofSubject, r
   const points = [a, a.multiply(secret).add(G2_BASE.multiply(mask)), s.multiply(r).add(z2.multiply(mask)).negate()];
   const challenge = proofChallenge(subject, [...points, a.multiply(k).add(G2_BASE.multiply(l))]);
   const responses = [k - challenge * secret, l - challenge * mask].map((value) => modulo(value, g1.order));
-  return concatBytes(...points.map((point) => point.toBytes()), ...[challenge, ...responses].map(encodeScalar));
+  return concatBytes(...points.map(g2.encode), ...[challenge, ...responses].map(encodeScalar));
 }
 
 /** Returns false for a proof that cannot be decoded too. */
@@ -147,10 +141,10 @@ export function verifyCredentialProof(proof: Uint8Array, subject: ProofSubject):
   return answer(() => {
     expectLength(proof, CREDENTIAL_PROOF_LENGTH, "a proof of a credential");
     const [challenge, ofSecret, ofMask] = mapTriple(thirds(proof.subarray(-96)), (word) => decodeScalar(g1, word));
-    const [a, b, c] = mapTriple(thirds(proof.subarray(0, -96)), decodeG2);
+    const [a, b, c] = mapTriple(thirds(proof.subarray(0, -96)), g2.decode);
     // With A at infinity the equation does not depend on X, and anyone could satisfy it.
     if (a.is0()) return false;
-    const announced = sumInG2([a, G2_BASE, b], [ofSecret, ofMask, challenge]);
+    const announced = g2.weightedSum([a, G2_BASE, b], [ofSecret, ofMask, challenge]);
     if (proofChallenge(subject, [a, b, c, announced]) !== challenge) return false;
     return isPairingOne([
       [claimKey(subject.key, subject.claim), a],
