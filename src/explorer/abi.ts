@@ -2,9 +2,10 @@
  * Reads ABI-encoded arguments directly as JSON, about 30 times as fast as ethers. It reads only the regular encoding,
  * which contracts and wallets produce: for anything else, callers use ethers, whose results are the same.
  */
-import { type EventFragment, type FunctionFragment, type ParamType, getAddress } from "ethers";
+import type { EventFragment, FunctionFragment, ParamType } from "ethers";
 
 import { BoundedMap } from "../base/collections/bounded-map.js";
+import { treeKeccak } from "../base/crypto/keccak.js";
 import type { Args, Json } from "./json.js";
 
 /** How values are written to the index. */
@@ -32,6 +33,8 @@ class Irregular extends Error {}
 
 const WORD = 64;
 const ADDRESS = 40;
+const LOWER_A = 0x61;
+const CASE_DISTANCE = 0x20;
 const MAXIMUM_SPELLINGS = 20_000;
 const MAXIMUM_TYPES = 4_096;
 const spellings = new BoundedMap<string, string>(MAXIMUM_SPELLINGS);
@@ -40,7 +43,13 @@ const spellings = new BoundedMap<string, string>(MAXIMUM_SPELLINGS);
 function spelled(address: string): string {
   const known = spellings.get(address);
   if (known !== undefined) return known;
-  const spelling = getAddress(`0x${address}`);
+  const digits = Buffer.from(address.toLowerCase(), "latin1");
+  const hash = treeKeccak(digits);
+  for (let i = 0; i < ADDRESS; i++) {
+    const [digit, isUpper] = [digits[i] as number, ((hash[i >> 1] as number) & (i % 2 === 0 ? 0x80 : 0x08)) !== 0];
+    if (isUpper && digit >= LOWER_A) digits[i] = digit - CASE_DISTANCE;
+  }
+  const spelling = `0x${digits.toString("latin1")}`;
   spellings.set(address, spelling);
   return spelling;
 }

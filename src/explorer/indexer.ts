@@ -7,6 +7,7 @@
  */
 import { BlockRanges, type Part } from "../base/ledger/block-ranges.js";
 import type { LedgerLog } from "../base/ledger/source.js";
+import { loadWasmKeccak } from "../base/runtime/wasm-keccak.js";
 import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";
 import type { Decoder, Mention } from "./decoding.js";
@@ -62,6 +63,8 @@ export class Indexer {
    */
   async advance(): Promise<Advance> {
     const { chain, firstBlock } = this.#options;
+    // For the spelling of addresses, and for draws.
+    await loadWasmKeccak();
     const head = await chain.head();
     const tip = this.tip();
     const nothing = { blocks: 0, events: [], newest: undefined, head };

@@ -26,6 +26,10 @@ export interface CeremonyRow {
 /** Steps of single members, after which the sums are the same. */
 const STEPS: ReadonlySet<string> = new Set(["Accepted", "Dealt", "Acknowledged"]);
 
+const LATER_CHANGE = `SELECT 1 FROM mentions m CROSS JOIN events e ON e.id = m.id
+  WHERE m.kind = 'ceremony' AND m.key = ? AND m.id > ? AND m.source = 'event' AND e.contract = 'ceremony'
+  AND e.name NOT IN ('${[...STEPS].join("', '")}') AND e.args ->> 'ceremony' = m.key LIMIT 1`;
+
 type Place = Pick<IndexedEvent, "id" | "block">;
 
 function store(database: Database, ceremony: string, { id, block }: Place): void {
@@ -40,7 +44,10 @@ function store(database: Database, ceremony: string, { id, block }: Place): void
 
 export function applyToCeremonies(database: Database, event: IndexedEvent): void {
   const { contract, name, args } = event;
-  if (contract === "ceremony" && !STEPS.has(name)) store(database, textOf(args, "ceremony"), event);
+  if (contract !== "ceremony" || STEPS.has(name)) return;
+  const ceremony = textOf(args, "ceremony");
+  // Events are stored before they are applied: a later one of the same step would replace the sums.
+  if (database.get(LATER_CHANGE, ceremony, event.id) === undefined) store(database, ceremony, event);
 }
 
 export function forgetCeremoniesAbove(database: Database, block: number): void {
