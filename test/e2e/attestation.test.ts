@@ -20,11 +20,12 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
 import { bootEvents, claimsAfter, logOf, registersAfter } from "../attestation/evidence/made-boot.js";
 import { tpmMachine } from "../attestation/evidence/made-evidence.js";
+import { untilBatchAfter } from "./attestation-log.js";
 import { type Device, type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { snpVendor } from "./snp-vendor.js";
-import { PASSPHRASE, eventually } from "./waiting.js";
+import { PASSPHRASE } from "./waiting.js";
 
 describe("attestation in a swarm of processes", function () {
   this.timeout(600_000);
@@ -48,11 +49,14 @@ describe("attestation in a swarm of processes", function () {
   });
 
   const batches = () => withAttestationLog(mesh.mesh, (log) => readBatches(log, mesh.mesh.deployedBlock, log.block));
-  const untilLogged = (records: number) =>
-    eventually(`${records} records are on the ledger`, async () => {
-      const found = (await batches()).reduce((sum, batch) => sum + batch.records, 0);
-      return found === records ? found : undefined;
-    });
+  async function untilLogged(records: number): Promise<void> {
+    for (;;) {
+      const all = await batches();
+      const found = all.reduce((sum, batch) => sum + batch.records, 0);
+      if (found >= records) return void expect(found).to.equal(records);
+      await untilBatchAfter(mesh, all.at(-1)?.blockNumber ?? 0);
+    }
+  }
 
   it("has the records of all machines, whether or not they satisfy the policy of their fleet", async () => {
     const [good, bad] = devices as [Device, Device];
@@ -64,9 +68,10 @@ describe("attestation in a swarm of processes", function () {
     const policy = formatPolicyFile(policyFor(SOFTWARE, SOFTWARE.verify(evidence, 0), 3_600));
     await writeFile(policyFile, policy);
     const encoded = encodePolicy(parsePolicyFile(Buffer.from(policy), policyFile));
-    await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
+    const receipt = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
       setAppraisalPolicy(mesh.ledger, sender, fleet.fleetId, encoded),
     );
+    await untilRead(mesh, receipt?.blockNumber ?? 0);
     const onLedger = join(mesh.folder, "from-ledger.json");
     const show = [
       "attest",
@@ -76,7 +81,7 @@ describe("attestation in a swarm of processes", function () {
       `--mesh=${mesh.meshFile}`,
       `--out=${onLedger}`,
     ];
-    await eventually("the policy is final", () => succeed(show));
+    await succeed(show);
 
     const accepted = await good.agent.attest(sourceOf(good), { policy: Buffer.from(policy) });
     expect(accepted.reason).to.equal(ATTESTATION_REASON.accepted);

@@ -13,6 +13,7 @@ import { policyWith } from "../../src/attestation/evidence/policy-making.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { expectFailure } from "../device/device-fixture.js";
+import { untilBatchAfter } from "./attestation-log.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
@@ -76,10 +77,12 @@ describe("a fleet with an appraisal policy", function () {
     await setPolicy(encodePolicy(policyWith(decodePolicy(machine.policy), evidenceKind(kind), claims)));
     // A daemon knows from the device's folder how to collect evidence.
     await agent.close();
+    const block = await mesh.ledger.endpoint.newestBlock();
     expect(await succeed(["device", "renew", "--data", device.path])).to.match(/is certified/);
     const file = (name: string): string => join(device.path, name);
     const trust = ["--bundle", file("bundle.cbor"), "--root", Buffer.from(mesh.mesh.rootFingerprint).toString("hex")];
     const verify = ["attest", "verify", file("attestation.cbor"), "--log", mesh.meshFile, ...trust];
+    await untilBatchAfter(mesh, block);
     await eventually("the ledger has the record of the update", () =>
       succeed([...verify, `--data=${join(mesh.folder, "update-verifier")}`]).catch(() => undefined),
     );

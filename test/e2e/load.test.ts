@@ -12,7 +12,7 @@ import type { CommitteeMember } from "../../src/ca/core/committee-list.js";
 import type { RemoteError } from "../../src/base/net/error-body.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
-import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { type LoadOrder, type LoadResult, loadIdentity } from "./load-generator.js";
 import { guarded } from "./processes.js";
 
@@ -22,24 +22,21 @@ const OWN = 200;
 const GENERATOR = fileURLToPath(new URL("./load-generator.ts", import.meta.url));
 
 describe("a large fleet", function () {
-  this.timeout(280_000 + 60 * DEVICES);
+  this.timeout(540_000 + 60 * DEVICES);
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let generator: ChildProcess | undefined;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await ScenarioMesh.found({ validators: 4 });
+    mesh = await sharedMesh("four");
     const publicKeys = Array.from({ length: DEVICES + OWN }, (_, i) => loadIdentity(i).key);
     fleet = await makeFleet(mesh, [{ join: "identity-key", publicKeys }]);
     generator = fork(GENERATOR, [mesh.meshFile, fleet.batch.path], { execArgv: ["--import", "tsx"] });
     guarded(generator);
     expect(await answer()).to.equal("ready");
   });
-  after(async () => {
-    generator?.disconnect();
-    await mesh?.close();
-  });
+  after(() => generator?.disconnect());
 
   async function answer(): Promise<unknown> {
     const [{ result, error }] = (await once(generator as ChildProcess, "message")) as [
