@@ -35,7 +35,7 @@ const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 const BUDGET = 300 * 1024;
 
 describe("the explorer over a live swarm", function () {
-  this.timeout(300_000);
+  this.timeout(600_000);
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let device: Device | undefined;

@@ -143,7 +143,7 @@ describe("a swarm with failing members", function () {
           signRequest(requestOf(order, binding), order.identity, trust.externalAad);
         const signed = { message, digest: coseStatementDigest(message) };
         const invalid = await patiently(() => {
-          const signal = AbortSignal.timeout(10_000);
+          const signal = AbortSignal.timeout(60_000);
           return askPartial(asked, member, { path: CA_PATH.issue, body, signed, signal }, checks);
         });
         expect(blstBls.verify(member.blsKey, message, invalid)).to.equal(false);

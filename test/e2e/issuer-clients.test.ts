@@ -100,7 +100,7 @@ describe("other TLS software with the P-256 issuer", function () {
     ] as const;
     fleet = await makeFleet(mesh, lots, { maximumLifetime: 3_600, quota: 8 });
     for (const position of [SERVER, CLIENT, STOLEN, FOLLOWER]) await (await openFrom(fleet, position)).agent.close();
-    // Lists of this mesh last 40 s, so the server's agent keeps running.
+    // Lists of this mesh last minutes and change below, so the server's agent keeps running.
     running.push(command([...runWords(SERVER), "--issuer=p256", "--form=combined", "--interval=3s"]));
     await eventually("the server has its files", async () => existsSync(out(SERVER, "tls.pem")) || undefined);
     for (const position of [CLIENT, STOLEN]) await succeed([...runWords(position), "--issuer=p256", "--once"]);

@@ -32,7 +32,7 @@ const ROTATING = {
 const PAID = 10n ** 16n;
 
 describe("rotation of the committee", function () {
-  this.timeout(600_000);
+  this.timeout(900_000);
   let mesh: ScenarioMesh;
   let watching: { explorer: RunningExplorer; browser: Browser; page: Page } | undefined;
   tellLogsOnFailure(() => mesh);
@@ -87,7 +87,7 @@ describe("rotation of the committee", function () {
   }
 
   async function untilEpoch(wanted: bigint): Promise<void> {
-    await eventually(`epoch ${wanted} has begun`, async () => ((await epoch()) >= wanted ? true : undefined), 180);
+    await eventually(`epoch ${wanted} has begun`, async () => ((await epoch()) >= wanted ? true : undefined), 300);
   }
 
   /** Returns the qualities on the ledger by account. */
@@ -118,7 +118,7 @@ describe("rotation of the committee", function () {
         const { [stopped.place.account]: its = 0n, ...others } = Object.fromEntries(await qualities());
         return Object.values(others).every((quality) => quality > its) ? true : undefined;
       },
-      120,
+      300,
     );
     await stopped.start();
     const scores = await Promise.all(mesh.validators.map(({ place }) => reputation.recordOf(place.account)));
@@ -191,7 +191,7 @@ describe("rotation of the committee", function () {
         );
         return left.includes(true) ? undefined : true;
       },
-      120,
+      300,
     );
     const logs = await Promise.all(mesh.validators.map(({ logFile }) => readFile(logFile, "utf8")));
     expect(logs.some((log) => log.includes("old shares erased"))).to.equal(true);

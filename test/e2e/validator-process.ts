@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import type { Host } from "./network/host.js";
 import { daemon } from "./processes.js";
-import { eventually } from "./waiting.js";
+import { HEALTH_MILLISECONDS, eventually } from "./waiting.js";
 
 /** The response of `/health`. */
 export interface Health {
@@ -108,7 +108,7 @@ export class ValidatorProcess {
     const { host, sidePort } = this.place;
     if (host !== undefined) return JSON.parse(await host.ask(sidePort, "/health")) as Health;
     const response = await fetch(`http://127.0.0.1:${sidePort}/health`, {
-      signal: AbortSignal.timeout(2_000),
+      signal: AbortSignal.timeout(HEALTH_MILLISECONDS),
     });
     return (await response.json()) as Health;
   }

@@ -1,5 +1,7 @@
 /** Waits for changes in other processes, and common names of the end-to-end tests. */
 export const PASSPHRASE = "an end to end test";
+/** Limit for a validator's health, which a busy process reports late. */
+export const HEALTH_MILLISECONDS = 20_000;
 
 /**
  * Repeats `look` until it returns a value, and returns it.

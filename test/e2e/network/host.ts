@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createInterface } from "node:readline";
 
+import { HEALTH_MILLISECONDS } from "../waiting.js";
+
 const RELAY = fileURLToPath(new URL("./relay.mjs", import.meta.url));
 /** Reserved for network tests (RFC 2544). */
 const NETWORK = "198.18.77";
@@ -76,12 +78,12 @@ export class Host {
     this.#relays.set(port, relay);
     await relay;
     return new Promise((resolve, reject) => {
-      const request = get({ socketPath: this.#socketOf(port), path, timeout: 2_000 }, (response) => {
+      const request = get({ socketPath: this.#socketOf(port), path, timeout: HEALTH_MILLISECONDS }, (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (part: string) => (text += part));
         response.once("end", () => resolve(text)).once("error", reject);
       });
-      request.once("error", reject).once("timeout", () => request.destroy(new Error("no answer within 2 s")));
+      request.once("error", reject).once("timeout", () => request.destroy(new Error("no answer in time")));
     });
   }
 

@@ -46,7 +46,7 @@ export class SlowNetwork {
     const network = new SlowNetwork(await mkdtemp(join(tmpdir(), "swarmkeep-net-")), links);
     try {
       network.#spawn("vde_switch", ["--sock", network.#switch]);
-      await eventually("the switch runs", async () => existsSync(join(network.#switch, "ctl")) || undefined, 10);
+      await eventually("the switch runs", async () => existsSync(join(network.#switch, "ctl")) || undefined);
       for (let number = 1; number <= count; number++) await network.#addHost(number);
       return network;
     } catch (error) {
@@ -78,7 +78,7 @@ export class SlowNetwork {
     const host = new Host({ number, folder: this.#folder, pid: number === 1 ? undefined : pid });
     this.#hosts.push(host);
     const hasInterface = async (): Promise<true> => (await host.run("ip", ["link", "show", "e0"]), true);
-    await eventually(`host ${number} has its interface`, hasInterface, 10);
+    await eventually(`host ${number} has its interface`, hasInterface);
     await host.batch(["link set lo up", `address add ${host.address}/24 dev e0`, "link set e0 up"]);
   }
 
