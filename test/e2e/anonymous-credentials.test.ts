@@ -8,9 +8,10 @@ import { artifacts } from "hardhat";
 
 import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { makeFleet, openFrom } from "./devices.js";
+import { AnonymousCredentials__factory } from "../../typechain-types/factories/AnonymousCredentials__factory.js";
+import { makeFleet, openFrom, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
-import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
@@ -25,13 +26,21 @@ describe("anonymous credentials in a swarm of processes", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await ScenarioMesh.found({ validators: 4, parameters: ON_DEMAND });
+    mesh = await ScenarioMesh.found({ validators: 4, parameters: { ...ON_DEMAND, ...RARE_HEADS } });
     const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 1 }]);
     const { agent, path } = await openFrom(fleet, 0);
     await agent.enrol().finally(() => agent.close());
     [device, data] = [path, `--data=${path}`];
   });
   after(() => mesh?.close());
+
+  /** Waits until the members have read of a key with a number above `after`, without a process for each look. */
+  async function untilKey(contract: string, after: number): Promise<void> {
+    const { provider } = mesh.ledger.endpoint;
+    const keys = AnonymousCredentials__factory.connect(contract, provider);
+    await eventually("the committee has a key", async () => (await keys.newest()).number > after || undefined, 240);
+    await untilRead(mesh, await provider.getBlockNumber());
+  }
 
   it("are off by default, and then prove attestation to a verifier and a contract under each committee", async () => {
     await writeFile(file("kernel"), "kernel 1");
@@ -60,9 +69,10 @@ describe("anonymous credentials in a swarm of processes", function () {
 
     const obtain = async () =>
       JSON.parse(await succeed(["anonymous", "obtain", data, "--json"])) as { keyNumber: number; policy: string };
-    const first = await eventually("the committee has a key", obtain, 240);
-    const { abi, bytecode } = await artifacts.readArtifact("AttestedSessions");
     const { anonymousCredentials } = JSON.parse(enabled) as { anonymousCredentials: string };
+    await untilKey(anonymousCredentials, 0);
+    const first = await eventually("the members issue a credential", obtain, 240);
+    const { abi, bytecode } = await artifacts.readArtifact("AttestedSessions");
     const deployment = await new ContractFactory(abi, bytecode).getDeployTransaction(
       anonymousCredentials,
       `0x${first.policy}`,
@@ -95,6 +105,7 @@ describe("anonymous credentials in a swarm of processes", function () {
     expect((await command([...verifier, "--audience=gate 8"]).ended).code).to.equal(4);
 
     await rotate(mesh);
+    await untilKey(anonymousCredentials, earlier);
     await eventually("a credential of the next committee is presented", () => presented(earlier), 240);
 
     await rm(join(device, "credentials.sealed"));

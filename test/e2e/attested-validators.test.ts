@@ -14,9 +14,10 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { setAppraisalPolicy } from "../../src/attestation/client/attestation-log.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { approveAt } from "./approvals.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
-import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -33,7 +34,7 @@ describe("a mesh that requires attested validators", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await ScenarioMesh.found({ validators: SEATS, parameters: ON_DEMAND });
+    mesh = await ScenarioMesh.found({ validators: SEATS, parameters: { ...ON_DEMAND, ...RARE_HEADS } });
     image = join(mesh.folder, "image");
     await writeFile(image, "validator 1.0");
     fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: SEATS }], {}, GATEWAY);
@@ -46,7 +47,7 @@ describe("a mesh that requires attested validators", function () {
   });
   after(() => mesh?.close());
 
-  /** Enrols a gateway with evidence, and starts its validator. */
+  /** Enrols a gateway with evidence, and applies with its validator. */
   async function gateway(position: number, ports: number[]): Promise<ValidatorProcess> {
     const { path, agent: created } = await openFrom(fleet, position);
     await created.close();
@@ -57,7 +58,6 @@ describe("a mesh that requires attested validators", function () {
     await mesh.fund([account]);
     await succeed(["validator", "apply", `--data=${folder}`, `--mesh=${mesh.meshFile}`, `--device=${path}`]);
     mesh.validators.push(validator);
-    await validator.start();
     return validator;
   }
 
@@ -69,17 +69,15 @@ describe("a mesh that requires attested validators", function () {
     expect((await command(propose).ended).stderr).to.include("has 0 candidates");
 
     const ports = await freePorts(3 * SEATS);
-    const accounts: string[] = [];
-    for (let position = 0; position < SEATS; position++) accounts.push((await gateway(position, ports)).place.account);
+    const gateways: ValidatorProcess[] = [];
+    for (let position = 0; position < SEATS; position++) gateways.push(await gateway(position, ports));
+    await Promise.all(gateways.map((validator) => validator.start()));
+    const accounts = gateways.map(({ place }) => place.account);
     await eventually("the gateways are candidates", async () =>
       (await registry.eligibleAmong(accounts)) === 0b1111n ? true : undefined,
     );
     await succeed(propose);
-    await Promise.all(
-      mesh.validators.map(({ place }) =>
-        succeed(["validator", "approve", `--data=${place.folder}`, `--statement=${statement}`, "--yes"]),
-      ),
-    );
+    await approveAt(mesh.validators, statement);
     await succeed([...decide, `--statement=${statement}`]);
 
     await rotate(mesh);

@@ -4,11 +4,14 @@
 import { expect } from "chai";
 
 import { encodeDealing } from "../../src/base/crypto/dealing.js";
+import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Cheat, type RunningCheat, startCheat, withBadShare } from "./cheating-member.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { PHASE, skipWaitFor } from "./phases.js";
 import type { ValidatorProcess } from "./validator-process.js";
+import { eventually } from "./waiting.js";
 
 const OFFENCE = { badDealing: 0n, badComplaint: 1n, missingDealing: 2n } as const;
 const HONEST = 7;
@@ -35,10 +38,29 @@ describe("a key generation with f dishonest members", function () {
   const cheats: RunningCheat[] = [];
   tellLogsOnFailure(() => mesh);
 
+  /** Ends the two phases that wait for dishonest members, once these have made all their attempts. */
+  async function skipWaits(local: ScenarioMesh): Promise<void> {
+    const [first] = cheats as [RunningCheat];
+    const look = async (): Promise<true | undefined> => {
+      const {
+        phase = 0n,
+        refuted,
+        disqualified = 0n,
+      } = (await newestCeremony(local.ledger.contracts.ceremony))?.status ?? {};
+      const areBothProved = disqualified.toString(2).replaceAll("0", "").length >= 2;
+      const isDone = phase === PHASE.deal ? first.refusals.length >= 3 : refuted !== 0n && areBothProved;
+      if (isDone)
+        await skipWaitFor(local, phase === PHASE.deal ? [first.account] : cheats.map(({ account }) => account));
+      return phase > PHASE.complain || undefined;
+    };
+    await eventually("the complaints are judged", look, 400);
+  }
+
   before(async () => {
     mesh = await ScenarioMesh.found({
       validators: HONEST + 3,
-      parameters: { phaseSeconds: 12 },
+      parameters: RARE_HEADS,
+      skipsWaits: true,
       async start(local) {
         const [first, second, third] = local.validators.slice(HONEST) as [
           ValidatorProcess,
@@ -51,6 +73,7 @@ describe("a key generation with f dishonest members", function () {
           await startCheat(local, second, badBlsShare),
           await startCheat(local, third, badEdShare),
         );
+        await skipWaits(local);
       },
     });
   });

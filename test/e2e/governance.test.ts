@@ -10,8 +10,9 @@ import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
+import { approveAt, storeApprovals } from "./approvals.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
-import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -25,7 +26,7 @@ describe("governance of a swarm of processes", function () {
 
   before(async () => {
     // Not a shared mesh: its keys are replaced, and it ends with a successor.
-    mesh = await ScenarioMesh.found({ validators: 4 });
+    mesh = await ScenarioMesh.found({ validators: 4, parameters: RARE_HEADS });
     newcomer = await mesh.makeValidator(mesh.size + 1, await freePorts(3));
     await mesh.fund([newcomer.place.account]);
   });
@@ -55,7 +56,7 @@ describe("governance of a swarm of processes", function () {
     const { account, folder } = newcomer.place;
     const statement = mine("admission.json");
     await succeed(["mesh", "admit", operator(), `--member=${join(folder, "member.json")}`, `--out=${statement}`]);
-    for (let seat = 1; seat < t; seat++) await approve(seat, statement);
+    await approveAt(mesh.validators.slice(0, t - 1), statement);
     expect(await refused("admit", statement)).to.include("not-approved");
 
     // An approval is for the complete statement, so an approval of another expiry is not sufficient.
@@ -98,7 +99,7 @@ describe("governance of a swarm of processes", function () {
     for (let round = 1; (await groupKeys.generation()) === BigInt(old.generation) && round <= 3; round++) {
       const statement = mine(`rekey-${round}.json`);
       await succeed(["mesh", "rekey", operator(), `--out=${statement}`]);
-      await Promise.all(mesh.validators.slice(0, t).map(({ place }) => approve(place.number, statement)));
+      await approveAt(mesh.validators.slice(0, t), statement);
       await succeed(["mesh", "rekey", operator(), `--statement=${statement}`]);
       await eventually("the re-key is over", async () => ((await isOver()) ? true : undefined), 240);
     }
@@ -141,7 +142,7 @@ describe("governance of a swarm of processes", function () {
     expect((await command(["mesh", "recover", operator()]).ended).stderr).to.include("may cancel request 1");
 
     await succeed(["mesh", "object", operator(), `--out=${statement}`]);
-    await Promise.all(mesh.validators.slice(0, t - 1).map(({ place }) => approve(place.number, statement)));
+    await storeApprovals(mesh.validators.slice(0, t - 1), statement);
     expect(await refused("object", statement)).to.include("not-approved");
     await approve(t, statement);
     await succeed(["mesh", "object", operator(), `--statement=${statement}`]);
@@ -212,13 +213,13 @@ describe("governance of a swarm of processes", function () {
     const propose = () => succeed(["mesh", "succeed", operator(), `--successor=${file}`, `--out=${statement}`]);
     expect(await propose()).not.to.contain("replaces an earlier proposal");
     expect(await propose()).to.contain("replaces an earlier proposal");
-    for (let seat = 1; seat <= t; seat++) await approve(seat, statement);
+    await approveAt(mesh.validators.slice(0, t), statement);
     await succeed(["mesh", "succeed", operator(), `--statement=${statement}`]);
     expect((await anchor.successor()).meshId).to.equal(next.meshId);
     expect(await refused("succeed", statement)).to.include("StatementUsed");
     await writeFile(file, JSON.stringify({ ...next, chainId: "2" }));
     await propose();
-    for (let seat = 1; seat <= t; seat++) await approve(seat, statement);
+    await approveAt(mesh.validators.slice(0, t), statement);
     await succeed(["mesh", "succeed", operator(), `--statement=${statement}`]);
     expect((await anchor.successor()).chainId).to.equal(2n);
     expect(await refused("succeed", statement)).to.include("SuccessorAlreadyNamed");

@@ -18,8 +18,9 @@ import {
 } from "../../src/base/ledger/local-node.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
-import { type MeshLedger, openMeshLedger } from "../../src/committee/client/ledger.js";
-import { createOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
+import { type MeshLedger, blockTime, openMeshLedger, withSender } from "../../src/committee/client/ledger.js";
+import { certifyGroupKeys } from "../../src/committee/client/mesh/certification.js";
+import { createOperatorFolder, openOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS, type MeshParameters } from "../../src/committee/client/mesh/parameters.js";
 import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
@@ -27,8 +28,10 @@ import { type MeshFile, readMeshFile, writeMeshFile } from "../../src/base/runti
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { type ValidatorSettings, initialiseValidator, writeMemberFile } from "../../src/daemon/settings.js";
 import { startWithCrashes } from "./crashes.js";
+import { MeshClock } from "./mesh-clock.js";
 import type { SlowNetwork } from "./network/slow-network.js";
 import { forgetPid, succeed, watchPid } from "./processes.js";
+import { finalisePromptly } from "./prompt-finality.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { ValidatorProcess } from "./validator-process.js";
 
@@ -40,18 +43,25 @@ const ETHER = 10n ** 18n;
  * replaced long before it expires.
  */
 const LENIENT = { phaseSeconds: 60, headLifetimeSeconds: 300 } as const;
+/**
+ * Parameters of a scenario that waits for no scheduled head, each of which takes several joint signatures. Changes of the
+ * revocation list or of the committee get a head at the next tick anyway.
+ */
+export const RARE_HEADS = { headSeconds: 30 } as const;
 /** Scopes that the registrar of every mesh may use. */
 export const SCOPES = ["grp:city", "geo:u33"];
 
 export interface MeshOptions {
   readonly validators: number;
   readonly parameters?: Partial<MeshParameters>;
-  /** Speed of the chain. By default, a block each second and for each transaction, final two blocks later. */
+  /** Speed of the chain. By default, a block each second and for each transaction, final with the next one. */
   readonly pace?: Pick<LocalNodeOptions, "blockSeconds" | "finalityLag" | "eager">;
   /** Validator i runs on host i + 1; by default all run on this host. */
   readonly network?: SlowNetwork;
   /** Further settings of a validator, by its number. */
   readonly settings?: (number: number) => Partial<ValidatorSettings>;
+  /** Whether `skipPast` may set its clocks ahead, which programs other than Node do not follow. Not for a shared mesh. */
+  readonly skipsWaits?: boolean;
   /** Starts the processes. By default, all start without a failpoint. */
   readonly start?: (mesh: ScenarioMesh) => Promise<void>;
 }
@@ -63,7 +73,9 @@ export class ScenarioMesh {
   mesh!: MeshFile;
   ledger!: MeshLedger;
   validators: ValidatorProcess[] = [];
+  clock: MeshClock | undefined;
   #clients: Validators | undefined;
+  #stopFinalising: (() => void) | undefined;
   #pace: MeshOptions["pace"];
   #network: SlowNetwork | undefined;
   #settings: MeshOptions["settings"];
@@ -79,10 +91,11 @@ export class ScenarioMesh {
     const local = new ScenarioMesh(await mkdtemp(join(tmpdir(), "swarmkeep-test-")));
     open.add(local);
     try {
+      if (options.skipsWaits === true) local.clock = new MeshClock(local.folder);
       await local.#deploy(options);
       await (options.start?.(local) ?? local.startAll());
       await local.untilOffice();
-      await local.certify();
+      await local.#certifyFirstKeys();
       return local;
     } catch (error) {
       const logs = await local.logs();
@@ -178,6 +191,15 @@ export class ScenarioMesh {
     return new ValidatorProcess({ ...place, ...(host && { host }) });
   }
 
+  /** Does the work of `swarmkeep mesh certify` in this process. */
+  async #certifyFirstKeys(): Promise<void> {
+    const operator = await openOperatorFolder(join(this.folder, "operator"), PASSPHRASE);
+    await withSender(this.ledger.endpoint, operator.wallet, (sender) =>
+      certifyGroupKeys(this.ledger, operator.root, sender),
+    ).finally(() => operator.close());
+    await this.clients();
+  }
+
   /**
    * Certifies the current group keys with the root, and accepts the current committee. @returns the command's output
    */
@@ -210,9 +232,16 @@ export class ScenarioMesh {
     });
   }
 
+  /** Sets all clocks to the second after a time of the ledger, unless that has passed. Requires `skipsWaits`. */
+  async skipPast(time: number): Promise<void> {
+    if (this.clock === undefined) throw new Error("the mesh was founded without skipsWaits");
+    const { endpoint } = this.ledger;
+    await this.clock.advance(endpoint, Math.ceil(time + 1 - (await blockTime(endpoint))));
+  }
+
   /** Returns the committee for clients outside the mesh, once it has signed its list with the keys in office. */
   async clients(): Promise<Validators> {
-    return (this.#clients ??= await eventually("the committee signed its list", () => this.#openClients(), 60));
+    return (this.#clients ??= await eventually("the committee signed its list", () => this.#openClients(), 180));
   }
 
   async #openClients(): Promise<Validators | undefined> {
@@ -227,10 +256,12 @@ export class ScenarioMesh {
     const stateFile = join(this.folder, "chain.json");
     this.node = await startLocalNode({ ...CHAIN, port, stateFile, ...this.#pace });
     watchPid(this.node.pid);
+    if (this.#pace?.eager !== false) this.#stopFinalising = await finalisePromptly(this.node);
   }
 
   async stopNode(): Promise<number> {
     const { pid, url } = this.node;
+    this.#stopFinalising?.();
     await this.node.stop();
     forgetPid(pid);
     return Number(new URL(url).port);
@@ -282,6 +313,7 @@ export class ScenarioMesh {
     this.ledger?.close();
     await Promise.all(this.validators.map((validator) => validator.kill()));
     if (this.node !== undefined) await this.stopNode();
+    this.clock?.close();
     await rm(this.folder, { recursive: true, force: true });
   }
 }
@@ -319,6 +351,6 @@ export function tellLogsOnFailure(mesh: () => ScenarioMesh | undefined): void {
 
 // A root hook, so that shared meshes and those that a scenario did not close end after the last test.
 after(async function () {
-  this.timeout(30_000);
+  this.timeout(120_000);
   await Promise.all([...open].map((mesh) => mesh.close()));
 });

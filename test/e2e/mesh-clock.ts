@@ -1,0 +1,48 @@
+/** The clock of a mesh that skips waits: its chain, its processes and this one are set ahead together. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Endpoint } from "../../src/base/ledger/endpoint.js";
+
+const SKEWED_CLOCK = new URL("./skewed-clock.mjs", import.meta.url).href;
+
+export class MeshClock {
+  readonly #file: string;
+  readonly #before = { now: Date.now, options: process.env["NODE_OPTIONS"] };
+  #skew = 0;
+  #advancedAt = -Infinity;
+
+  /** Applies to this process, and to those that it starts, until `close`. No other mesh may be in use meanwhile. */
+  constructor(folder: string) {
+    const { now, options = "" } = this.#before;
+    this.#file = join(folder, "skew");
+    writeFileSync(this.#file, "0");
+    process.env["SKEW_FILE"] = this.#file;
+    process.env["NODE_OPTIONS"] = `${options} --import ${SKEWED_CLOCK}`;
+    Date.now = () => now() + 1000 * this.#skew;
+  }
+
+  /** Real seconds since the last call of `advance`. */
+  get steadySeconds(): number {
+    return (performance.now() - this.#advancedAt) / 1000;
+  }
+
+  /** Timers keep their times: members in office whose lease of a minute ends by this sign again within 10 s. */
+  async advance(chain: Endpoint, seconds: number): Promise<void> {
+    if (seconds <= 0) return;
+    this.#skew += seconds;
+    this.#advancedAt = performance.now();
+    // Validators first: they stop signing if the chain is ahead of their clocks.
+    writeFileSync(this.#file, String(this.#skew));
+    await chain.send("evm_increaseTime", [seconds]);
+    await chain.send("evm_mine");
+  }
+
+  close(): void {
+    const { now, options } = this.#before;
+    Date.now = now;
+    delete process.env["SKEW_FILE"];
+    if (options === undefined) delete process.env["NODE_OPTIONS"];
+    else process.env["NODE_OPTIONS"] = options;
+  }
+}
