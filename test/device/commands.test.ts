@@ -1,4 +1,4 @@
-/** The device commands, each in a separate process, with validators over TLS on loopback. */
+/** The device commands, with validators over TLS on loopback. Each has a separate process, except for most errors of usage. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { readFileSync, readdirSync } from "node:fs";
@@ -23,6 +23,8 @@ import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import { meshId } from "../ca/core/fixtures.js";
+import { EXIT } from "../cli/command-line.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
 import { program } from "../e2e/program.js";
 import { eventually } from "../e2e/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -52,10 +54,11 @@ describe("commands of a device", function () {
   afterEach(() => tls.close());
   after(removeScratchFolders);
 
+  const globals = (): string[] => ["--data", join(folder, "device"), "--passphrase-file", passphraseFile];
   const start = (args: readonly string[], failpoint?: string): ChildProcess =>
     spawn(
       process.execPath,
-      [program(), "--data", join(folder, "device"), "--passphrase-file", passphraseFile, ...args],
+      [program(), ...globals(), ...args],
       {
         env: { ...process.env, HOME: folder, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) },
         stdio: ["ignore", "pipe", "pipe"],
@@ -79,7 +82,8 @@ describe("commands of a device", function () {
 
   /** Expects one sentence and one line of advice, without a stack. */
   async function fail(args: readonly string[], code: number, name: string): Promise<string> {
-    const outcome = await run(args);
+    // `device run` sets flags of V8 for its whole process.
+    const outcome = code === EXIT.usage && args[1] !== "run" ? await swarmkeepInProcess([...globals(), ...args]) : await run(args);
     expect(outcome.stderr).to.match(/^error: [^\n]+[^.\n] \([a-z0-9-]+\)\n {2}[^\n]+\n$/);
     expect(outcome.stderr).to.contain(`(${name})`);
     expect(outcome.code).to.equal(code);

@@ -8,13 +8,14 @@ import { formatMeshFile } from "../../../../src/base/runtime/mesh-file.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";
 import { expectSentence, swarmkeep } from "../../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../../cli/in-process.js";
 
 describe("fleet and revoke", () => {
   let folder: string;
   let registrar: string;
 
   const init = (): ReturnType<typeof swarmkeep> =>
-    swarmkeep(["fleet", "init", "--mesh", join(folder, "mesh.json"), "--data", registrar, "--fast-keystore"]);
+    swarmkeepInProcess(["fleet", "init", "--mesh", join(folder, "mesh.json"), "--data", registrar, "--fast-keystore"]);
 
   before(async () => {
     folder = await scratchFolder();
@@ -26,7 +27,7 @@ describe("fleet and revoke", () => {
   after(removeScratchFolders);
 
   const provision = (...words: string[]): ReturnType<typeof swarmkeep> =>
-    swarmkeep(["fleet", "provision", "first", "--data", registrar, ...words]);
+    swarmkeepInProcess(["fleet", "provision", "first", "--data", registrar, ...words]);
 
   it("keep the existing account", async () => {
     const again = await init();
@@ -41,20 +42,20 @@ describe("fleet and revoke", () => {
       expectSentence(await provision("--scope", "geo:u3", "--lifetime", outside), "usage", "bad-duration");
     }
     expectSentence(await provision("--scope", "geo:u3", "--key-type", "rsa"), "usage", "unsupported-key");
-    const escape = await swarmkeep(["fleet", "provision", "../x", "--scope", "geo:u3", "--data", registrar]);
+    const escape = await swarmkeepInProcess(["fleet", "provision", "../x", "--scope", "geo:u3", "--data", registrar]);
     expectSentence(escape, "usage", "bad-name");
   });
 
   it("refuse to pay an invalid amount, or one without a unit", async () => {
     for (const amount of ["1", "0ETH"]) {
-      const outcome = await swarmkeep(["fleet", "pay", `--amount=${amount}`, "--data", registrar]);
+      const outcome = await swarmkeepInProcess(["fleet", "pay", `--amount=${amount}`, "--data", registrar]);
       expectSentence(outcome, "usage", "bad-amount");
     }
   });
 
   it("refuse invalid patterns of host names, and contradicting options for others", async () => {
     const hostNames = (...words: string[]): ReturnType<typeof swarmkeep> =>
-      swarmkeep(["fleet", "host-names", "1", "--data", registrar, ...words]);
+      swarmkeepInProcess(["fleet", "host-names", "1", "--data", registrar, ...words]);
     for (const pattern of ["a**", "*.swarm.internal", "a b"]) {
       expectSentence(await hostNames("--allow", pattern), "usage", "bad-pattern");
     }
@@ -63,7 +64,7 @@ describe("fleet and revoke", () => {
 
   it("refuse an unknown issuer, and an unknown choice about the URI name", async () => {
     for (const option of ["--default=rsa", "--uri-name=yes"]) {
-      expectSentence(await swarmkeep(["fleet", "issuer", "1", "--data", registrar, option]), "usage", "bad-choice");
+      expectSentence(await swarmkeepInProcess(["fleet", "issuer", "1", "--data", registrar, option]), "usage", "bad-choice");
     }
   });
 
@@ -76,7 +77,8 @@ describe("fleet and revoke", () => {
   });
 
   it("leave no incomplete files if the ledger is unavailable", async () => {
-    expectSentence(await provision("--scope", "geo:u3", "--identity-keys", "3"), "network", "refused");
+    const words = ["fleet", "provision", "first", "--data", registrar, "--scope", "geo:u3", "--identity-keys", "3"];
+    expectSentence(await swarmkeep(words), "network", "refused");
     expect(await readdir(registrar)).not.to.contain("batches");
   });
 
@@ -87,13 +89,13 @@ describe("fleet and revoke", () => {
 
   it("refuse reasons that are not permanent, and a hold with a release", async () => {
     const revoke = (...words: string[]): ReturnType<typeof swarmkeep> =>
-      swarmkeep(["revoke", "--index", "1", "--data", registrar, ...words]);
+      swarmkeepInProcess(["revoke", "--index", "1", "--data", registrar, ...words]);
     expectSentence(await revoke("--reason", "certificateHold"), "usage", "bad-reason");
     expectSentence(await revoke("--hold", "--release"), "usage", "option-conflict");
   });
 
   it("name the folder without a registrar", async () => {
-    expectSentence(await swarmkeep(["revoke", "--index", "1", "--data", folder]), "usage", "no-registrar");
+    expectSentence(await swarmkeepInProcess(["revoke", "--index", "1", "--data", folder]), "usage", "no-registrar");
   });
 });
 
@@ -117,7 +119,7 @@ describe("start", () => {
 
   it("refuses the data folder of another role", async () => {
     const folder = await scratchFolder();
-    await swarmkeep(["mesh", "init", "--data", folder, "--fast-keystore"]);
+    await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]);
     const { code, stderr } = await swarmkeep(["start", "--once", "--data", folder]);
     expect(code).to.equal(2);
     expect(stderr).to.contain("(folder-role)");

@@ -10,6 +10,7 @@ import { fingerprintOf, formatMeshFile } from "../../../../src/base/runtime/mesh
 import { type TestChain, startChain } from "../../../base/ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { EXIT, PASSPHRASE, expectSentence, swarmkeep } from "../../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../../cli/in-process.js";
 
 /** Finality after 90 blocks of 12 s. */
 const SLOW = { blockSeconds: 12, finalitySeconds: 1_080 };
@@ -47,7 +48,7 @@ describe("mesh init", () => {
       ["gnosis", ["--chain", "gnosis"]],
     ] as const) {
       const path = join(folder, name);
-      const outcome = await swarmkeep(["mesh", "init", "--data", path, "--fast-keystore", ...words]);
+      const outcome = await swarmkeepInProcess(["mesh", "init", "--data", path, "--fast-keystore", ...words]);
       expect(outcome.code, outcome.stderr).to.equal(0);
       expect(await readFile(join(path, "mesh-parameters.json"), "utf8")).to.equal(
         formatParameters(CHAIN_PARAMETERS[name]),
@@ -57,17 +58,17 @@ describe("mesh init", () => {
       ["--chain", "bitcoin"],
       ["--chain", "sepolia", "--local"],
     ]) {
-      expectSentence(await swarmkeep(["mesh", "init", "--data", join(folder, "x"), ...words]), "usage", "bad-choice");
+      expectSentence(await swarmkeepInProcess(["mesh", "init", "--data", join(folder, "x"), ...words]), "usage", "bad-choice");
     }
     expect(await readdir(folder)).not.to.contain("x");
   }).timeout(20_000);
 
   it("never overwrites keys", async () => {
     const folder = await scratchFolder();
-    const made = await swarmkeep(["mesh", "init", "--data", folder, "--fast-keystore"]);
+    const made = await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]);
     expect(made.stdout).to.contain(`swarmkeep mesh deploy --data ${folder}\n`);
     const before = await readFile(join(folder, "root-key.sealed"), "utf8");
-    expectSentence(await swarmkeep(["mesh", "init", "--data", folder, "--fast-keystore"]), "usage", "operator-exists");
+    expectSentence(await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]), "usage", "operator-exists");
     expect(await readFile(join(folder, "root-key.sealed"), "utf8")).to.equal(before);
   });
 
@@ -86,7 +87,7 @@ describe("mesh init", () => {
     const pem = join(folder, "bad.pem");
     await writeFile(pem, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
     const operator = join(folder, "operator");
-    const outcome = await swarmkeep(["mesh", "init", "--data", operator, "--external-root", pem]);
+    const outcome = await swarmkeepInProcess(["mesh", "init", "--data", operator, "--external-root", pem]);
     expectSentence(outcome, "usage", "bad-root");
     expect(await readdir(operator)).not.to.contain("account.json");
   });
@@ -101,13 +102,14 @@ describe("mesh deploy, certify and grant", () => {
     chain = await startChain();
     folder = await scratchFolder();
     operator = join(folder, "operator");
-    expect((await swarmkeep(["mesh", "init", "--data", operator, "--local", "--fast-keystore"])).code).to.equal(0);
+    expect((await swarmkeepInProcess(["mesh", "init", "--data", operator, "--local", "--fast-keystore"])).code).to.equal(0);
   });
   after(async () => {
     await chain.close();
     await removeScratchFolders();
   });
 
+  /** In a separate process, which has to end although it has connected to a ledger. */
   function deploy(...words: string[]): ReturnType<typeof swarmkeep> {
     return swarmkeep(["mesh", "deploy", "--data", operator, "--own-node", ...words]);
   }
@@ -117,7 +119,7 @@ describe("mesh deploy, certify and grant", () => {
   }
 
   it("reports the missing option", async () => {
-    const { code, stderr } = await swarmkeep(["mesh", "deploy", "--data", operator]);
+    const { code, stderr } = await swarmkeepInProcess(["mesh", "deploy", "--data", operator]);
     expect(code).to.equal(EXIT.usage);
     expect(stderr).to.match(/^error: required option '--rpc/);
   });
@@ -157,12 +159,13 @@ describe("mesh deploy, certify and grant", () => {
 
   it("refuses a single endpoint unless it is your own node", async () => {
     const words = ["mesh", "deploy", "--data", operator, "--rpc", chain.url, "--chain-id", "31337", "--member"];
-    expectSentence(await swarmkeep([...words, ...(await members(7))]), "usage", "too-few-endpoints");
+    expectSentence(await swarmkeepInProcess([...words, ...(await members(7))]), "usage", "too-few-endpoints");
   });
 
   it("accepts only URLs of nodes as endpoints", async () => {
     for (const rpc of ["hello", "ftp://127.0.0.1", "http://", "127.0.0.1:8545"]) {
-      const outcome = await deploy("--rpc", rpc, "--chain-id", "31337", "--member", ...(await members(7)));
+      const words = ["mesh", "deploy", "--data", operator, "--own-node", "--rpc", rpc, "--chain-id", "31337"];
+      const outcome = await swarmkeepInProcess([...words, "--member", ...(await members(7))]);
       expectSentence(outcome, "usage", "bad-url");
       expect(outcome.stderr).to.include(JSON.stringify(rpc));
     }
@@ -229,9 +232,9 @@ describe("mesh deploy, certify and grant", () => {
   });
 
   it("names the missing step before certifying, granting, admitting and naming a successor", async () => {
-    expectSentence(await swarmkeep(["mesh", "certify", "--data", operator]), "usage", "no-mesh-file");
+    expectSentence(await swarmkeepInProcess(["mesh", "certify", "--data", operator]), "usage", "no-mesh-file");
     for (const command of ["grant", "admit", "succeed", "rekey", "resize", "object", "recover"]) {
-      expectSentence(await swarmkeep(["mesh", command, "--data", folder]), "usage", "no-operator");
+      expectSentence(await swarmkeepInProcess(["mesh", command, "--data", folder]), "usage", "no-operator");
     }
   });
 
@@ -239,11 +242,11 @@ describe("mesh deploy, certify and grant", () => {
     const path = join(folder, "grant.json");
     await writeFile(path, "{");
     for (const command of ["grant", "admit", "succeed", "rekey", "resize", "object"]) {
-      const outcome = await swarmkeep(["mesh", command, "--statement", path, "--data", operator]);
+      const outcome = await swarmkeepInProcess(["mesh", command, "--statement", path, "--data", operator]);
       expectSentence(outcome, "usage", "bad-statement");
     }
     expectSentence(
-      await swarmkeep(["validator", "approve", "--statement", path, "--data", operator]),
+      await swarmkeepInProcess(["validator", "approve", "--statement", path, "--data", operator]),
       "usage",
       "bad-statement",
     );
@@ -288,7 +291,7 @@ describe("mesh deploy, certify and grant", () => {
     it("reports an invalid file", async () => {
       const path = join(folder, "none.json");
       await writeFile(path, "[]");
-      expectSentence(await swarmkeep(["mesh", "status", "--mesh", path]), "environment", "mesh-file-damaged");
+      expectSentence(await swarmkeepInProcess(["mesh", "status", "--mesh", path]), "environment", "mesh-file-damaged");
     });
   });
 });

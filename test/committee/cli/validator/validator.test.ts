@@ -9,6 +9,7 @@ import { formatMeshFile } from "../../../../src/base/runtime/mesh-file.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";
 import { expectSentence, swarmkeep } from "../../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../../cli/in-process.js";
 
 describe("a validator's commands", () => {
   let folder: string;
@@ -31,14 +32,14 @@ describe("a validator's commands", () => {
       [["--listen", "127.0.0.1:7000", "--scope", "geo:u33", "--stake", "much"], "bad-amount"],
       [["--listen", "127.0.0.1:7000", "--scope", "geo:u33", "--side-port", "x"], "settings-damaged"],
     ] as const) {
-      expectSentence(await swarmkeep(["validator", "init", "--data", data, ...words]), "usage", code);
+      expectSentence(await swarmkeepInProcess(["validator", "init", "--data", data, ...words]), "usage", code);
     }
     for (const [words, code] of [
       [["--listen", "0.0.0.0:7000", "--scope", "geo:u33"], "bad-endpoint"],
       [["--listen", "127.0.0.1:0", "--scope", "geo:u33"], "bad-endpoint"],
       [["--listen", "127.0.0.1:7000", "--scope", "geo:u33", "--operator", ""], "bad-name"],
     ] as const) {
-      expectSentence(await swarmkeep(["validator", "init", "--data", data, ...words]), "usage", code);
+      expectSentence(await swarmkeepInProcess(["validator", "init", "--data", data, ...words]), "usage", code);
     }
     expect(existsSync(data)).to.equal(false);
   }).timeout(120_000);
@@ -46,7 +47,7 @@ describe("a validator's commands", () => {
   it("keep the settings that a second init does not change", async () => {
     const path = join(folder, "kept");
     const init = async (...words: string[]): Promise<Record<string, unknown>> => {
-      const made = await swarmkeep(["validator", "init", "--data", path, "--fast-keystore", ...words]);
+      const made = await swarmkeepInProcess(["validator", "init", "--data", path, "--fast-keystore", ...words]);
       expect(made.code, made.stderr).to.equal(0);
       return JSON.parse(await readFile(join(path, "validator.json"), "utf8")) as Record<string, unknown>;
     };
@@ -80,7 +81,7 @@ describe("a validator's commands", () => {
   it("require address and scope in the first run, and if the settings are damaged", async () => {
     const path = join(folder, "first");
     const init = (...words: string[]): ReturnType<typeof swarmkeep> =>
-      swarmkeep(["validator", "init", "--data", path, "--fast-keystore", ...words]);
+      swarmkeepInProcess(["validator", "init", "--data", path, "--fast-keystore", ...words]);
     const code = "missing-mandatory-option-value";
     const none = await init("--scope", "geo:u33");
     expectSentence(none, "usage", code);

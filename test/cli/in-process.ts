@@ -1,0 +1,24 @@
+/** Runs the command line in this process, for tests of what a command does and prints: most commands take less time than a start of Node. */
+import { run } from "../../src/cli/program.js";
+import { type Outcome, PASSPHRASE } from "./command-line.js";
+
+/** As `swarmkeep`, but one command at a time, and none that reads the standard input, logs, or waits for a signal. */
+export async function swarmkeepInProcess(words: readonly string[]): Promise<Outcome> {
+  const { env, stdout, stderr } = process;
+  const writers = [stdout.write, stderr.write] as const;
+  const printed = { stdout: "", stderr: "" };
+  const into = (name: keyof typeof printed) => (text: string | Uint8Array) => {
+    printed[name] += Buffer.from(text).toString();
+    return true;
+  };
+  const inherited = Object.entries(env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
+  process.env = { ...Object.fromEntries(inherited), SWARMKEEP_PASSPHRASE: PASSPHRASE };
+  [stdout.write, stderr.write] = [into("stdout"), into("stderr")];
+  try {
+    const code = await run([process.execPath, "swarmkeep", ...words]);
+    return { code, ...printed };
+  } finally {
+    process.env = env;
+    [stdout.write, stderr.write] = writers;
+  }
+}
