@@ -56,14 +56,10 @@ describe("commands of a device", function () {
 
   const globals = (): string[] => ["--data", join(folder, "device"), "--passphrase-file", passphraseFile];
   const start = (args: readonly string[], failpoint?: string): ChildProcess =>
-    spawn(
-      process.execPath,
-      [program(), ...globals(), ...args],
-      {
-        env: { ...process.env, HOME: folder, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) },
-        stdio: ["ignore", "pipe", "pipe"],
-      },
-    );
+    spawn(process.execPath, [program(), ...globals(), ...args], {
+      env: { ...process.env, HOME: folder, ...(failpoint === undefined ? {} : { SWARMKEEP_FAILPOINT: failpoint }) },
+      stdio: ["ignore", "pipe", "pipe"],
+    });
 
   async function run(args: readonly string[], failpoint?: string): Promise<Outcome> {
     const child = start(args, failpoint);
@@ -83,7 +79,8 @@ describe("commands of a device", function () {
   /** Expects one sentence and one line of advice, without a stack. */
   async function fail(args: readonly string[], code: number, name: string): Promise<string> {
     // `device run` sets flags of V8 for its whole process.
-    const outcome = code === EXIT.usage && args[1] !== "run" ? await swarmkeepInProcess([...globals(), ...args]) : await run(args);
+    const outcome =
+      code === EXIT.usage && args[1] !== "run" ? await swarmkeepInProcess([...globals(), ...args]) : await run(args);
     expect(outcome.stderr).to.match(/^error: [^\n]+[^.\n] \([a-z0-9-]+\)\n {2}[^\n]+\n$/);
     expect(outcome.stderr).to.contain(`(${name})`);
     expect(outcome.code).to.equal(code);
@@ -169,7 +166,7 @@ describe("commands of a device", function () {
     }
     expect(await closed).to.deep.equal([0, null]);
     expect(said).to.match(/^device 257 is certified.*\nannounced .*\nwithdrawn .*\n$/);
-  }).timeout(120_000);
+  });
 
   it("enrol, prove to a verifier that is offline, and renew", async () => {
     await init(identityKey());
@@ -196,7 +193,7 @@ describe("commands of a device", function () {
     await fail(["cert", "verify", certificate], 2, "option-missing");
     expect(await succeed(["cert", "verify", certificate, "--no-revocation"])).to.match(/^accepted\n[^]*not checked/);
     expect(await succeed(["cert", "verify", certificate, "--proof", proof])).to.match(/^accepted\n[^]*head/);
-  }).timeout(120_000);
+  });
 
   it("name the damaged file of the device's folder, and the remedy", async () => {
     await init(identityKey());
@@ -230,7 +227,7 @@ describe("commands of a device", function () {
     expect(await fail(["device", "renew", "--attempts", "1"], 3, "device-folder-damaged")).to.include(path);
     await rm(path);
     await succeed(["device", "renew"]);
-  }).timeout(120_000);
+  });
 
   it("enrol with a pre-shared key, over channels that it secures", async () => {
     const preSharedKey = new Uint8Array(randomBytes(PRE_SHARED_KEY_LENGTH));
@@ -239,7 +236,7 @@ describe("commands of a device", function () {
     await succeed(["device", "enroll"]);
     await succeed(["device", "renew", "--alg", "ed25519"]);
     expect(await succeed(["cert", "show", join(folder, "device", "certificate.cbor")])).to.contain("ed25519");
-  }).timeout(60_000);
+  });
 
   it("enrol with a key and a certificate request of openssl", async function () {
     try {
@@ -260,7 +257,7 @@ describe("commands of a device", function () {
       await succeed(["device", "enroll", "--csr", csr, "--validator", validator, "--json"]),
     ) as { key: { type: string } };
     expect(certificate.key.type).to.equal("p256");
-  }).timeout(60_000);
+  });
 
   it("run updates the files of other programs until it is stopped, and executes their hook", async () => {
     await init(identityKey());
@@ -289,7 +286,7 @@ describe("commands of a device", function () {
     await fail([...once256, "p256"], 4, "no-p256-issuer");
     await fail(["device", "run", "--out", out, "--once", "--hook", "exit 7"], 3, "hook-failed");
     await fail(["device", "run", "--out", passphraseFile, "--once"], 3, "not-a-folder");
-  }).timeout(120_000);
+  });
 
   it("csr creates a request with the manifest key and the given names, and reports errors", async () => {
     await fail(["device", "csr"], 2, "no-device");
@@ -306,7 +303,7 @@ describe("commands of a device", function () {
     expect(enrolmentOf(request)).to.deep.include({ index: 257, scope: "geo:u33d" });
     await fail(["device", "csr", "--scope", "everywhere"], 2, "bad-scope");
     await fail(["device", "csr", "--out", join(folder, "nowhere", "x")], 3, "file-missing");
-  }).timeout(60_000);
+  });
 
   it("show and verify the revocation list's head, and revoke", async () => {
     await init(identityKey());
@@ -318,7 +315,7 @@ describe("commands of a device", function () {
     expect(await succeed(["drl", "proof"])).to.match(/revoked +true/);
     await fail(["device", "prove", CHALLENGE], 4, "revoked");
     await fail(["device", "enroll"], 4, "revoked");
-  }).timeout(120_000);
+  });
 
   it("read the list without a device, given a root and a validator", async () => {
     const root = Buffer.from(tls.mesh.rootFingerprint).toString("hex");
@@ -328,7 +325,7 @@ describe("commands of a device", function () {
     await fail(["drl", "show", ...from], 2, "root-missing");
     await fail(["drl", "show", "--root", root], 2, "no-bundle");
     await fail(["drl", "show", "--root", "xyz", ...from], 2, "bad-hex");
-  }).timeout(60_000);
+  });
 
   it("report errors in one sentence", async () => {
     await fail(["device", "renwe"], 2, "unknown-command");
@@ -348,7 +345,7 @@ describe("commands of a device", function () {
     await fail(["device", "enroll"], 3, "wrong-passphrase");
     await chmod(passphraseFile, 0o644);
     await fail(["device", "enroll"], 3, "passphrase-exposed");
-  }).timeout(120_000);
+  });
 
   const source = fileURLToPath(new URL("../../src", import.meta.url));
   const failpoints = readdirSync(source, { recursive: true, encoding: "utf8" })
@@ -371,7 +368,7 @@ describe("commands of a device", function () {
       expect(new Set(signed).size).to.equal(1);
       expect(readdirSync(join(folder, "device", "keys"))).to.have.length(1);
       await succeed(["device", "prove", CHALLENGE]);
-    }).timeout(60_000);
+    });
   }
 
   it("killed during the creation of the device's folder, can create it again", async () => {
@@ -383,5 +380,5 @@ describe("commands of a device", function () {
     const args = ["device", "init", "--provisioning", provisioning, "--key", key];
     expect((await run(args, "device.before-provisioning")).signal).to.equal("SIGKILL");
     await succeed(args);
-  }).timeout(60_000);
+  });
 });

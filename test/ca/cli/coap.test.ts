@@ -23,7 +23,6 @@ const OWN = "of the gateway";
 const mesh = { ...TEST_MESH, rootCertificate: root, rootFingerprint: fingerprintOf(root) };
 
 describe("commands for CoAP gateways", function () {
-  this.timeout(180_000);
   let folder: string;
   const batches: BatchFolder[] = [];
   const file = (...names: string[]): string => join(folder, ...names);

@@ -35,7 +35,6 @@ const NEIGHBOUR = 513;
 const REMOTE = ".invalid";
 
 describe("a device on a local network", function () {
-  this.timeout(90_000);
   let tls: TlsMesh;
   let closers: (() => unknown)[];
   /** What a lookup finds. */

@@ -64,7 +64,11 @@ describe("fleet and revoke", () => {
 
   it("refuse an unknown issuer, and an unknown choice about the URI name", async () => {
     for (const option of ["--default=rsa", "--uri-name=yes"]) {
-      expectSentence(await swarmkeepInProcess(["fleet", "issuer", "1", "--data", registrar, option]), "usage", "bad-choice");
+      expectSentence(
+        await swarmkeepInProcess(["fleet", "issuer", "1", "--data", registrar, option]),
+        "usage",
+        "bad-choice",
+      );
     }
   });
 

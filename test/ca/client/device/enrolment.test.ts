@@ -169,7 +169,7 @@ describe("enrolment of a device", () => {
     mock.timers.enable({ apis: ["setTimeout"] });
     await agent.enrol({ x509: false });
     expect(mesh.asked).to.include(1);
-  }).timeout(60_000);
+  });
   afterEach(() => mock.timers.reset());
 
   it("gives an X.509 certificate with the same fields, its chain and the mesh certificate", async () => {

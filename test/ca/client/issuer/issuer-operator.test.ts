@@ -164,7 +164,7 @@ describe("the operator of the P-256 issuer", () => {
       }
       if (kills === 0) expect(allowed).to.be.above(15);
     }
-  }).timeout(120_000);
+  });
 
   it("renews a week before it warns, with an overlap, and an issuer for leaves at any time", async () => {
     const { state } = world;
@@ -412,6 +412,6 @@ describe("the operator of the P-256 issuer", () => {
         expect(await readdir(path)).not.to.include("root-key.sealed");
         expect(await readFile(join(path, "root-token.json"), "utf8")).to.include('"token": "roots"');
       }
-    }).timeout(120_000);
+    });
   });
 });

@@ -32,7 +32,6 @@ const contact = ["mailto:ops@example.test"];
 const ROOM = { fleet: { records: 5, bytes: 40_000 }, device: { records: 3, bytes: 12_000 } };
 
 describe("ACME accounts", function () {
-  this.timeout(120_000);
   let mesh: AcmeMesh;
   let user: AcmeUser;
   let given: ReturnType<typeof binding>;

@@ -51,7 +51,6 @@ interface Answer {
 }
 
 describe("counters taken over by a committee", function () {
-  this.timeout(30_000);
   afterEach(closeAll);
   after(removeScratchFolders);
 

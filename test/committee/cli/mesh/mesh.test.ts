@@ -58,17 +58,25 @@ describe("mesh init", () => {
       ["--chain", "bitcoin"],
       ["--chain", "sepolia", "--local"],
     ]) {
-      expectSentence(await swarmkeepInProcess(["mesh", "init", "--data", join(folder, "x"), ...words]), "usage", "bad-choice");
+      expectSentence(
+        await swarmkeepInProcess(["mesh", "init", "--data", join(folder, "x"), ...words]),
+        "usage",
+        "bad-choice",
+      );
     }
     expect(await readdir(folder)).not.to.contain("x");
-  }).timeout(20_000);
+  });
 
   it("never overwrites keys", async () => {
     const folder = await scratchFolder();
     const made = await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]);
     expect(made.stdout).to.contain(`swarmkeep mesh deploy --data ${folder}\n`);
     const before = await readFile(join(folder, "root-key.sealed"), "utf8");
-    expectSentence(await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]), "usage", "operator-exists");
+    expectSentence(
+      await swarmkeepInProcess(["mesh", "init", "--data", folder, "--fast-keystore"]),
+      "usage",
+      "operator-exists",
+    );
     expect(await readFile(join(folder, "root-key.sealed"), "utf8")).to.equal(before);
   });
 
@@ -102,7 +110,9 @@ describe("mesh deploy, certify and grant", () => {
     chain = await startChain();
     folder = await scratchFolder();
     operator = join(folder, "operator");
-    expect((await swarmkeepInProcess(["mesh", "init", "--data", operator, "--local", "--fast-keystore"])).code).to.equal(0);
+    expect(
+      (await swarmkeepInProcess(["mesh", "init", "--data", operator, "--local", "--fast-keystore"])).code,
+    ).to.equal(0);
   });
   after(async () => {
     await chain.close();

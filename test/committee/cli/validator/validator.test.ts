@@ -42,7 +42,7 @@ describe("a validator's commands", () => {
       expectSentence(await swarmkeepInProcess(["validator", "init", "--data", data, ...words]), "usage", code);
     }
     expect(existsSync(data)).to.equal(false);
-  }).timeout(120_000);
+  });
 
   it("keep the settings that a second init does not change", async () => {
     const path = join(folder, "kept");
@@ -63,7 +63,7 @@ describe("a validator's commands", () => {
     expect(apart).not.to.have.property("announce");
     expect(await init("--announce", "eth0,wlan0")).to.have.deep.property("announce", ["eth0", "wlan0"]);
     expect(await init("--no-announce")).to.have.deep.property("announce", []);
-  }).timeout(120_000);
+  });
 
   it("print the pin of a validator that is a custodian, and keep its customers", async () => {
     const path = join(folder, "custodian");
@@ -76,7 +76,7 @@ describe("a validator's commands", () => {
     expect(JSON.parse((await init("--side-port", "7005")).stdout)).to.include({ pin });
     const settings = JSON.parse(await readFile(join(path, "validator.json"), "utf8")) as Record<string, unknown>;
     expect(settings["customers"]).to.deep.equal([customer]);
-  }).timeout(120_000);
+  });
 
   it("require address and scope in the first run, and if the settings are damaged", async () => {
     const path = join(folder, "first");
@@ -96,5 +96,5 @@ describe("a validator's commands", () => {
     const again = await init(...all);
     expect(again.code, again.stderr).to.equal(0);
     expect(again.stdout).to.equal(made.stdout);
-  }).timeout(120_000);
+  });
 });

@@ -67,7 +67,6 @@ async function twoKeys(mesh: KeyMesh): Promise<[SignedIssuerRecord, SignedIssuer
 }
 
 describe("the P-256 issuer's key: what must be impossible", function () {
-  this.timeout(120_000);
   const open = keyMeshes();
 
   describe("A member signs under an uncertified key", () => {
