@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { claimOf, decodeCredentialKey } from "../../../src/attestation/core/anonymous/credential.js";
-import { blind, unblind } from "../../../src/attestation/core/anonymous/credential-issuance.js";
+import { type Blinding, blind, unblind } from "../../../src/attestation/core/anonymous/credential-issuance.js";
 import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import {
   type KeyRound,
@@ -36,13 +36,15 @@ import { CredentialMembers } from "./members.js";
 
 describe("the key for anonymous credentials", () => {
   let world: CredentialMembers;
+  /** A request does not depend on the key. */
+  let blinding: Blinding;
+  before(() => void (blinding = blind(claimOf(POLICY, 1), random)));
   beforeEach(async () => void (world = await CredentialMembers.of(await TestMesh.create(4))));
   afterEach(() => world.close());
   after(removeScratchFolders);
 
   /** Expects that the shares of these seats make a credential under the newest key on the ledger. */
   function expectIssuing(...seats: readonly number[]): void {
-    const blinding = blind(claimOf(POLICY, 1), random);
     const sign = (seat: number) => world.member(seat).keeper.current().shares.sign(blinding.claim, blinding.request);
     const key = decodeCredentialKey(world.keys.at(-1)?.key as Uint8Array);
     const parts = seats.map((seat) => ({ seat, part: sign(seat) }));
