@@ -338,7 +338,7 @@ export function receiveShares(
       received.push({ ...pair, ...(share && { ecdsa: share }) });
       if (isPairOf(commitments, receiver, pair) && (ofCurve === undefined || share !== undefined)) continue;
       wipeShares([...received, ...shares.values()]);
-      const points = { receiverKey: g1.base.multiply(scalar), ephemeralKey, shared };
+      const points = { receiverKey: g1.multiplyBase(scalar), ephemeralKey, shared };
       const proof = proveOpening(context, dealer, receiver, points, scalar, random);
       return {
         kind: "bad-share",

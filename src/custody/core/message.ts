@@ -4,8 +4,9 @@
  * ones to two custodians, the next step fails. Two different messages of one sender for one step prove that it is dishonest.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
@@ -75,10 +76,14 @@ function isSigned(message: CustodianMessage, signatures: DeviceSignatures): bool
   return signatures.verifyP256(message.key, signedBytes(message), message.signature);
 }
 
+/** By key. Decompressing a key takes longer than verifying its signature, and each step has a message of every custodian. */
+const pins = new BoundedMap<string, Uint8Array>(256);
+
 /** The pin of a P-256 key of 33 bytes; undefined if the bytes are not a valid key. */
 export function pinOfKey(key: Uint8Array): Uint8Array | undefined {
   try {
-    return sha256(subjectPublicKeyInfo({ type: KEY_TYPE.p256, bytes: key }));
+    const pin = (): Uint8Array => sha256(subjectPublicKeyInfo({ type: KEY_TYPE.p256, bytes: key }));
+    return pins.remember(bytesToHex(key), pin).slice();
   } catch {
     return undefined;
   }

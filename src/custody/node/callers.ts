@@ -1,6 +1,4 @@
 /** Identifies the user of a request: by the key or the swarm's certificate in the handshake, or by the grant of an account. */
-import { createHash } from "node:crypto";
-
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { verifyMessage } from "ethers";
 
@@ -9,6 +7,7 @@ import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { tlsKeyPin } from "../../base/net/tls-identity.js";
 import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { CallerOptions } from "../../committee/node/published.js";
@@ -43,6 +42,9 @@ export function ledgerAway(): SwarmkeepError {
   });
 }
 
+/** By the certificate of a connection, which is one object for all its requests (`peerCertificate`). */
+const pins = new WeakMap<Uint8Array, Uint8Array>();
+
 /** @throws SwarmkeepError `client-key-needed`; Refusal for a certificate that cannot be read */
 function pinOf(certificate: Uint8Array | undefined): Uint8Array {
   if (certificate === undefined) {
@@ -52,8 +54,10 @@ function pinOf(certificate: Uint8Array | undefined): Uint8Array {
       advice: "Connect with a client certificate; a self-signed one will do.",
     });
   }
-  const { key } = decodeX509Certificate(certificate, "client");
-  return Uint8Array.from(createHash("sha256").update(subjectPublicKeyInfo(key)).digest());
+  const pin =
+    pins.get(certificate) ?? tlsKeyPin(subjectPublicKeyInfo(decodeX509Certificate(certificate, "client").key));
+  pins.set(certificate, pin);
+  return pin.slice();
 }
 
 /** Recovering an address takes longer than an operation. */
