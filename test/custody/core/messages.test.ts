@@ -34,15 +34,22 @@ describe("messages of custodians", function () {
   describe("that deal a key", () => {
     const shares = [1, 1, 1];
     const isHeld = ({ held }: TestCustodian, record: KeyRecord): boolean => held.has(hex(recordDigest(record)));
+    const all = custodians(shares);
+    const first = planOf(all, shares, 2);
+    let before: KeyRecord;
+    /** Messages of an earlier run of the same custodians. */
+    let earlier: Uint8Array[][];
+
+    beforeEach(async () => {
+      before ??= (await create(all, first)).record;
+      earlier ??= all.map(({ sent }) => sent.slice());
+      const kept = hex(recordDigest(before));
+      for (const { held } of all) for (const digest of held.keys()) if (digest !== kept) held.delete(digest);
+    });
 
     for (const what of ["a new key", "new shares"] as const) {
       for (const fault of FAULTS) {
         it(`${fault}, for ${what}`, async () => {
-          const all = custodians(shares);
-          const first = planOf(all, shares, 2);
-          const { record: before } = await create(all, first);
-          // Messages of an earlier run of the same custodians.
-          const earlier = all.map(({ sent }) => sent.slice());
           const next = { ...first, version: 2, previous: recordDigest(before), nonce: new Uint8Array(16).fill(2) };
           const another = { ...first, keyId: new Uint8Array(16).fill(8) };
           const previous = what === "a new key" ? undefined : before;
