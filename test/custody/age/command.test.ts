@@ -9,7 +9,9 @@ import { expect } from "chai";
 import { type CustodianServer, startCustodians } from "../client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, run, withTool } from "../../tools.js";
-import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { bundle } from "../../e2e/bundle.js";
 
 const TEXT = "a file for a key that no machine has\n";
 
@@ -21,7 +23,7 @@ describe("X25519 keys in custody", function () {
   let identity: string;
 
   const at = (name: string): string => join(folder, name);
-  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", at("client")]);
+  const keys = (...words: readonly string[]) => swarmkeepInProcess(["keys", ...words, "--data", at("client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);
@@ -53,8 +55,8 @@ describe("X25519 keys in custody", function () {
     identity = String(created["identity"]);
     await writeFile(at("text"), TEXT);
     await writeFile(at("identity"), `# ${recipient}\n${identity}\n`);
-    // As npm installs the program.
-    const plugin = join(dirname(MAIN), "age-plugin.js");
+    // Under the name with which npm installs it; test/custody/cli/import.test.ts runs the file that is shipped.
+    const plugin = await bundle(join(dirname(MAIN), "age-plugin.js"));
     await writeFile(at("age-plugin-swarmkeep"), `#!/bin/sh\nexec "${process.execPath}" "${plugin}" "$@"\n`);
     await chmod(at("age-plugin-swarmkeep"), 0o755);
   });

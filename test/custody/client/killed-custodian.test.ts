@@ -40,7 +40,7 @@ describe("a custodian that is killed while it writes its log", () => {
       // The third entry, after the shares and one signature.
       killed = spawn(process.execPath, [...BUILT_SOURCES, child, folder, client.pin], {
         env: { ...process.env, SWARMKEEP_FAILPOINT: "journal.before-sync:3" },
-        stdio: ["ignore", "pipe", "inherit"],
+        stdio: ["pipe", "pipe", "inherit"],
       });
       const gone = once(killed, "close");
       const [line] = (await once(killed.stdout as NodeJS.ReadableStream, "data")) as [Buffer];

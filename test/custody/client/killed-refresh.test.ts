@@ -13,10 +13,10 @@ import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.
 import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { type CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
-import { BUILT_SOURCES } from "../../tools.js";
+import { CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { bundle } from "../../e2e/bundle.js";
 
-const CHILD = fileURLToPath(new URL("refresh-child.ts", import.meta.url));
+const CHILD = fileURLToPath(new URL("custodian-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
 const FAILPOINTS = [...readFileSync(SOURCE, "utf8").matchAll(/failpoint\("([^"]+)"\)/g)].map(([, name]) => name);
 /** Those of its log, and of the requests that it gets or sends. */
@@ -39,6 +39,10 @@ describe("a custodian that is killed", function () {
   let ahead = 0;
   let path: string;
   let port = "0";
+  let program: string;
+  let key: Uint8Array;
+  /** The killed custodian, in this process. */
+  let restarted: CustodianServer | undefined;
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];
   let first: KeyRecord;
@@ -48,7 +52,8 @@ describe("a custodian that is killed", function () {
   /** Starts it, and waits until it serves or is gone. */
   async function start(task: "coordinate" | "serve", failpoint?: string): Promise<ChildProcess> {
     const env = { ...process.env, ...(failpoint !== undefined && { SWARMKEEP_FAILPOINT: failpoint }) };
-    const words = [...BUILT_SOURCES, CHILD, join(path, "killed"), client.pin, port, String(ahead), task];
+    const words = [program, join(path, "killed"), client.pin, port, String(ahead)];
+    if (task === "coordinate") words.push("--look");
     const child = spawn(process.execPath, words, { env, stdio: ["pipe", "pipe", "inherit"] });
     children.push(child);
     const served = once(child.stdout, "data").then(([line]: unknown[]) => {
@@ -80,9 +85,10 @@ describe("a custodian that is killed", function () {
     path = await scratchFolder();
     client = await keysClient(join(path, "client"));
     servers = await startCustodians(path, 2, [client.pin], { now: () => Date.now() + ahead });
-    const key = await generateTlsKey();
+    program = await bundle(CHILD);
+    key = await generateTlsKey();
     await writeFile(join(path, "killed.key"), key);
-    const { pin } = await tlsIdentity(key);
+    const { pin } = await tlsIdentity(Uint8Array.from(key));
     const child = await start("serve");
     const { custodians, ...others } = newKey(servers, 2, client.folder.identity.pin);
     const killed = { pin, endpoint: `127.0.0.1:${port}`, shares: 1 };
@@ -90,6 +96,7 @@ describe("a custodian that is killed", function () {
     current = first = await createKey(client, "key", { ...others, custodians: [killed, ...custodians], mandate });
     await end(child);
   });
+  afterEach(() => restarted?.stop());
   after(async () => {
     for (const child of children) await end(child);
     client.close();
@@ -110,7 +117,9 @@ describe("a custodian that is killed", function () {
         if (child.signalCode === null) await closed;
         expect(child.signalCode).to.equal("SIGKILL");
 
-        const restarted = await start("serve");
+        const lead = ahead;
+        const clock = { now: () => Date.now() + lead };
+        restarted = await CustodianServer.start(join(path, "killed"), [client.pin], clock, key, Number(port));
         if (current.plan.version === version) await refreshByAnother();
         const signature = await client.custodians.sign(current, MESSAGE);
         expect(nativeSignatures.verifyEd25519(first.keys.ed25519, MESSAGE, signature)).to.equal(true);
@@ -119,7 +128,6 @@ describe("a custodian that is killed", function () {
         const own = await client.custodians.sign(current, MESSAGE);
         expect(nativeSignatures.verifyEd25519(first.keys.ed25519, MESSAGE, own)).to.equal(true);
         await servers[1]?.start();
-        await end(restarted);
       });
     }
   }
