@@ -23,6 +23,7 @@ import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
 import { routesWithCaller } from "../ca/node/callers.js";
 import { waysOf } from "../committee/node/network/caller.js";
+import { memberConnections } from "../committee/node/network/peers.js";
 import { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { ValidatorSettings } from "./settings.js";
 import { openValidatorShards } from "../shards/node/index.js";
@@ -127,7 +128,8 @@ async function openCore(
     onShown,
   });
   const servers = new MemberServers({ trust, nowSeconds, signatures: checks.device, bareAfterEnd: true });
-  const channel = { credentials: () => own.credentials, servers };
+  const channel = { credentials: () => own.credentials, servers, connections: memberConnections() };
+  atEnd(() => channel.connections.close());
 
   const inheritance = new Inheritance({
     signingStatus,

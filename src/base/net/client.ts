@@ -16,6 +16,7 @@ import {
 } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
 import { decodeError } from "./error-body.js";
+import { IdleConnections } from "./idle-connections.js";
 
 export type { ClientCredentials, Trust } from "./connection.js";
 
@@ -31,10 +32,11 @@ export interface ClientOptions {
   readonly timeoutMilliseconds?: number;
   /** Default 65,536. */
   readonly maximumAnswerBytes?: number;
-  /** How long an unused connection is kept; 20,000 if not given, which is less than a server keeps it. */
-  readonly idleMilliseconds?: number;
-  /** Uses idle connections in turn, so that regular requests keep all of them open; by default the last used one. */
-  readonly rotates?: boolean;
+  /**
+   * Connections shared with other clients, which their owner closes; by default the client has its own. One that another
+   * client opened is used only if its server satisfies `trust` now, and it was opened with the same credentials.
+   */
+  readonly shared?: IdleConnections | undefined;
   /** Opens connections; by default directly. */
   readonly open?: typeof openConnection;
 }
@@ -83,17 +85,14 @@ export interface Client {
    * trust bundle need not reconnect to the members in it.
    */
   expect?(trust: Trust): void;
-  /** Closes idle connections; requests in progress continue. */
+  /** Closes its own idle connections; requests in progress continue. */
   close(): void;
 }
-
-/** Maximum number of idle connections: the number of requests that a member sends another one at once after a tick. */
-const MAXIMUM_IDLE = 3;
 
 export function createClient(options: ClientOptions): Client {
   const { endpoint, timeoutMilliseconds = 10_000, maximumAnswerBytes = 65_536, open = openConnection } = options;
   let { trust } = options;
-  const idle = new IdleConnections(options.idleMilliseconds ?? 20_000);
+  const idle = options.shared ?? new IdleConnections();
 
   async function attempt(connection: Connection, request: ClientRequest, signal: AbortSignal): Promise<RawAnswer> {
     const { method, path, body } = request;
@@ -104,7 +103,7 @@ export function createClient(options: ClientOptions): Client {
   async function exchange(request: ClientRequest, signal: AbortSignal): Promise<ClientAnswer> {
     for (;;) {
       const credentials = options.credentials?.();
-      const kept = idle.take(credentials, options.rotates === true);
+      const kept = idle.take(endpoint, (one) => one.credentials === credentials && one.satisfies(trust));
       const connection = kept ?? (await open(endpoint, trust, signal, credentials));
       let answer: RawAnswer;
       try {
@@ -116,7 +115,7 @@ export function createClient(options: ClientOptions): Client {
         if (kept !== undefined && !error.answerBegun && !signal.aborted) continue;
         throw error.cause;
       }
-      if (connection.trust === trust || connection.satisfies(trust)) idle.keep(connection);
+      if (connection.satisfies(trust)) idle.keep(endpoint, connection);
       else connection.close();
       if (answer.status < 200 || answer.status > 299) {
         throw decodeError(answer.status, answer.retryAfter, answer.body);
@@ -147,61 +146,10 @@ export function createClient(options: ClientOptions): Client {
     },
     expect(next) {
       trust = next;
-      idle.dropUnless((connection) => connection.satisfies(next));
+      idle.dropUnless(endpoint, (connection) => connection.satisfies(next));
     },
-    close: () => idle.close(),
+    close() {
+      if (idle !== options.shared) idle.close();
+    },
   };
-}
-
-class IdleConnections {
-  readonly #milliseconds: number;
-  #kept: { readonly connection: Connection; readonly timer: NodeJS.Timeout }[] = [];
-  #closed = false;
-
-  constructor(milliseconds: number) {
-    this.#milliseconds = milliseconds;
-  }
-
-  /** @param isOldest false for the most recently used connection, which is the least likely to be closed */
-  take(credentials: ClientCredentials | undefined, isOldest: boolean): Connection | undefined {
-    for (;;) {
-      const entry = isOldest ? this.#kept.shift() : this.#kept.pop();
-      if (entry === undefined) return undefined;
-      clearTimeout(entry.timer);
-      if (entry.connection.isOpen && entry.connection.credentials === credentials) return entry.connection;
-      entry.connection.close();
-    }
-  }
-
-  dropUnless(isGood: (connection: Connection) => boolean): void {
-    const all = this.#kept;
-    this.#kept = all.filter(({ connection }) => isGood(connection));
-    for (const entry of all) {
-      if (this.#kept.includes(entry)) continue;
-      clearTimeout(entry.timer);
-      entry.connection.close();
-    }
-  }
-
-  keep(connection: Connection): void {
-    if (this.#closed || this.#kept.length >= MAXIMUM_IDLE || !connection.isOpen) {
-      connection.close();
-      return;
-    }
-    connection.rest();
-    const timer = setTimeout(() => {
-      this.#kept = this.#kept.filter((entry) => entry.connection !== connection);
-      connection.close();
-    }, this.#milliseconds);
-    timer.unref();
-    this.#kept.push({ connection, timer });
-  }
-
-  close(): void {
-    this.#closed = true;
-    for (const { connection, timer } of this.#kept.splice(0)) {
-      clearTimeout(timer);
-      connection.close();
-    }
-  }
 }

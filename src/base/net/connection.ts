@@ -3,7 +3,7 @@ import { type KeyObject, type X509Certificate, createHash, timingSafeEqual } fro
 import { Agent, type IncomingMessage, request } from "node:http";
 import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
-import { type ConnectionOptions, type TLSSocket, connect } from "node:tls";
+import { type ConnectionOptions, type SecureContext, type TLSSocket, connect, createSecureContext } from "node:tls";
 
 import { pem } from "../encoding/pem.js";
 import { failpoint } from "../runtime/failpoint.js";
@@ -99,18 +99,22 @@ export function openConnection(
   });
 }
 
+/** Age up to which a handshake answers another `Trust`: the server may have another certificate or address by then. */
+const RECENT_MILLISECONDS = 300_000;
+
 export class Connection {
   readonly channelBinding: Uint8Array;
   /** SubjectPublicKeyInfo of the server's TLS key, DER; undefined with a pre-shared key. */
   readonly serverKey: Uint8Array | undefined;
-  /** The trust required when the connection was opened. */
-  readonly trust: Trust;
   /** The credentials that the client has shown. */
   readonly credentials: ClientCredentials | undefined;
   readonly #endpoint: Endpoint;
   readonly #socket: TLSSocket;
   readonly #shown: X509Certificate | undefined;
   readonly #withKey: boolean;
+  /** Requirements that the server has met. */
+  readonly #met = new WeakSet<Trust>();
+  readonly #opened = Date.now();
   readonly #agent: Agent;
 
   constructor(
@@ -121,7 +125,7 @@ export class Connection {
     trust: Trust,
   ) {
     this.channelBinding = channelBinding(socket);
-    this.trust = trust;
+    this.#met.add(trust);
     this.#withKey = trust.kind === "psk";
     this.serverKey = this.#withKey ? undefined : publicKeyOf(shown);
     this.#shown = shown;
@@ -137,11 +141,13 @@ export class Connection {
     return !this.#socket.destroyed && this.#socket.writable && this.#socket.readable;
   }
 
-  /** Whether the server satisfies `trust`, checked after the connection was opened. */
+  /** Whether the server satisfies `trust`. Each is checked once, by the certificate of the handshake. */
   satisfies(trust: Trust): boolean {
-    if (this.#withKey || trust.kind === "psk") return false;
+    if (this.#met.has(trust)) return true;
+    if (this.#withKey || trust.kind === "psk" || Date.now() - this.#opened > RECENT_MILLISECONDS) return false;
     try {
       expectTrusted(this.#shown, false, this.#endpoint, trust);
+      this.#met.add(trust);
       return true;
     } catch {
       return false;
@@ -233,14 +239,24 @@ class OneSocketAgent extends Agent {
 
 function tlsOptions({ host }: Endpoint, trust: Trust, credentials: ClientCredentials | undefined): ConnectionOptions {
   const options: ConnectionOptions = {
-    ...TLS_PROFILE,
+    secureContext: contextOf(trust.kind === "psk" ? undefined : credentials),
     // Validators' certificates have no public authority: `expectTrusted` checks them before anything is sent.
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
     ...(isIP(host) === 0 ? { servername: host } : {}),
   };
-  if (trust.kind !== "psk") return { ...options, ...(credentials && shownAs(credentials)) };
+  if (trust.kind !== "psk") return options;
   return { ...options, pskCallback: () => ({ psk: trust.key, identity: trust.identity }) };
+}
+
+/** A context takes as long to make as a handshake. It stores no sessions of a client, so each handshake is a full one. */
+const contexts = new WeakMap<ClientCredentials | typeof TLS_PROFILE, SecureContext>();
+
+function contextOf(credentials: ClientCredentials | undefined): SecureContext {
+  const owner = credentials ?? TLS_PROFILE;
+  const context = contexts.get(owner) ?? createSecureContext({ ...TLS_PROFILE, ...(credentials && shownAs(credentials)) });
+  contexts.set(owner, context);
+  return context;
 }
 
 function shownAs({ key, chain }: ClientCredentials): Pick<ConnectionOptions, "key" | "cert"> {

@@ -8,6 +8,7 @@ import { expect } from "chai";
 import { decodeCbor } from "../../../src/base/encoding/cbor.js";
 import { addressKey } from "../../../src/base/net/addresses.js";
 import { createClient } from "../../../src/base/net/client.js";
+import { IdleConnections } from "../../../src/base/net/idle-connections.js";
 import { formatEndpoint, parseEndpoint } from "../../../src/base/net/endpoint.js";
 import { RemoteError, decodeError } from "../../../src/base/net/error-body.js";
 import { type Slot, RequestSlots } from "../../../src/base/net/request-slots.js";
@@ -55,16 +56,17 @@ describe("a validator's server", () => {
     expect(signals[0]?.aborted).to.equal(false);
   });
 
-  it("is asked over the last used connection, or over all idle ones in turn", async () => {
+  it("is asked over the last used connection, or over several idle ones in turn", async () => {
     const { server } = await serve();
-    for (const rotates of [false, true]) {
-      const asking = createClient({ endpoint: server, trust: { kind: "unverified" }, rotates });
-      onClose(() => asking.close());
+    for (const inTurn of [1, 2]) {
+      const shared = new IdleConnections({ inTurn });
+      onClose(() => shared.close());
+      const asking = createClient({ endpoint: server, trust: { kind: "unverified" }, shared });
       const ask = async () => (await asking.request({ method: "GET", path: "/v1/seen" })).channelBinding.join();
-      const both = await Promise.all([ask(), ask()]);
+      const all = await Promise.all([ask(), ask(), ask()]);
       const used = new Set([await ask(), await ask(), await ask()]);
-      expect(both).to.include.members([...used]);
-      expect(used.size).to.equal(rotates ? 2 : 1);
+      expect(all).to.include.members([...used]);
+      expect(used.size).to.equal(inTurn);
     }
   });
 

@@ -7,6 +7,7 @@ import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { type Client, type ClientCredentials, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
+import { IdleConnections } from "../../../base/net/idle-connections.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 export interface Peers {
@@ -33,6 +34,8 @@ export interface Peers {
 export interface MemberChannel {
   /** Credentials that this validator presents. */
   readonly credentials: () => ClientCredentials;
+  /** Connections that all parts and terms of this validator share; without them, each `Peers` has its own. */
+  readonly connections?: IdleConnections;
   readonly servers: {
     /** Returns the check of the certificate (DER) that the server of `account` shows, which throws to refuse it. */
     judgeOf(account: Uint8Array): (certificate: Uint8Array) => void;
@@ -40,8 +43,14 @@ export interface MemberChannel {
 }
 
 const TIMEOUT_MILLISECONDS = 5_000;
-/** Below the 30 s of a server. A request every 10 s keeps two connections open. */
-const IDLE_MILLISECONDS = 25_000;
+
+/**
+ * Returns an empty store of connections to members. They are kept for less than the 30 s of a server. A member sends
+ * another one three requests at once after a tick, and twice as many when a term begins.
+ */
+export function memberConnections(): IdleConnections {
+  return new IdleConnections({ milliseconds: 25_000, perServer: 6, inTurn: 3 });
+}
 
 /**
  * @param accounts by seat, including this member's own
@@ -51,8 +60,9 @@ export function registeredPeers(
   projection: Projection,
   accounts: ReadonlyMap<number, string>,
   own: number | undefined,
-  { credentials, servers }: MemberChannel,
+  { credentials, servers, connections }: MemberChannel,
 ): Peers {
+  const shared = connections ?? memberConnections();
   const clients = new Map<number, { readonly name: string; readonly client: Client }>();
 
   function clientOf(seat: number): Client {
@@ -69,14 +79,12 @@ export function registeredPeers(
     const name = `${contact.endpoint} ${contact.tlsPin}`;
     const known = clients.get(seat);
     if (known?.name === name) return known.client;
-    known?.client.close();
     const client = createClient({
       endpoint: parseEndpoint(contact.endpoint),
       trust: { kind: "pin", pin: fromHex0x(contact.tlsPin), judge: servers.judgeOf(fromHex0x(account)) },
       credentials,
       timeoutMilliseconds: TIMEOUT_MILLISECONDS,
-      idleMilliseconds: IDLE_MILLISECONDS,
-      rotates: true,
+      shared,
     });
     clients.set(seat, { name, client });
     return client;
@@ -98,7 +106,7 @@ export function registeredPeers(
       return (await clientOf(seat).request({ method: "GET", path, ...options })).body;
     },
     close() {
-      for (const { client } of clients.values()) client.close();
+      if (shared !== connections) shared.close();
       clients.clear();
     },
   };

@@ -1,4 +1,6 @@
 /** How a validator authenticates other members: by the registry's pin and the swarm's certificate. */
+import { mock } from "node:test";
+
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
@@ -11,7 +13,8 @@ import { Projection } from "../../../../src/base/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
-import { type Peers, registeredPeers } from "../../../../src/committee/node/network/peers.js";
+import { type Peers, memberConnections, registeredPeers } from "../../../../src/committee/node/network/peers.js";
+import { refused } from "../../../../src/base/statements/errors.js";
 import { NOW, memberFields, meshId, seed, signX509, trust } from "../../../ca/core/fixtures.js";
 import { closeAll, onClose, serve } from "../../../base/net/server-fixture.js";
 import { errorOf } from "../../../errors.js";
@@ -63,5 +66,56 @@ describe("connections to other members", () => {
     apply("ValidatorUpdated", { account: ACCOUNT, ...contact, tlsPin: hexlify(seed("another key")) });
     show(getBytes(ACCOUNT));
     expect((await errorOf(ask())).code).to.equal("wrong-key");
+  });
+
+  describe("that parts share", () => {
+    afterEach(() => mock.restoreAll());
+
+    async function sharing() {
+      const { server, identity } = await serve({
+        routes: [{ method: "GET", path: "/v1/asked", handle: ({ peer }) => ({ body: peer.channelBinding }) }],
+      });
+      const projection = new Projection();
+      const apply = (name: string, args: object): void => projection.apply(ledgerEvent("registry", name, args));
+      const contact = { tlsPin: hexlify(identity.pin), endpoint: formatEndpoint(server), scope: "", blsKey: {} };
+      apply("ValidatorAdmitted", { account: ACCOUNT, operator: ACCOUNT });
+      apply("ValidatorRegistered", { account: ACCOUNT, stake: 1n, ...contact });
+      const state = { own: { key: identity.key, chain: [identity.certificate] }, isAccepted: true };
+      const judge = (): void => {
+        if (!state.isAccepted) throw refused("not-certified", "the certificate is refused", "Ask another member.");
+      };
+      const channel = { credentials: () => state.own, servers: { judgeOf: () => judge }, connections: memberConnections() };
+      onClose(() => channel.connections.close());
+      /** Returns the channel binding of a request by another part. */
+      async function ask(): Promise<string> {
+        const peers = registeredPeers(projection, new Map([[2, ACCOUNT]]), undefined, channel);
+        return hexlify(await peers.get(2, "/v1/asked").finally(() => peers.close()));
+      }
+      const replaceKey = () => apply("ValidatorUpdated", { account: ACCOUNT, ...contact, tlsPin: hexlify(seed("key")) });
+      return { state, ask, replaceKey };
+    }
+
+    it("outlast a part, but not the credentials or five minutes", async () => {
+      const { state, ask } = await sharing();
+      const first = await ask();
+      expect(await ask()).to.equal(first);
+      state.own = { ...state.own };
+      const second = await ask();
+      expect(second).not.to.equal(first);
+      const later = Date.now() + 300_001;
+      mock.method(Date, "now", () => later);
+      expect(await ask()).not.to.equal(second);
+    });
+
+    it("are checked again by each part, for the certificate and for the registered key", async () => {
+      const { state, ask, replaceKey } = await sharing();
+      await ask();
+      state.isAccepted = false;
+      expect((await errorOf(ask())).code).to.equal("not-certified");
+      state.isAccepted = true;
+      await ask();
+      replaceKey();
+      expect((await errorOf(ask())).code).to.equal("wrong-key");
+    });
   });
 });
