@@ -5,11 +5,12 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { isReplaced } from "../../committee/core/succession.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { type X509Trust, verifyMemberCertificate } from "../core/x509/x509-leaf.js";
+import { type MemberCertificate, type X509Trust, decodeMemberCertificate, trusted } from "../core/x509/x509-leaf.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 
@@ -50,10 +51,22 @@ interface Seen {
 /** A self-issued certificate is never accepted again. */
 const FOR_EVER: Seen = { generation: Infinity, until: Infinity };
 
+/** A certificate of the swarm whose signature was verified. */
+interface Verified {
+  readonly encoded: Uint8Array;
+  readonly certificate: MemberCertificate;
+  readonly groupKey: Uint8Array;
+}
+
+/** The members of two committees of the largest size. */
+const REMEMBERED = 64;
+
 export class MemberServers {
   readonly #options: MemberServersOptions;
   /** Keyed by account. */
   readonly #certified: Map<string, Seen>;
+  /** The last certificate of each account, which it shows on many connections. */
+  readonly #verified = new BoundedMap<string, Verified>(REMEMBERED);
 
   constructor(options: MemberServersOptions) {
     this.#options = options;
@@ -66,12 +79,14 @@ export class MemberServers {
   }
 
   #judge(account: Uint8Array, encoded: Uint8Array): void {
-    const { trust, nowSeconds, signatures, bareAfterEnd, onCertified } = this.#options;
+    const { trust, nowSeconds, bareAfterEnd, onCertified } = this.#options;
     const keys = trust();
     if (keys === undefined) return;
     const name = bytesToHex(account);
     const now = nowSeconds();
-    const { issuer, subject } = decodeX509Certificate(encoded, "server");
+    const last = this.#verified.get(name);
+    const known = last !== undefined && equalBytes(last.encoded, encoded) ? last : undefined;
+    const { issuer, subject } = known?.certificate.x509 ?? decodeX509Certificate(encoded, "server");
     if (equalBytes(issuer, subject)) {
       const seen = this.#certified.get(name);
       if (seen === undefined || now >= seen.until || isReplaced(seen.generation, keys, now)) return;
@@ -81,7 +96,7 @@ export class MemberServers {
         name,
       );
     }
-    const shown = verifyMemberCertificate(encoded, keys, now, signatures);
+    const shown = this.#verify(name, known ?? { encoded: Uint8Array.from(encoded) }, keys, now);
     if (!equalBytes(shown.account, account)) {
       const found = bytesToHex(shown.account);
       throw refused("wrong-member", `the server shows the certificate of 0x${found} instead of 0x${name}`, name);
@@ -91,6 +106,21 @@ export class MemberServers {
     // By its own clock, a member returns to the self-issued certificate some time before the expiry.
     this.#certified.set(name, bareAfterEnd ? { generation, until: expires - 2 * CLOCK_SKEW_SECONDS } : FOR_EVER);
     if (isFirst) onCertified?.(name);
+  }
+
+  /** Repeats all checks of a known certificate but its decoding, and its signature under the same key. @throws Refusal */
+  #verify(name: string, known: Partial<Verified> & Pick<Verified, "encoded">, keys: X509Trust, now: number): MemberCertificate {
+    const { signatures } = this.#options;
+    const { encoded, certificate = decodeMemberCertificate(encoded) } = known;
+    return trusted(certificate, keys, now, {
+      ...signatures,
+      verifyEd25519: (groupKey, message, signature) => {
+        if (known.groupKey !== undefined && equalBytes(known.groupKey, groupKey)) return true;
+        const isValid = signatures.verifyEd25519(groupKey, message, signature);
+        if (isValid) this.#verified.set(name, { encoded, certificate, groupKey: Uint8Array.from(groupKey) });
+        return isValid;
+      },
+    });
   }
 }
 

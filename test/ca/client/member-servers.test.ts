@@ -67,6 +67,25 @@ describe("identification of a member's server", () => {
     expect(judging({ certified: seen })(bare.certificate), "in another process").to.equal("not-certified");
   });
 
+  it("verifies the signature of a known certificate once for each key, and its validity each time", () => {
+    let known: X509Trust = { meshId, ...trust };
+    let count = 0;
+    const verifyEd25519: typeof nativeSignatures.verifyEd25519 = (...all) => {
+      count++;
+      return nativeSignatures.verifyEd25519(...all);
+    };
+    const judge = judging({ trust: () => known, signatures: { ...nativeSignatures, verifyEd25519 } });
+    const shown = certificate();
+    expect([judge(shown), judge(shown), count]).to.deep.equal(["believed", "believed", 1]);
+    const forged = shown.with(-40, (shown.at(-40) ?? 0) ^ 1);
+    expect([judge(forged), judge(forged)]).to.deep.equal(["bad-signature", "bad-signature"]);
+    known = { ...known, keys: { ...known.keys, ed25519: known.keys.ed25519.with(0, (known.keys.ed25519[0] ?? 0) ^ 1) } };
+    expect(judge(shown)).to.equal("bad-signature");
+    known = { meshId, ...trust };
+    now = expires + 3_600;
+    expect(judge(shown)).to.equal("expired");
+  });
+
   it("accepts a self-issued certificate between members after the keys that signed the last one were replaced", () => {
     let known: X509Trust = { meshId, ...trust };
     const { generation, keys } = known;
