@@ -33,6 +33,7 @@ import { readProxyHeaders } from "./proxy-protocol.js";
 import { RequestSlots, type Slot } from "./request-slots.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { answerBadRequest, listenError, overloaded, tooManyRequests, typed } from "./server-errors.js";
+import { type Measures, measuresOf } from "./server-measures.js";
 import { peerCertificate } from "./peer-certificate.js";
 import type { TlsIdentity } from "./tls-identity.js";
 import { MINIMUM_PSK_LENGTH, TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
@@ -232,6 +233,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     genReqId: () => bytesToHex(randomBytes(8)),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
+    // Fastify would load its own compilers, some 200 modules.
+    schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
     logger: false,
   });
   app.removeAllContentTypeParsers();
@@ -314,6 +317,10 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
       clearTimeout(timer);
     },
   };
+}
+
+function noSchemas(): never {
+  throw new RangeError("routes have no JSON schemas");
 }
 
 function pskOptions({ preSharedKey }: ServerOptions, pskIdentities: WeakMap<TLSSocket, string>): object {
@@ -469,29 +476,4 @@ function refuseWhileDelayed(
     measures.shed("event-loop");
     done(overloaded(retryAfterSeconds));
   });
-}
-
-interface Measures {
-  shed(reason: "address" | "connections" | "event-loop" | "in-flight"): void;
-  answered(route: string, status: number, seconds: number): void;
-  connections(count: () => number): void;
-}
-
-function measuresOf(metrics: Metrics | undefined, prefix = "swarmkeep_http"): Measures {
-  const shed = metrics?.counter(`${prefix}_shed_total`, "Refused connections and requests, by limit", ["limit"]);
-  const answered = metrics?.counter(`${prefix}_answers_total`, "Answers, by route and status", ["route", "status"]);
-  const duration = metrics?.histogram(`${prefix}_duration_seconds`, "Time to an answer, by route", ["route"]);
-  const connections = metrics?.gauge(`${prefix}_connections_count`, "Open connections");
-  return {
-    shed: (limit) => shed?.inc({ limit }),
-    answered(route, status, seconds) {
-      answered?.inc({ route, status: String(status) });
-      duration?.observe({ route }, seconds);
-    },
-    connections(count) {
-      if (connections === undefined) return;
-      // prom-client calls this field when the gauge is scraped.
-      Object.assign(connections, { collect: () => connections.set(count()) });
-    },
-  };
 }
