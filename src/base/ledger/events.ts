@@ -2,7 +2,7 @@
  * Events of the mesh's contracts as a typed union, decoded from logs. Names and types of arguments are those of the
  * ABIs.
  */
-import type { LogDescription, ParamType } from "ethers";
+import type { EventFragment, ParamType } from "ethers";
 
 import type { TypedContractEvent } from "../../../typechain-types/common.js";
 import type { AttestationLog } from "../../../typechain-types/index.js";
@@ -64,18 +64,29 @@ export function eventDecoder(addresses: FollowedAddresses): (log: LedgerLog) => 
   return (log) => {
     const contract = contractOf.get(log.address);
     if (contract === undefined) throw badLog(log, "does not come from a contract of the mesh");
-    let parsed: LogDescription | null;
+    const event = eventsOf(contract).get(log.topics[0]?.toLowerCase());
+    if (event === undefined) throw badLog(log, log.topics.length > 0 ? `is not an event of ${contract}` : "cannot be decoded");
+    let values: readonly unknown[];
     try {
-      parsed = INTERFACES[contract].parseLog(log);
+      values = INTERFACES[contract].decodeEventLog(event, log.data, log.topics);
     } catch (cause) {
       throw badLog(log, "cannot be decoded", cause);
     }
-    if (parsed === null) throw badLog(log, `is not an event of ${contract}`);
     const { blockNumber, transactionHash, logIndex } = log;
-    const args = plainFields(parsed.fragment.inputs, parsed.args);
+    const args = plainFields(event.inputs, values);
     // `args` was decoded with the ABI from which the types were generated.
-    return { contract, name: parsed.name, args, blockNumber, transactionHash, logIndex } as unknown as LedgerEvent;
+    return { contract, name: event.name, args, blockNumber, transactionHash, logIndex } as unknown as LedgerEvent;
   };
+}
+
+const EVENTS: { [C in FollowedName]?: ReadonlyMap<string | undefined, EventFragment> } = {};
+
+/** Returns a contract's events by their topics, which ethers would hash one after the other for each log. */
+function eventsOf(contract: FollowedName): ReadonlyMap<string | undefined, EventFragment> {
+  if (EVENTS[contract] !== undefined) return EVENTS[contract];
+  const events = new Map<string, EventFragment>();
+  INTERFACES[contract].forEachEvent((event) => void events.set(event.topicHash, event));
+  return (EVENTS[contract] = events);
 }
 
 function badLog(log: LedgerLog, what: string, cause?: unknown): LedgerError {

@@ -62,11 +62,13 @@ export class JsonRpcSocket {
   request(method: string, params: readonly unknown[], timeoutMs: number): Promise<unknown> {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
+      const expire = (): void => {
         this.#pending.delete(id);
         const message = `the ledger endpoint ${this.label} did not answer ${method} in ${timeoutMs} ms`;
         reject(new LedgerError("timeout", message, { method }));
-      }, timeoutMs);
+      };
+      // After a stall of this process, timers run before an answer that has arrived meanwhile is read.
+      const timer = setTimeout(() => setImmediate(expire), timeoutMs);
       this.#pending.set(id, {
         resolve: (answer) => {
           clearTimeout(timer);

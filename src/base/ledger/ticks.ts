@@ -56,6 +56,8 @@ export interface DueHead {
 
 /** Number of cached reference blocks: a day of ticks of 30 seconds. */
 const CACHE_SIZE = 2880;
+/** The last blocks are searched first for a tick of the last seconds. */
+const RECENT = { blocks: 32, seconds: 60 } as const;
 
 /** Finds reference blocks. Only finalised blocks are read, so cached results stay valid. */
 export class TickClock {
@@ -93,8 +95,10 @@ export class TickClock {
     if (below !== undefined) low = Math.max(low, below);
     // The block after B(k + 1) exists and is later than T_(k + 1).
     if (above !== undefined) high = Math.min(high, above + 1);
+    // Most searches are for a recent tick, whose blocks the reader still has in memory.
+    const recent = finalised.timestamp - time <= RECENT.seconds ? finalised.number - RECENT.blocks : low;
     while (high - low > 1) {
-      const middle = low + Math.floor((high - low) / 2);
+      const middle = low < recent && recent < high ? recent : low + Math.floor((high - low) / 2);
       const block = await this.#read(middle);
       if (block.timestamp <= time) low = middle;
       else high = middle;

@@ -1,5 +1,6 @@
 import { createServer } from "node:http";
 import { type AddressInfo, type Socket, createServer as createTcpServer } from "node:net";
+import { mock } from "node:test";
 import { inspect } from "node:util";
 
 import { expect } from "chai";
@@ -164,6 +165,17 @@ describe("ledger endpoint", () => {
       node.isSilent = false;
       await endpoint.subscribeHeads(() => undefined);
       expect(await newest(), "of a node that was too slow").to.equal("0x1");
+    });
+
+    it("keeps that connection if the answer arrived while this process stalled", async () => {
+      await endpoint.subscribeHeads(() => undefined);
+      mock.timers.enable({ apis: ["setTimeout"] });
+      try {
+        node.onAnswered = () => void setImmediate(() => mock.timers.tick(1_500));
+        expect(await newest()).to.equal("0x2");
+      } finally {
+        mock.timers.reset();
+      }
     });
 
     it("sends nothing over HTTP after it was closed", async () => {

@@ -86,6 +86,13 @@ describe("ticks", () => {
     expect(reads.length).to.equal(before);
   });
 
+  it("reads only the last blocks for a recent tick", async () => {
+    const chain = chainOf(Array.from({ length: 1000 }, () => 12));
+    const reads: number[] = [];
+    expect(await clockOf(chain, reads).referenceBlock(399, chain[1000] as TimedBlock)).to.equal(997);
+    expect(Math.min(...reads)).to.equal(968);
+  });
+
   it("a head is due on schedule, or if the list changed between two reference blocks; only the newest one", async () => {
     await fc.assert(
       fc.asyncProperty(gaps, fc.array(fc.nat(200), { maxLength: 5 }), fc.nat(30), async (gaps, changes, after) => {

@@ -25,6 +25,8 @@ export class TwoWays {
   socketChain: string | undefined = "0x7a69";
   /** Whether the WebSocket sends no responses. */
   isSilent = false;
+  /** Called after a response over the WebSocket. */
+  onAnswered = (): void => undefined;
   readonly #server = createServer(async (request: IncomingMessage, response) => {
     response.end(answer(JSON.parse(await text(request)) as Call, "0x7a69", "0x1"));
   });
@@ -32,7 +34,9 @@ export class TwoWays {
   async start(): Promise<this> {
     new WebSocketServer({ server: this.#server }).on("connection", (socket: WebSocket) =>
       socket.on("message", (data: Buffer) => {
-        if (!this.isSilent) socket.send(answer(JSON.parse(data.toString()) as Call, this.socketChain, "0x2"));
+        if (this.isSilent) return;
+        socket.send(answer(JSON.parse(data.toString()) as Call, this.socketChain, "0x2"));
+        this.onAnswered();
       }),
     );
     this.#server.listen(0, "127.0.0.1");
