@@ -2,7 +2,7 @@
  * The records of one kind that this validator holds: all in memory, and each in a file. Decisions are made in memory, at once; `flush` has
  * to resolve before an answer shows them.
  */
-import { createHash } from "node:crypto";
+import { type Hash, createHash } from "node:crypto";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -133,9 +133,11 @@ export abstract class Shelf<Item extends Held = Held> {
 
   /** Returns a digest of each group of records. */
   digests(): Uint8Array {
-    const hashes = Array.from({ length: GROUPS.number }, () => createHash("sha256"));
-    for (const { id, digest } of this.#sorted()) hashes[groupOf(id)]?.update(digest);
-    return Uint8Array.from(Buffer.concat(hashes.map((hash) => hash.digest().subarray(0, GROUPS.digestBytes))));
+    const hashes: Hash[] = [];
+    for (const { id, digest } of this.#sorted()) (hashes[groupOf(id)] ??= createHash("sha256")).update(digest);
+    const empty = createHash("sha256").digest();
+    const all = Array.from({ length: GROUPS.number }, (_, group) => hashes[group]?.digest() ?? empty);
+    return Uint8Array.from(Buffer.concat(all.map((digest) => digest.subarray(0, GROUPS.digestBytes))));
   }
 
   /** Returns the next records of the groups whose digests are not these. */
