@@ -188,10 +188,10 @@ describe("ledger follower", () => {
     await record(1, 3);
     const { take } = follow([chain.url]);
     await take(3);
-    const next = take(1);
+    const next = failure(take(1));
     await chain.rpc("evm_revert", snapshot);
     await record(11, 15);
-    expect((await failure(next)).code).to.equal("reorganised");
+    expect((await next).code).to.equal("reorganised");
   });
 
   it("stops immediately with a cursor of another history", async () => {
