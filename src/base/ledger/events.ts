@@ -65,7 +65,8 @@ export function eventDecoder(addresses: FollowedAddresses): (log: LedgerLog) => 
     const contract = contractOf.get(log.address);
     if (contract === undefined) throw badLog(log, "does not come from a contract of the mesh");
     const event = eventsOf(contract).get(log.topics[0]?.toLowerCase());
-    if (event === undefined) throw badLog(log, log.topics.length > 0 ? `is not an event of ${contract}` : "cannot be decoded");
+    if (event === undefined)
+      throw badLog(log, log.topics.length > 0 ? `is not an event of ${contract}` : "cannot be decoded");
     let values: readonly unknown[];
     try {
       values = INTERFACES[contract].decodeEventLog(event, log.data, log.topics);

@@ -254,7 +254,8 @@ const contexts = new WeakMap<ClientCredentials | typeof TLS_PROFILE, SecureConte
 
 function contextOf(credentials: ClientCredentials | undefined): SecureContext {
   const owner = credentials ?? TLS_PROFILE;
-  const context = contexts.get(owner) ?? createSecureContext({ ...TLS_PROFILE, ...(credentials && shownAs(credentials)) });
+  const context =
+    contexts.get(owner) ?? createSecureContext({ ...TLS_PROFILE, ...(credentials && shownAs(credentials)) });
   contexts.set(owner, context);
   return context;
 }

@@ -109,7 +109,12 @@ export class MemberServers {
   }
 
   /** Repeats all checks of a known certificate but its decoding, and its signature under the same key. @throws Refusal */
-  #verify(name: string, known: Partial<Verified> & Pick<Verified, "encoded">, keys: X509Trust, now: number): MemberCertificate {
+  #verify(
+    name: string,
+    known: Partial<Verified> & Pick<Verified, "encoded">,
+    keys: X509Trust,
+    now: number,
+  ): MemberCertificate {
     const { signatures } = this.#options;
     const { encoded, certificate = decodeMemberCertificate(encoded) } = known;
     return trusted(certificate, keys, now, {

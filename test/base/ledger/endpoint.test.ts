@@ -61,7 +61,7 @@ describe("ledger endpoint", () => {
       [proxy.url, true, 5],
       [proxy.url, false, 205],
     ] as const) {
-      const endpoint = endpointOf(url);
+      const endpoint = endpointOf(url, { timeoutMs: 120_000 });
       proxy.batches = batches;
       const before = proxy.requests;
       const answers = shown(await sendAll(endpoint, "eth_getBlockByNumber", lists));

@@ -77,9 +77,12 @@ describe("identification of a member's server", () => {
     const judge = judging({ trust: () => known, signatures: { ...nativeSignatures, verifyEd25519 } });
     const shown = certificate();
     expect([judge(shown), judge(shown), count]).to.deep.equal(["believed", "believed", 1]);
-    const forged = shown.with(-40, (shown.at(-40) ?? 0) ^ 1);
+    const forged = shown.with(shown.length - 40, (shown.at(-40) ?? 0) ^ 1);
     expect([judge(forged), judge(forged)]).to.deep.equal(["bad-signature", "bad-signature"]);
-    known = { ...known, keys: { ...known.keys, ed25519: known.keys.ed25519.with(0, (known.keys.ed25519[0] ?? 0) ^ 1) } };
+    known = {
+      ...known,
+      keys: { ...known.keys, ed25519: known.keys.ed25519.with(0, (known.keys.ed25519[0] ?? 0) ^ 1) },
+    };
     expect(judge(shown)).to.equal("bad-signature");
     known = { meshId, ...trust };
     now = expires + 3_600;

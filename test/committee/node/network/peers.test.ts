@@ -84,14 +84,19 @@ describe("connections to other members", () => {
       const judge = (): void => {
         if (!state.isAccepted) throw refused("not-certified", "the certificate is refused", "Ask another member.");
       };
-      const channel = { credentials: () => state.own, servers: { judgeOf: () => judge }, connections: memberConnections() };
+      const channel = {
+        credentials: () => state.own,
+        servers: { judgeOf: () => judge },
+        connections: memberConnections(),
+      };
       onClose(() => channel.connections.close());
       /** Returns the channel binding of a request by another part. */
       async function ask(): Promise<string> {
         const peers = registeredPeers(projection, new Map([[2, ACCOUNT]]), undefined, channel);
         return hexlify(await peers.get(2, "/v1/asked").finally(() => peers.close()));
       }
-      const replaceKey = () => apply("ValidatorUpdated", { account: ACCOUNT, ...contact, tlsPin: hexlify(seed("key")) });
+      const replaceKey = () =>
+        apply("ValidatorUpdated", { account: ACCOUNT, ...contact, tlsPin: hexlify(seed("key")) });
       return { state, ask, replaceKey };
     }
 
