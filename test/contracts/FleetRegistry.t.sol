@@ -5,6 +5,7 @@ import {FleetRegistry} from "../../contracts/FleetRegistry.sol";
 import {RevocationList} from "../../contracts/RevocationList.sol";
 import {IFleetRegistry} from "../../contracts/interfaces/IFleetRegistry.sol";
 import {BLS12381} from "../../contracts/libraries/BLS12381.sol";
+import {deploy} from "./Cheats.sol";
 import {MeshStub} from "./MeshStub.sol";
 
 /// @notice Random actions of a registrar and the swarm, with a record of what must hold.
@@ -25,8 +26,8 @@ contract FleetsHandler {
 
     constructor() {
         MeshStub stub = new MeshStub();
-        fleets = new FleetRegistry(stub.asAnchor(), stub.asGroupKeys());
-        revocations = new RevocationList(stub.asAnchor(), stub.asGroupKeys(), fleets);
+        fleets = FleetRegistry(deploy("FleetRegistry", abi.encode(stub.asAnchor(), stub.asGroupKeys())));
+        revocations = RevocationList(deploy("RevocationList", abi.encode(stub.asAnchor(), stub.asGroupKeys(), fleets)));
         string[] memory scopes = new string[](1);
         scopes[0] = "grp:city";
         fleets.giveGrant(

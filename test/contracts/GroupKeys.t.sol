@@ -4,7 +4,7 @@ pragma solidity ^0.8.37;
 import {GroupKeys} from "../../contracts/GroupKeys.sol";
 import {IGroupKeys} from "../../contracts/interfaces/IGroupKeys.sol";
 import {BLS12381} from "../../contracts/libraries/BLS12381.sol";
-import {CHEATS} from "./Cheats.sol";
+import {CHEATS, deploy} from "./Cheats.sol";
 import {MeshStub} from "./MeshStub.sol";
 
 /// @notice An anchor with probations of two heads, and the revocation list that counts them.
@@ -42,7 +42,7 @@ contract OfficeHandler {
     uint64 public generation;
 
     constructor() {
-        groupKeys = new GroupKeys(stub.asAnchor());
+        groupKeys = GroupKeys(deploy("GroupKeys", abi.encode(stub.asAnchor())));
         _install(4, true);
     }
 

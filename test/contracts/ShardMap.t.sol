@@ -6,7 +6,7 @@ import {ShardMap} from "../../contracts/ShardMap.sol";
 import {IFleetRegistry} from "../../contracts/interfaces/IFleetRegistry.sol";
 import {IShardMap} from "../../contracts/interfaces/IShardMap.sol";
 import {BLS12381} from "../../contracts/libraries/BLS12381.sol";
-import {CHEATS} from "./Cheats.sol";
+import {CHEATS, deploy} from "./Cheats.sol";
 import {MeshStub} from "./MeshStub.sol";
 
 /// @notice Random rotations, shortenings and invalidations while time passes, with a record of versions that have
@@ -22,7 +22,7 @@ contract ShardMapsHandler {
 
     constructor() {
         MeshStub stub = new MeshStub();
-        FleetRegistry fleets = new FleetRegistry(stub.asAnchor(), stub.asGroupKeys());
+        FleetRegistry fleets = FleetRegistry(deploy("FleetRegistry", abi.encode(stub.asAnchor(), stub.asGroupKeys())));
         shards = ShardMap(fleets.shards());
         string[] memory scopes = new string[](1);
         scopes[0] = "grp:city";

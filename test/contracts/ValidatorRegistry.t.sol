@@ -5,7 +5,7 @@ import {ValidatorRegistry} from "../../contracts/ValidatorRegistry.sol";
 import {IValidatorRegistry} from "../../contracts/interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "../../contracts/libraries/BLS12381.sol";
 import {TlsKey} from "../../contracts/libraries/TlsKeys.sol";
-import {CHEATS} from "./Cheats.sol";
+import {CHEATS, deploy} from "./Cheats.sol";
 import {MeshStub} from "./MeshStub.sol";
 
 /// @notice A registry that accepts any proof of possession, for tests of stakes.
@@ -38,7 +38,7 @@ contract StakeHandler {
     BLS12381.G2Point private _signature;
 
     constructor() {
-        registry = new OpenRegistry(_stub);
+        registry = OpenRegistry(deploy("OpenRegistry", abi.encode(_stub)));
     }
 
     function join(uint96 value) external {
