@@ -5,7 +5,7 @@
 //   node scripts/contracts.mjs           writes types for programs, from deploy/compiled; compiles if sources have changed
 //   node scripts/contracts.mjs --tests   writes artifacts and types for tests, from their archive; compiles likewise
 //   node scripts/contracts.mjs --all     compiles everything, contracts of tests too, and updates the generated files
-//   node scripts/contracts.mjs --check   compiles everything, and fails if a generated file differs
+//   node scripts/contracts.mjs --check   compiles everything into cache/check, and fails if a generated file differs
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, sep } from "node:path";
@@ -49,9 +49,11 @@ const DEPLOYED = [
   "ValidatorRegistry",
 ];
 const mode = process.argv[2] ?? "";
+/** The first one is that of scripts/check.config.ts. */
+const ARTIFACTS = mode === "--check" ? "cache/check/artifacts" : "artifacts";
 
 function artifactOf(name) {
-  const folder = join("artifacts", "contracts");
+  const folder = join(ARTIFACTS, "contracts");
   const file = readdirSync(folder, { recursive: true }).find((path) => path.endsWith(`${name}.sol${sep}${name}.json`));
   const { contractName, sourceName, abi, bytecode, linkReferences } = JSON.parse(
     readFileSync(join(folder, file), "utf8"),
@@ -98,30 +100,45 @@ async function writeTypes(artifacts) {
   writeFileSync(STAMP, sources);
 }
 
-const sources = deployedSources();
-const unpacked = mode === "--tests" && isCurrent(sources) && !areCompiled() ? unpackArchive() : undefined;
-if (mode === "" && isCurrent(sources)) {
-  if (!hasStamp(STAMP, sources)) await writeTypes();
-} else if (unpacked !== undefined) await writeTypes(unpacked);
-else {
-  const compiles = mode === "--check" || !areCompiled();
-  if (compiles) execFileSync("hardhat", ["build", "--quiet", "--no-typechain"], { stdio: "inherit" });
-  const files = await generatedFiles(sources);
-  const differing = files.filter(([path, text]) => !existsSync(path) || readText(path) !== text);
-  const archive = compiledText();
-  const stale = [...differing.map(([path]) => path), ...(archive === archivedText() ? [] : [ARCHIVE])];
-  if (mode === "--check" && stale.length > 0) {
-    process.stderr.write(
-      `error: files differ from the contracts' sources: ${stale.join(", ")}. Run \`npm run contracts\` and commit it.\n`,
-    );
-    process.exit(1);
-  }
+function compile(options = [], env = process.env) {
+  execFileSync("hardhat", [...options, "build", "--quiet", "--no-typechain"], { stdio: "inherit", env });
+}
+
+/** Returns path and text of each generated file that differs from the compiler's output. */
+async function differingFiles() {
+  return (await generatedFiles(sources)).filter(([path, text]) => !existsSync(path) || readText(path) !== text);
+}
+
+async function check() {
+  const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --require ./scripts/solc-calls.cjs`;
+  compile(["--config", "scripts/check.config.ts"], { ...process.env, NODE_OPTIONS });
+  const stale = (await differingFiles()).map(([path]) => path);
+  if (compiledText(ARTIFACTS) !== archivedText()) stale.push(ARCHIVE);
+  if (stale.length === 0) return;
+  process.stderr.write(
+    `error: files differ from the contracts' sources: ${stale.join(", ")}. Run \`npm run contracts\` and commit it.\n`,
+  );
+  process.exitCode = 1;
+}
+
+async function update() {
+  const compiles = !areCompiled();
+  if (compiles) compile();
+  const differing = await differingFiles();
   mkdirSync(COMPILED, { recursive: true });
   for (const [path, text] of differing) writeFileSync(path, text);
-  if (stale.includes(ARCHIVE)) writeArchive(archive);
+  const archive = compiledText(ARTIFACTS);
+  if (archive !== archivedText()) writeArchive(archive);
   if (compiles) {
-    // Tests run during a check, and import the types.
-    if (mode !== "--check" || !hasStamp(STAMP_OF_TESTS, contractSources())) await writeTypes(artifactPaths());
+    await writeTypes(artifactPaths(ARTIFACTS));
     markCompiled();
   }
 }
+
+const sources = deployedSources();
+const unpacked = mode === "--tests" && isCurrent(sources) && !areCompiled() ? unpackArchive() : undefined;
+if (mode === "--check") await check();
+else if (mode === "" && isCurrent(sources)) {
+  if (!hasStamp(STAMP, sources)) await writeTypes();
+} else if (unpacked === undefined) await update();
+else if (!hasStamp(STAMP_OF_TESTS, contractSources())) await writeTypes(unpacked);

@@ -7,19 +7,20 @@ import { brotliCompressSync, brotliDecompressSync } from "node:zlib";
 import { contractSources } from "./contract-sources.mjs";
 
 export const ARCHIVE = "test/contracts/fixtures/artifacts.json.br";
-const FOLDER = join("artifacts", "contracts");
 
-export function artifactPaths() {
-  return readdirSync(FOLDER, { recursive: true })
+/** @param artifacts folder to which the compiler has written */
+export function artifactPaths(artifacts) {
+  const folder = join(artifacts, "contracts");
+  return readdirSync(folder, { recursive: true })
     .map((name) => name.split(sep).join("/"))
     .filter((name) => name.endsWith(".json"))
     .toSorted()
-    .map((name) => join(process.cwd(), FOLDER, name));
+    .map((name) => join(process.cwd(), folder, name));
 }
 
 /** Returns the archive's text for the artifacts that the compiler wrote. */
-export function compiledText() {
-  const artifacts = artifactPaths().map((path) => {
+export function compiledText(folder) {
+  const artifacts = artifactPaths(folder).map((path) => {
     // These depend on which other files were compiled in the same run.
     return { ...JSON.parse(readFileSync(path, "utf8")), buildInfoId: undefined, immutableReferences: undefined };
   });

@@ -6,7 +6,7 @@ const SCENARIOS = "test/e2e/";
 const FIRST_SCENARIO = `${SCENARIOS}up.test.ts`;
 /** `npm test` leaves files to `npm run test:all` that take a processor for longer. */
 const QUICK_SECONDS = 10;
-/** Loading the sources takes a process some 5 s, so it gets files for this long. Longer runs end less evenly. */
+/** A new process loads the sources and optimises them again, so it gets files for this long. Longer runs end less evenly. */
 const BATCH_SECONDS = 60;
 /** Assumed for a file that has no record yet. */
 const UNKNOWN = [5, 5];

@@ -14,18 +14,23 @@ import { runWatched } from "./watched-process.mjs";
 
 /** More than 8 would exhaust the memory of small machines with many cores. */
 const CORES = Math.min(availableParallelism(), 8);
-/** Processes at a time. Tests wait for two fifths of their time, and scenarios for longer. */
-const LIMITS = { all: 2 * CORES, scenarios: CORES };
+/**
+ * Processes at a time. Tests wait for two fifths of their time, and scenarios for two thirds: with one scenario for each
+ * core, the last third of a run would have only scenarios, on cores that are mostly idle.
+ */
+const LIMITS = { all: Math.floor(2.5 * CORES), scenarios: Math.floor(1.5 * CORES) };
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
 /**
  * A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process.
- * Beside scenarios on two slow cores, the compiler is silent for 18 minutes.
+ * The compiler is silent for longest.
  */
 const SILENCE_SECONDS = 2_100;
 /** Characters at the end of the output of a process that has failed without a summary. */
 const SHOWN_OF_CRASH = 4_000;
-const USES_CONTRACTS = /from "hardhat"|\/typechain-types\//;
+/** Tests that run the bundled program, and the code that bundles it. */
+const RUNS_PROGRAM = /\bprogram\(\)/;
+const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
 /**
  * Scenarios that run alone. The demonstration's committee changes all the time, which takes two cores: beside other tests it
  * lasts several times as long, and so do they.
@@ -129,8 +134,8 @@ async function mocha(files, settings) {
   return { ...ended, ...(existsSync(path) && readJson(path)) };
 }
 
-/** Returns the jobs that run `files`; `after` is one that has to end before them. */
-function jobsOf(files, after) {
+/** Returns the jobs that run `files`. Those that need the bundled program wait for the job `bundler`. */
+function jobsOf(files, bundler) {
   const meshOf = (path) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(path, "utf8"))?.[0];
   return batchesOf(files, readJson(DURATIONS), meshOf).map((batch) => {
     const hasPriority = isScenario(batch[0]);
@@ -139,7 +144,7 @@ function jobsOf(files, after) {
       name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
       isScenario: hasPriority,
       isAlone,
-      after: !isAlone && batch.some((path) => contains(path, USES_CONTRACTS)) ? after : undefined,
+      after: !isAlone && batch.some((path) => contains(path, RUNS_PROGRAM)) ? bundler : undefined,
       run: () => mocha(batch, { niceness: hasPriority ? 0 : NICENESS }),
     };
   });
@@ -148,14 +153,26 @@ function jobsOf(files, after) {
 async function runFiles(files, hasSolidity) {
   const prepared = await contracts("--tests", { isShown: true });
   if (!prepared.ok) return [prepared];
-  // Only the tests in Solidity need the compiler's own output. It replaces the artifacts that other tests read.
   const compiler = { name: "the compiler", run: () => contracts("--check") };
   const solidity = {
     name: "tests in Solidity",
     after: compiler,
-    run: () => start("hardhat", ["test", "solidity", "--no-compile"], { niceness: NICENESS }),
+    run: () =>
+      start("hardhat", ["--config", "scripts/check.config.ts", "test", "solidity", "--no-compile"], {
+        niceness: NICENESS,
+      }),
   };
-  const jobs = hasSolidity ? [compiler, solidity, ...jobsOf(files, compiler)] : jobsOf(files);
+  // Otherwise each of the first processes would make the same bundle.
+  const bundler = {
+    name: "the program's bundle",
+    run: () => start(process.execPath, ["--import", "./scripts/typescript.mjs", "--input-type=module", "-e", BUNDLE]),
+  };
+  const tests = jobsOf(files, bundler);
+  const jobs = [
+    ...(tests.some(({ after }) => after === bundler) ? [bundler] : []),
+    ...(hasSolidity ? [compiler, solidity] : []),
+    ...tests,
+  ];
   let ended = 0;
   return runJobs(jobs, LIMITS, ({ name }, { text, ok }, seconds) => {
     const progress = `[${++ended}/${jobs.length} at ${Math.round(process.uptime())} s]`;
