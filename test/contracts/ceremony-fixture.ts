@@ -43,6 +43,8 @@ import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
 import { domainSeparator, statementDigest } from "../../src/base/statements/eip712.js";
 import { quorumOf, type Quorum } from "../../src/base/statements/quorum.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
+// Dealings are judged with the arithmetic that validators use.
+import "../../src/base/runtime/sodium.js";
 import type {
   CeremonyJudge,
   GroupKeys,
