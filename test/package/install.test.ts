@@ -191,9 +191,14 @@ describe("the package", function () {
 
   describe("with a local mesh", () => {
     let data: string;
+    /** Of the global installation. */
+    let prefix: string;
     let ready: { readonly rpc: string; readonly next: readonly string[] };
 
     before(async () => {
+      // Installed first, since the mesh takes processor time while it runs.
+      prefix = await scratchFolder();
+      await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix, NEWER);
       data = join(await scratchFolder(), "mesh");
       mesh = start(`swarmkeep up --json --data ${data}`, full, [programs(full), ...OLDER]);
       const lines = createInterface({ input: mesh.stdout as NodeJS.ReadableStream });
@@ -224,8 +229,6 @@ describe("the package", function () {
     }
 
     it("deploys another mesh from a global installation", async () => {
-      const prefix = await scratchFolder();
-      await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix, NEWER);
       const at = [join(prefix, "bin"), ...NEWER];
       const operator = join(prefix, "operator");
       await writeFile(join(prefix, "passphrase"), "correct horse battery staple\n", { mode: 0o600 });
