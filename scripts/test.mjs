@@ -32,8 +32,8 @@ const SHOWN_OF_CRASH = 4_000;
 const RUNS_PROGRAM = /\bprogram\(\)/;
 const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
 /**
- * Scenarios that run alone. The demonstration's committee changes all the time, which takes two cores: beside other tests it
- * lasts several times as long, and so do they.
+ * Scenarios that run alone. The demonstration's eight validators have 8 s for each phase of a handover, which they miss beside
+ * other tests.
  */
 const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
 const MAXIMUM_SHARDS = 64;
