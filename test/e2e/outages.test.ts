@@ -131,7 +131,9 @@ describe("a swarm with outages", function () {
 
     const { members, trust, quorum } = await mesh.clients();
     const provisioning = await provisioningOf(fleet, 2);
-    const order = { provisioning, identity: keystore.identity, notBefore: certificate.notBefore + 1 };
+    // Members refuse a start more than a minute ago, and the restart may have taken longer.
+    const notBefore = Math.max(certificate.notBefore + 1, Math.floor(Date.now() / 1_000) - 10);
+    const order = { provisioning, identity: keystore.identity, notBefore };
     const codes = await Promise.all(members.map((member) => codeOf(askOne(member, order, trust))));
     expect(codes.filter((code) => code === "serial-taken").length).to.be.at.least(quorum.t);
     await agent.renew({ algorithm: COSE_ALG.eddsa });
