@@ -16,8 +16,21 @@ export const ON_DEMAND = { epochSeconds: 86_400, probationSeconds: 300, probatio
 /** Bits of `GroupKeys.since` in its slot. */
 const SINCE = ((1n << 64n) - 1n) << 8n;
 
+/** Sets the clocks to the time of the head that ends the current probation, if it is not due yet. @returns that time */
+export async function skipToProbationHead(mesh: ScenarioMesh): Promise<number> {
+  const { anchor, groupKeys } = mesh.ledger.contracts;
+  const [start, { tickSeconds }, { head }] = await Promise.all([
+    anchor.start(),
+    anchor.parameters(),
+    groupKeys.probation(),
+  ]);
+  const due = Number(start + head * tickSeconds);
+  await mesh.skipPast(due);
+  return due;
+}
+
 /** Starts the next rotation, unless one is under way or the committee in office is on probation. */
-export async function endEpoch({ ledger, registrar }: ScenarioMesh): Promise<void> {
+async function endEpoch({ ledger, registrar }: ScenarioMesh): Promise<void> {
   const { groupKeys, registry, rotation } = ledger.contracts;
   if ((await rotation.isFrozen()) || (await groupKeys.inProbation())) return;
   const { endpoint, addresses } = ledger;
@@ -40,8 +53,10 @@ export async function endEpoch({ ledger, registrar }: ScenarioMesh): Promise<voi
 /** Ends one epoch after the other until `isSo`, which is checked all the time. */
 export async function rotateUntil(mesh: ScenarioMesh, what: string, isSo: () => Promise<boolean>): Promise<void> {
   const look = async (): Promise<true | undefined> => {
+    // Read first: the probation of a committee that ends the wait is left to the caller.
+    const isSkipped = mesh.clock !== undefined && (await mesh.ledger.contracts.groupKeys.inProbation());
     if (await isSo()) return true;
-    await endEpoch(mesh);
+    await (isSkipped ? skipToProbationHead(mesh) : endEpoch(mesh));
     return undefined;
   };
   await eventually(what, look, 480);

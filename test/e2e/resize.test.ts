@@ -4,8 +4,10 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { blockTime } from "../../src/committee/client/ledger.js";
+import { approveAt } from "./approvals.js";
 import { makeFleet, openFrom } from "./devices.js";
-import { ON_DEMAND, rotate, rotateUntil } from "./epochs.js";
+import { ON_DEMAND, rotate, rotateUntil, skipToProbationHead } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
@@ -13,12 +15,13 @@ import { eventually } from "./waiting.js";
 const PARAMETERS = {
   ...ON_DEMAND,
   committeeSize: 4,
-  phaseSeconds: 30,
-  // The test waits for a whole probation, and kills members before they sign its last head.
-  probationSeconds: 40,
+  probationSeconds: 150,
+  // The test kills members before they sign the last head of a probation.
   probationHeads: 2,
-  headSeconds: 4,
+  headSeconds: 20,
 };
+/** A committee that works signs and posts a head within this time. */
+const SIGNING_SECONDS = 8;
 
 describe("a committee that changes its size", function () {
   this.timeout(900_000);
@@ -26,7 +29,7 @@ describe("a committee that changes its size", function () {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    mesh = await ScenarioMesh.found({ validators: 7, parameters: PARAMETERS });
+    mesh = await ScenarioMesh.found({ validators: 7, parameters: PARAMETERS, skipsWaits: true });
   });
   after(() => mesh?.close());
 
@@ -37,13 +40,9 @@ describe("a committee that changes its size", function () {
     await succeed(["mesh", "resize", operator, `--seats=${seats}`, `--out=${statement}`]);
     const committee = await mesh.ledger.contracts.groupKeys.committee();
     const members = mesh.validators.filter(({ place }) => committee.includes(place.account));
-    await Promise.all(
-      members.map(({ place }) =>
-        succeed(["validator", "approve", `--data=${place.folder}`, `--statement=${statement}`, "--yes"]),
-      ),
-    );
+    await approveAt(members, statement);
     const submit = async (): Promise<string> => succeed(["mesh", "resize", operator, `--statement=${statement}`]);
-    await eventually("the swarm signs the resize", submit, 60);
+    await eventually("the swarm signs the resize", submit);
   }
 
   async function rotateTo(seats: number): Promise<void> {
@@ -52,6 +51,14 @@ describe("a committee that changes its size", function () {
       (await groupKeys.committee()).length === seats && !(await groupKeys.inProbation());
     // On busy cores a committee may miss its probation, and is then drawn again.
     await rotateUntil(mesh, `a committee of ${seats} is in office, and has shown that it works`, hasThem);
+  }
+
+  /** Leaves the committee some seconds to sign the head that would end its probation, and skips the rest. */
+  async function skipProbation(): Promise<void> {
+    const until = Number((await mesh.ledger.contracts.groupKeys.probation()).until);
+    const overdue = (await skipToProbationHead(mesh)) + SIGNING_SECONDS;
+    await eventually("the head is overdue", async () => (await blockTime(mesh.ledger.endpoint)) > overdue || undefined);
+    await mesh.skipPast(until);
   }
 
   it("grows to seven seats and shrinks to four; if the new committee fails right after its activation, the previous one returns", async () => {
@@ -72,6 +79,7 @@ describe("a committee that changes its size", function () {
     await Promise.all(fresh.map((validator) => validator.kill()));
     expect(await groupKeys.committee()).to.have.length(7);
     const failed = await groupKeys.epoch();
+    await skipProbation();
     await eventually("the probation is over", async () => (await groupKeys.epoch()) > failed || undefined, 180);
     expect(await groupKeys.committee()).to.deep.equal(four);
     const reverted = await groupKeys.queryFilter(groupKeys.filters.OfficeReverted(failed));

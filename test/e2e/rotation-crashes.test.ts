@@ -10,15 +10,16 @@ import { soak } from "./soaking.js";
 import type { ValidatorProcess } from "./validator-process.js";
 
 describe("rotation with members that are killed", function () {
-  this.timeout(600_000);
+  this.timeout(900_000);
   let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    // The others wait a whole phase for a member that stays dead.
+    // The others wait a whole phase for a member that stays dead, and skipping it must not end their leases.
     mesh = await ScenarioMesh.found({
       validators: 7,
-      parameters: { ...ON_DEMAND, committeeSize: 4, phaseSeconds: 30 },
+      skipsWaits: true,
+      parameters: { ...ON_DEMAND, committeeSize: 4, phaseSeconds: 30, headSeconds: 20 },
     });
   });
   after(() => mesh?.close());

@@ -5,6 +5,7 @@
 import { expect } from "chai";
 
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { blockTime } from "../../src/committee/client/ledger.js";
 import { type Fleet, makeFleet, openFrom } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { describeInNamespace } from "./network/own-namespace.js";
@@ -65,6 +66,7 @@ describeInNamespace({
         parameters: TIMES,
         pace: { blockSeconds: 2 },
         network,
+        skipsWaits: true,
       });
       fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: DEVICES }]);
     });
@@ -114,7 +116,8 @@ describeInNamespace({
         const { ok, silence } = await validator.health();
         return ok || silence === null ? undefined : true;
       };
-      // It takes as long as a revocation head is valid.
+      // It takes as long as a revocation head is valid. The skipped part alone silences no member.
+      await mesh.skipPast((await blockTime(mesh.ledger.endpoint)) + 0.6 * TIMES.headLifetimeSeconds);
       await Promise.all(two.map((one) => eventually("its health reports silence", () => isSilent(one), 180)));
       await expectCertificate(await newDevice());
       await network.heal();

@@ -12,14 +12,15 @@ import { AskingDevices, type Requests } from "./asking-devices.js";
 import { ISSUING_FAILPOINTS, ROTATION_FAILPOINTS } from "./crashes.js";
 import { rotateUntil } from "./epochs.js";
 import type { ScenarioMesh } from "./harness.js";
+import { PHASE, skipWaitFor } from "./phases.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
 /** A valid request without a response within this time is lost. */
 const LOST_SECONDS = 30;
-/** The phase of a ceremony from which on seats are fixed. */
-const DEALING = 2n;
+/** Time between two skipped phases, in which devices ask and members renew their leases. */
+const STEADY_SECONDS = 12;
 /** Maximum time for each step of a rotation, in seconds. */
 const PATIENCE = 230;
 const FAILPOINTS = [
@@ -69,7 +70,7 @@ export async function soak(
   await revoked.revoke(REVOCATION_REASON.keyCompromise);
   const refused = async (): Promise<true | undefined> =>
     (await codeOf(revoked.renew({ attempts: 1 }))) === "revoked" ? true : undefined;
-  await eventually("the revocation is final, and counts", refused, 30);
+  await eventually("the revocation is final, and counts", refused);
 
   let rightlyRefused = 0;
   let publicKeyChanges = 0;
@@ -114,7 +115,7 @@ async function rotateWithDeaths(
   const { groupKeys } = mesh.ledger.contracts;
   const killed = new Set([await killOne(choose(await seatedIn(mesh, "office")), choose)]);
   await meanwhile();
-  await eventually("the next committee has its seats", async () => isSeated(mesh, epoch), PATIENCE);
+  await untilDespiteDeaths(mesh, "the next committee has its seats", () => isSeated(mesh, epoch));
   const office = new Set(await seatedIn(mesh, "office"));
   const next = await seatedIn(mesh, "ceremony");
   const fresh = next.filter((validator) => !office.has(validator));
@@ -122,8 +123,22 @@ async function rotateWithDeaths(
     killed.add(await killOne(choose(fresh), choose));
   }
   const hasBegun = async (): Promise<true | undefined> => ((await groupKeys.epoch()) > epoch ? true : undefined);
-  await eventually(`epoch ${epoch + 1n} began`, hasBegun, PATIENCE);
+  await untilDespiteDeaths(mesh, `epoch ${epoch + 1n} began`, hasBegun);
   await Promise.all([...killed].map(comeBack));
+}
+
+/** Waits for a step of a rotation. A mesh with its own clock skips the rest of phases that wait only for the dead. */
+async function untilDespiteDeaths(
+  mesh: ScenarioMesh,
+  what: string,
+  look: () => Promise<true | undefined>,
+): Promise<void> {
+  const skipAndLook = async (): Promise<true | undefined> => {
+    const dead = mesh.validators.filter(({ isUp }) => !isUp).map(({ place }) => place.account);
+    if (dead.length > 0 && (mesh.clock?.steadySeconds ?? 0) > STEADY_SECONDS) await skipWaitFor(mesh, dead);
+    return look();
+  };
+  await eventually(what, skipAndLook, PATIENCE);
 }
 
 async function hasEnded({ ledger: { contracts } }: ScenarioMesh, epoch: bigint): Promise<boolean> {
@@ -159,7 +174,7 @@ async function isSeated({ ledger: { contracts } }: ScenarioMesh, epoch: bigint):
   const [office, current] = await Promise.all([groupKeys.office(), ceremony.current()]);
   if (office.epoch > epoch) return true;
   if (current === office.ceremony) return undefined;
-  return (await ceremony.statusOf(current)).phase >= DEALING ? true : undefined;
+  return (await ceremony.statusOf(current)).phase >= PHASE.deal ? true : undefined;
 }
 
 /** Returns the members of the committee in office, or of the ceremony for the next one. */
