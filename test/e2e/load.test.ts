@@ -14,7 +14,7 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { type LoadOrder, type LoadResult, loadIdentity } from "./load-generator.js";
-import { guarded } from "./processes.js";
+import { TYPESCRIPT, guarded } from "./processes.js";
 
 /** Ten thousand devices take some minutes on two cores. The default is lower, and each test prints the number. */
 const DEVICES = Number(process.env["SWARMKEEP_E2E_DEVICES"] ?? 1_000);
@@ -32,7 +32,7 @@ describe("a large fleet", function () {
     mesh = await sharedMesh("four");
     const publicKeys = Array.from({ length: DEVICES + OWN }, (_, i) => loadIdentity(i).key);
     fleet = await makeFleet(mesh, [{ join: "identity-key", publicKeys }]);
-    generator = fork(GENERATOR, [mesh.meshFile, fleet.batch.path], { execArgv: ["--import", "tsx"] });
+    generator = fork(GENERATOR, [mesh.meshFile, fleet.batch.path], { execArgv: TYPESCRIPT });
     guarded(generator);
     expect(await answer()).to.equal("ready");
   });

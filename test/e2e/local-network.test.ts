@@ -20,7 +20,7 @@ import type { Host } from "./network/host.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { type Running, Segments, addressOf } from "./network/segments.js";
 import { noSlowNetwork } from "./network/slow-network.js";
-import { type Ended, command } from "./processes.js";
+import { type Ended, TYPESCRIPT, command } from "./processes.js";
 import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
@@ -99,7 +99,7 @@ describeInNamespace({
       await network.drop(lossy, 2, 254);
       await lossy.batch([`route add default via ${addressOf(2, 254)}`]);
       const claimed = ["lan2", Buffer.from(mesh.mesh.meshId).toString("hex"), ...[1, 2, 3, 4].map(endpointOf)];
-      liar = network.start(await network.add(HOST.liar, [2]), [process.execPath, "--import", "tsx", LIAR, ...claimed]);
+      liar = network.start(await network.add(HOST.liar, [2]), [process.execPath, ...TYPESCRIPT, LIAR, ...claimed]);
       fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 5 }]);
       sensor = await newDevice(await network.add(HOST.sensor, [1]));
       gateway = await newDevice(await network.add(HOST.gateway, [1, 2]));

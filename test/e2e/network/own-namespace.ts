@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
-import { guarded } from "../processes.js";
+import { TYPESCRIPT, guarded } from "../processes.js";
 
 const INSIDE = "SWARMKEEP_TEST_NAMESPACE";
 const MOCHA = createRequire(import.meta.url).resolve("mocha/bin/mocha.js");
@@ -57,16 +57,7 @@ class Results {
   #end: Error | undefined;
 
   constructor(file: string) {
-    const mocha = [
-      process.execPath,
-      "--import",
-      "tsx",
-      MOCHA,
-      "--bail",
-      "--reporter",
-      "json-stream",
-      fileURLToPath(file),
-    ];
+    const mocha = [process.execPath, ...TYPESCRIPT, MOCHA, "--bail", "--reporter", "json-stream", fileURLToPath(file)];
     const child = spawn("unshare", ["--net", ...mocha], {
       env: { ...process.env, [INSIDE]: "1" },
       stdio: ["ignore", "pipe", "pipe"],
