@@ -32,6 +32,7 @@ import { TestMesh } from "../../device/mesh-fixture.js";
 import { codeOf } from "../../errors.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { POLICY, random } from "./dealer.js";
+import type { FinalisedBlock } from "../../../src/committee/node/signing-status.js";
 import { CredentialMembers } from "./members.js";
 
 describe("the key for anonymous credentials", () => {
@@ -115,6 +116,22 @@ describe("the key for anonymous credentials", () => {
     await world.run(1);
     expectIssuing(2, 3, 4);
     expect(world.keys).to.have.length(1);
+  });
+
+  it("is opened once for a signed proposal, whose shares a member forgets when it leaves office", async () => {
+    await world.run(1);
+    const member = world.member(2);
+    const contributions = [1, 2, 3].map((seat) => contributionOf(seat));
+    const isOpened = async (): Promise<boolean> => {
+      const before = member.verified;
+      expect(decodeProposalAnswer(await propose(contributions))).to.have.length(96);
+      return member.verified > before;
+    };
+    expect([await isOpened(), await isOpened()]).to.deep.equal([true, false]);
+    Object.assign(member.status, { committee: undefined });
+    await member.keeper.advance({ timestamp: 5 } as FinalisedBlock);
+    Object.assign(member.status, { committee: world.committee });
+    expect(await isOpened()).to.equal(true);
   });
 
   it("is not dealt by fewer than t members", async () => {

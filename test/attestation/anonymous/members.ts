@@ -57,6 +57,8 @@ export class Member {
   readonly secret: Uint8Array;
   readonly folder: string;
   isUp = true;
+  /** Number of signatures that the keeper has verified. */
+  verified = 0;
   /** Replaces the answers of a dishonest member. */
   lie: ((asked: Asked, honest: Answer) => Promise<Uint8Array>) | undefined;
   status!: SigningStatus;
@@ -102,7 +104,7 @@ export class Member {
       peers: () => peers,
       files: new DealingFiles(this.folder),
       turnSeconds: 5,
-      bls: blstBls,
+      bls: { ...blstBls, verify: (...given) => (this.verified++, blstBls.verify(...given)) },
       log: silentLogger,
     });
     this.startIssuer();

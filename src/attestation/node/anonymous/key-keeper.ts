@@ -219,6 +219,8 @@ export class KeyKeeper {
     const { ledger, signingStatus, files, log } = this.#options;
     const peers = this.#options.peers();
     if (this.#opened?.round.epoch !== signingStatus.committee?.epoch) this.#opened = undefined;
+    // A signed proposal has shares too, which must not outlast the term.
+    if (this.#next?.round.epoch !== signingStatus.committee?.epoch) delete this.#next?.signed;
     if (peers === undefined || this.#stop.signal.aborted) return;
     const { committee } = signingStatus.inOffice();
     if (this.#keyOf(committee)?.shares !== undefined && finalised.timestamp < this.#readAt + READING_SECONDS) return;
