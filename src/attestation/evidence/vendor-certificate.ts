@@ -58,8 +58,11 @@ function expectUsable({ notBefore, notAfter, critical }: VendorCertificate, time
   throw new EvidenceError("evidence-expired", field, period);
 }
 
-/** Issuers whose signature was verified. Only authorities occur again, since vendor-x509.ts caches their objects. */
-const verifiedIssuers = new WeakMap<X509Certificate, X509Certificate>();
+/**
+ * SHA-256 of the issuer whose signature was verified. Only authorities occur again, since vendor-x509.ts caches their
+ * objects. The issuer's object would keep all those above it in memory, beyond the bound of that cache.
+ */
+const verifiedIssuers = new WeakMap<X509Certificate, string>();
 
 /** @throws EvidenceError `evidence-unsupported` for the algorithm or the issuer's key; Refusal `malformed` */
 function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: VendorCertificate, field: string): boolean {
@@ -70,9 +73,10 @@ function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: Vend
   outer.any();
   if (!outer.skipIf(algorithm)) return false;
   outer.whole(DER.bitString);
-  if (verifiedIssuers.get(x509) === issuer.x509) return true;
+  const hash = fingerprint(issuer.encoded);
+  if (verifiedIssuers.get(x509) === hash) return true;
   const isSigned = x509.verify(keyOfCertificate(issuer, field));
-  if (isSigned) verifiedIssuers.set(x509, issuer.x509);
+  if (isSigned) verifiedIssuers.set(x509, hash);
   return isSigned;
 }
 

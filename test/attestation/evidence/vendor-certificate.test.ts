@@ -1,4 +1,8 @@
 /** Chains and revocation lists of hardware vendors: each rule that a certificate can break. */
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
 import { expect } from "chai";
 
 import type { VendorRoots } from "../../../src/attestation/evidence/evidence.js";
@@ -10,6 +14,7 @@ import {
   verifyEndorsementChain,
 } from "../../../src/attestation/evidence/vendor-certificate.js";
 import { checkNotRevoked } from "../../../src/attestation/evidence/vendor-crl.js";
+import { readVendorCertificate } from "../../../src/attestation/evidence/vendor-x509.js";
 import { concatBytes } from "../../../src/base/crypto/bytes.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { derOid, derSequence } from "../../../src/base/encoding/der.js";
@@ -68,6 +73,23 @@ describe("a vendor's chain of certificates", () => {
       expect(chainOf(machine, authority, root)).to.include({ root: "test" });
       expect(codeOfCall(() => verifyEndorsementChain(chain, NOW))).to.equal("evidence-forged");
     }
+  });
+
+  it("does not keep its issuers in memory once they have left the cache of 64 authorities", async () => {
+    let issuer = issue("link 0", "P-256", undefined, { isAuthority: true });
+    const first = new WeakRef(readVendorCertificate(issuer.certificate, field).x509);
+    for (let i = 1; i <= 70; i++) {
+      const next = issue(`link ${i}`, "P-256", issuer, { isAuthority: true });
+      expect(endorsementChain(next.certificate, [issuer.certificate])).to.have.length(2);
+      issuer = next;
+    }
+    // A weak reference holds its target until the end of the task that created it.
+    await setImmediate();
+    setFlagsFromString("--expose-gc");
+    const collect = runInNewContext("gc") as () => void;
+    setFlagsFromString("--no-expose-gc");
+    collect();
+    expect(first.deref() === undefined, "the first issuer is collected").to.equal(true);
   });
 
   it("is refused below a certificate that may not issue others", () => {
