@@ -67,7 +67,7 @@ export class CustodianConnections {
       error instanceof RemoteError && error.retryAfter !== undefined && isWorthwhile(error, failed)
         ? 1_000 * error.retryAfter
         : undefined;
-    const limits = { attempts: PATIENT_ATTEMPTS, signal: request.signal };
+    const limits = { attempts: PATIENT_ATTEMPTS, signal: this.#signalOf(request) };
     return retry(() => this.post(target, path, request), { ...limits, delayAfter, keepsErrorOnAbort: true });
   }
 
@@ -81,13 +81,17 @@ export class CustodianConnections {
       }),
     );
     try {
-      // Without a listener on the common signal for each request.
-      const signal = AbortSignal.any([...(request.signal === undefined ? [] : [request.signal]), this.#end.signal]);
+      const signal = this.#signalOf(request);
       return (await client.request({ method: "POST", ...request, ...this.#inNameOfUser(path, request.body), signal }))
         .body;
     } catch (error) {
       throw refusalOf(endpoint, error);
     }
+  }
+
+  /** Without a listener on the common signal for each request. */
+  #signalOf({ signal }: CustodianRequest): AbortSignal {
+    return AbortSignal.any([...(signal === undefined ? [] : [signal]), this.#end.signal]);
   }
 
   /** Adds the grant of an account. An order has it already. */
@@ -98,8 +102,13 @@ export class CustodianConnections {
   }
 }
 
-function isPassing({ status, code }: RemoteError, failed: number): boolean {
-  return status === TOO_MANY_REQUESTS || (code === "overloaded" && failed < OVERLOADED_ATTEMPTS);
+/** Whether a custodian has refused a request for the rate of this client. */
+export function isRateLimited({ status }: RemoteError): boolean {
+  return status === TOO_MANY_REQUESTS;
+}
+
+function isPassing(error: RemoteError, failed: number): boolean {
+  return isRateLimited(error) || (error.code === "overloaded" && failed < OVERLOADED_ATTEMPTS);
 }
 
 /** Replaces errors of connections whose advice concerns validators. */

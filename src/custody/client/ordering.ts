@@ -31,7 +31,7 @@ import { signWithTlsKey } from "../../base/net/tls-identity.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
-import type { Connections } from "./custodian-connections.js";
+import { type Connections, isRateLimited } from "./custodian-connections.js";
 import { PART_MILLISECONDS } from "./share-rounds.js";
 import { isRecoverable, isSignature } from "./signatures.js";
 
@@ -122,11 +122,14 @@ export class Ordering {
     const isLast = ({ pin }: Target): number => Number((this.#failed.get(bytesToHex(pin)) ?? 0) > now - TURN_SECONDS);
     const refusals = new Map<string, number>();
     const failures: { readonly endpoint: string; readonly error: Error }[] = [];
-    for (const coordinator of coordinatorsOf(plan, now).toSorted((a, b) => isLast(a) - isLast(b))) {
+    const coordinators = coordinatorsOf(plan, now).toSorted((a, b) => isLast(a) - isLast(b));
+    for (const coordinator of coordinators) {
       try {
         const body = encodeCoordinateRequest({ order: this.#signed(record, input, coordinator), input });
         const request = { body, timeoutMilliseconds: ORDER_MILLISECONDS, ...(signal && { signal }) };
-        const answer = await this.#connections.postPatiently(coordinator, CUSTODY_PATH.coordinate, request);
+        // An overloaded coordinator is waited for only if no other one is left.
+        const waitsAfter = coordinator === coordinators.at(-1) ? undefined : isRateLimited;
+        const answer = await this.#connections.postPatiently(coordinator, CUSTODY_PATH.coordinate, request, waitsAfter);
         const accepted = await accept(decodeOrderResult(answer));
         this.#failed.delete(bytesToHex(coordinator.pin));
         return accepted;

@@ -44,4 +44,13 @@ describe("connections to custodians", () => {
     expect(await refusing(14)).to.equal(REQUEST.body);
     expect(await errorOf(refusing(15))).to.equal(busy);
   });
+
+  it("stop waiting for a custodian when they are aborted", async () => {
+    const busy = new RemoteError("", { status: 503, kind: "network", code: "overloaded", advice: "", retryAfter: 0 });
+    let requests = 0;
+    const request = (): Promise<never> => (requests++, connections.abort(), Promise.reject(busy));
+    const connections = new CustodianConnections(USER, () => ({ request, close: () => undefined }));
+    expect(await errorOf(connections.postPatiently(at(1), "/", REQUEST))).to.equal(busy);
+    expect(requests).to.equal(1);
+  });
 });

@@ -22,6 +22,8 @@ import {
 import type { KeyKind } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { decodeMultiplyAnswer, encodeCommitRequest, encodeDeleteRequest } from "../../../src/custody/core/requests.js";
+import { type Client, type ClientOptions, createClient } from "../../../src/base/net/client.js";
+import { RemoteError } from "../../../src/base/net/error-body.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../src/base/net/tls-identity.js";
 import { auditKey } from "../../../src/custody/client/audit.js";
 import { userOf } from "../../../src/custody/client/client-settings.js";
@@ -96,6 +98,24 @@ describe("a custodian that coordinates for a client", function () {
     for (const one of [client, stranger]) one?.close();
     for (const one of servers) await one.stop();
     await removeScratchFolders();
+  });
+
+  it("is passed over if it is overloaded, unless it is the last one", async () => {
+    const busy = new RemoteError("", { status: 503, kind: "network", code: "overloaded", advice: "", retryAfter: 0 });
+    const { custodians } = records.ed25519.plan;
+    const asked: number[] = [];
+    const connect = (options: ClientOptions): Client => {
+      const real = createClient(options);
+      return {
+        ...real,
+        request: (request) =>
+          asked.push(options.endpoint.port) <= custodians.length ? Promise.reject(busy) : real.request(request),
+      };
+    };
+    const patient = new CustodianClient(client.folder.identity, undefined, connect, { coordinator: "custodian" });
+    await patient.sign(records.ed25519, MESSAGE).finally(() => patient.close());
+    expect(asked).to.deep.equal([...new Set(asked), asked.at(-2)]);
+    expect(asked).to.have.length(custodians.length + 1);
   });
 
   it("is another one in each turn, and each as often", () => {
