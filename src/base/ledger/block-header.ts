@@ -4,7 +4,6 @@
  * forks; Besu's `BftBlockHashing`, `QbftExtraDataCodec` and `IbftExtraDataCodec` for chains whose validators seal each
  * block.
  */
-import { hexToBytes } from "@noble/hashes/utils.js";
 import { decodeRlp, encodeRlp, keccak256, toBeHex, type RlpStructuredData } from "ethers";
 
 import { LedgerError } from "./errors.js";
@@ -70,7 +69,7 @@ export function hashHeader(block: Readonly<Record<string, unknown>>, expected: s
   let first: string | undefined;
   for (const own of [fields, ...withoutSeals(fields, block)]) {
     for (const further of arrangements(unknown)) {
-      const hash = keccak256(encodeList([...own, ...known, ...further]));
+      const hash = keccak256(encodeRlp([...own, ...known, ...further]));
       if (hash === expected) return hash;
       first ??= hash;
     }
@@ -93,24 +92,6 @@ function encodeField(name: string, kind: Kind, value: unknown): string {
     throw badHeader(`the block's ${name} has ${bytes} bytes`, { name });
   }
   return value;
-}
-
-/** RLP of a list of byte strings in hexadecimal. `encodeRlp` takes longer than the hash, for each block. */
-function encodeList(fields: readonly string[]): Uint8Array {
-  const items = fields.map((field) => {
-    const digits = field.slice(2);
-    return /^[0-7].$/.test(digits) ? digits : lengthPrefix(0x80, digits) + digits;
-  });
-  const payload = items.join("");
-  return hexToBytes(lengthPrefix(0xc0, payload) + payload);
-}
-
-/** Yellow Paper, appendix B. @param offset of a string or a list */
-function lengthPrefix(offset: number, digits: string): string {
-  const length = digits.length / 2;
-  if (length <= 55) return (offset + length).toString(16);
-  const encoded = toBeHex(length).slice(2);
-  return (offset + 55 + encoded.length / 2).toString(16) + encoded;
 }
 
 function encodeQuantity(value: string): string {
