@@ -14,7 +14,7 @@ import { withMesh } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";
 
 /** Until the start's memory is released and most code is compiled. */
-const SETTLED_MILLISECONDS = 150_000;
+const SETTLED_MILLISECONDS = 60_000;
 const MEASURED_MILLISECONDS = 60_000;
 const BLOCK_SECONDS = 12;
 

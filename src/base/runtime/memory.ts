@@ -43,13 +43,10 @@ export class YoungGeneration {
   }
 }
 
-/**
- * Milliseconds after which everything that belongs to a change is done, including the first heads of a committee. The
- * collection also drops compiled code, which such work would compile again.
- */
-const SETTLED = 120_000;
+/** Milliseconds after which everything that belongs to a change is done. */
+const SETTLED = 30_000;
 
-/** As if there were no memory left, which also returns the unused part of the heap; Node 22 or newer. */
+/** As if there were no memory left, which also returns the unused part of the heap; Node 20 ignores it. */
 const COMPLETE = { type: "major", execution: "sync", flavor: "last-resort" } as const;
 
 /** Collects all garbage. Takes some 0.2 s with the heap of a validator. */
@@ -58,8 +55,8 @@ export function collectGarbage(): void {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as (options?: typeof COMPLETE) => void;
   setFlagsFromString("--no-expose-gc");
-  if (Number.parseInt(process.versions.node, 10) >= 22) collect(COMPLETE);
-  else collect();
+  collect();
+  collect(COMPLETE);
 }
 
 /**

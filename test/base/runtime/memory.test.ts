@@ -12,7 +12,7 @@ describe("memory", () => {
     expect(dropped.deref()).to.equal(undefined);
   });
 
-  it("is released once, two minutes after the start and after each change", () => {
+  it("is released once, half a minute after the start and after each change", () => {
     let [now, collections] = [0, 0];
     const release = new MemoryRelease({ ...systemClock, now: () => now }, () => collections++);
     const at = (second: number, state: string): number => {
@@ -20,8 +20,8 @@ describe("memory", () => {
       release.advance(state);
       return collections;
     };
-    expect([at(1, "first"), at(120, "first"), at(121, "first"), at(500, "first")]).to.deep.equal([0, 0, 1, 1]);
-    expect([at(600, "second"), at(610, "third"), at(725, "third"), at(730, "third")]).to.deep.equal([1, 1, 1, 2]);
+    expect([at(1, "first"), at(30, "first"), at(31, "first"), at(500, "first")]).to.deep.equal([0, 0, 1, 1]);
+    expect([at(600, "second"), at(610, "third"), at(635, "third"), at(640, "third")]).to.deep.equal([1, 1, 1, 2]);
   });
 
   it("of the young generation grows only while the process is busy", () => {
