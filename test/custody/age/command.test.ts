@@ -9,8 +9,7 @@ import { expect } from "chai";
 import { type CustodianServer, startCustodians } from "../client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, run, withTool } from "../../tools.js";
-import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
-import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { bundle } from "../../e2e/bundle.js";
 
 const TEXT = "a file for a key that no machine has\n";
@@ -23,7 +22,7 @@ describe("X25519 keys in custody", function () {
   let identity: string;
 
   const at = (name: string): string => join(folder, name);
-  const keys = (...words: readonly string[]) => swarmkeepInProcess(["keys", ...words, "--data", at("client")]);
+  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", at("client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);

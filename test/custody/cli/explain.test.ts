@@ -8,7 +8,6 @@ import { Wallet } from "ethers";
 import { type CustodianServer, startCustodians } from "../client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
-import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 describe("swarmkeep keys explain", function () {
   this.timeout(300_000);
@@ -16,8 +15,7 @@ describe("swarmkeep keys explain", function () {
   let servers: CustodianServer[];
   let file: string;
 
-  const keys = (...words: readonly string[]) =>
-    swarmkeepInProcess(["keys", ...words, "--data", join(folder, "client")]);
+  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);

@@ -17,7 +17,6 @@ import { type CustodianServer, codeOf, newKey, openKeysClient, startCustodians }
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
-import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 /** Custodians that cannot be reached when they are to store their shares. */
 function interrupted(ask: Coordination["ask"]): Coordination["ask"] {
@@ -37,8 +36,7 @@ describe("swarmkeep keys", function () {
   let ssh: string;
   const clock = new FakeClock(Date.now());
 
-  const keys = (...words: readonly string[]) =>
-    swarmkeepInProcess(["keys", ...words, "--data", join(folder, "client")]);
+  const keys = (...words: readonly string[]) => swarmkeep(["keys", ...words, "--data", join(folder, "client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
     const { code, stdout, stderr } = await keys(...words, "--json");
     expect(code, stderr).to.equal(0);
