@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
+import { MAIN } from "../cli/command-line.js";
 import type { Host } from "./network/host.js";
 import { program } from "./program.js";
 import { PASSPHRASE } from "./waiting.js";
@@ -70,6 +71,11 @@ export interface Ended {
   readonly stderr: string;
 }
 
+/** test-root.mjs changes modules while Node loads them, and the bundle is not one. */
+function programFor(environment: Record<string, string>): string {
+  return "TEST_ROOT" in environment ? MAIN : program();
+}
+
 export interface Command {
   readonly child: ChildProcess;
   readonly ended: Promise<Ended>;
@@ -77,7 +83,7 @@ export interface Command {
 
 /** Starts the command `swarmkeep` like a user, by default on this host. */
 export function command(args: readonly string[], environment: Record<string, string> = {}, host?: Host): Command {
-  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, program(), ...args];
+  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, programFor(environment), ...args];
   const child = spawn(file, words, {
     env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", "pipe"],
@@ -121,7 +127,7 @@ export function daemon(
   host?: Host,
 ): { readonly child: ChildProcess; readonly ready: Promise<string>; readonly ended: Promise<NodeJS.Signals | number> } {
   const log = openSync(logFile, "a");
-  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, program(), ...args];
+  const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, programFor(environment), ...args];
   const child = spawn(file, words, {
     env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", log],
