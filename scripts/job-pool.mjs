@@ -1,4 +1,5 @@
-// Runs jobs side by side, within a limit for all of them and a lower one for scenarios; those with `isAlone` first.
+// Runs jobs side by side, within a limit for all of them and a lower one for scenarios. A scenario with `isAlone` runs
+// before the other scenarios, and beside none of them.
 
 /**
  * Starts each job, in the order given, as soon as it has a place and its job `after` has ended. Resolves with the results
@@ -8,12 +9,16 @@ export async function runJobs(jobs, limits, onEnd) {
   const waiting = new Set(jobs);
   const running = new Map();
   const results = [];
-  const mayStart = ({ after, isScenario, isAlone }) =>
-    running.size <
-      ([...waiting, ...running.keys()].some((job) => job.isAlone) ? Number(isAlone === true) : limits.all) &&
-    !waiting.has(after) &&
-    !running.has(after) &&
-    !(isScenario && [...running.keys()].filter((job) => job.isScenario).length >= limits.scenarios);
+  const hasPlaceAsScenario = ({ isAlone }) => {
+    const scenarios = [...running.keys()].filter((job) => job.isScenario);
+    if (isAlone) return scenarios.length === 0;
+    return scenarios.length < limits.scenarios && ![...waiting, ...scenarios].some((job) => job.isAlone);
+  };
+  const mayStart = (job) =>
+    running.size < limits.all &&
+    !waiting.has(job.after) &&
+    !running.has(job.after) &&
+    (!job.isScenario || hasPlaceAsScenario(job));
   const finish = async (job) => {
     const begun = performance.now();
     const result = await job.run();

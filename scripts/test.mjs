@@ -32,8 +32,8 @@ const SHOWN_OF_CRASH = 4_000;
 const RUNS_PROGRAM = /\bprogram\(\)/;
 const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
 /**
- * Scenarios that run alone. The demonstration's eight validators have 8 s for each phase of a handover, which they miss beside
- * other tests.
+ * Scenarios that run beside no other one: the demonstration's eight validators have only 8 s for each phase of a handover.
+ * Tests with a lower priority use the time in which they wait for blocks.
  */
 const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
 const MAXIMUM_SHARDS = 64;
@@ -144,7 +144,7 @@ function jobsOf(files, bundler) {
       name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
       isScenario: hasPriority,
       isAlone,
-      after: !isAlone && batch.some((path) => contains(path, RUNS_PROGRAM)) ? bundler : undefined,
+      after: batch.some((path) => contains(path, RUNS_PROGRAM)) ? bundler : undefined,
       run: () => mocha(batch, { niceness: hasPriority ? 0 : NICENESS }),
     };
   });

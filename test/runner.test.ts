@@ -43,7 +43,7 @@ describe("the runner of tests", () => {
 });
 
 describe("the pool of jobs", () => {
-  it("keeps to its limits, starts a job that runs alone and then scenarios first, and a job only after the one that it needs", async () => {
+  it("keeps to its limits, starts scenarios first, before them one that runs beside no other, and a job only after the one that it needs", async () => {
     const started: string[] = [];
     const ends = new Map<string, () => void>();
     const job = (name: string, more = {}) => ({
@@ -54,21 +54,23 @@ describe("the pool of jobs", () => {
     const compiler = job("compiler");
     const scenarios = ["first", "second"].map((name) => job(name, { isScenario: true }));
     const jobs = [compiler, job("contracts", { after: compiler }), job("one"), job("other"), ...scenarios];
-    jobs.push(job("alone", { isAlone: true }));
-    const results = runJobs(jobs, { all: 3, scenarios: 1 }, () => undefined);
+    jobs.push(job("alone", { isScenario: true, isAlone: true }));
+    jobs.push(job("third", { isScenario: true }));
+    const results = runJobs(jobs, { all: 3, scenarios: 2 }, () => undefined);
     const startedAfter = async (name: string): Promise<string[]> => {
       ends.get(name)?.();
       await setImmediate();
       return started.splice(0);
     };
-    expect(started.splice(0)).to.deep.equal(["alone"]);
-    expect(await startedAfter("alone")).to.deep.equal(["first", "compiler", "one"]);
+    expect(started.splice(0)).to.deep.equal(["alone", "compiler", "one"]);
     expect(await startedAfter("one")).to.deep.equal(["other"]);
     expect(await startedAfter("other")).to.deep.equal([]);
+    expect(await startedAfter("alone")).to.deep.equal(["first", "second"]);
     expect(await startedAfter("compiler")).to.deep.equal(["contracts"]);
-    expect(await startedAfter("first")).to.deep.equal(["second"]);
-    for (const name of ["second", "contracts"]) await startedAfter(name);
-    expect(await results).to.deep.equal(["alone", "one", "other", "compiler", "first", "second", "contracts"]);
+    expect(await startedAfter("contracts")).to.deep.equal([]);
+    expect(await startedAfter("first")).to.deep.equal(["third"]);
+    for (const name of ["second", "third"]) await startedAfter(name);
+    expect(await results).to.deep.equal(["one", "other", "alone", "compiler", "contracts", "first", "second", "third"]);
   });
 });
 
