@@ -27,3 +27,6 @@ export function run(command: string, args: readonly string[], input?: string | U
 
 /** Options of Node for a program in TypeScript below `test`, with which it uses the last build of `src`. */
 export const BUILT_SOURCES = ["--no-warnings", "--import", new URL("built-sources.mjs", import.meta.url).href];
+
+/** Options with which Node runs a program of the tests from its source, without a compiler. */
+export const TYPESCRIPT = ["--import", new URL("../scripts/typescript.mjs", import.meta.url).href];

@@ -14,7 +14,8 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { type LoadOrder, type LoadResult, loadIdentity } from "./load-generator.js";
-import { TYPESCRIPT, guarded } from "./processes.js";
+import { guarded } from "./processes.js";
+import { TYPESCRIPT } from "../tools.js";
 
 /** Ten thousand devices take some minutes on two cores. The default is lower, and each test prints the number. */
 const DEVICES = Number(process.env["SWARMKEEP_E2E_DEVICES"] ?? 1_000);

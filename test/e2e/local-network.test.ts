@@ -20,9 +20,10 @@ import type { Host } from "./network/host.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { type Running, Segments, addressOf } from "./network/segments.js";
 import { noSlowNetwork } from "./network/slow-network.js";
-import { type Ended, TYPESCRIPT, command } from "./processes.js";
+import { type Ended, command } from "./processes.js";
 import { program } from "./program.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
+import { TYPESCRIPT } from "../tools.js";
 
 const LIAR = fileURLToPath(new URL("./network/liar.ts", import.meta.url));
 const LOSS_PERCENT = 5;

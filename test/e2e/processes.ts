@@ -12,8 +12,6 @@ import type { Host } from "./network/host.js";
 import { program } from "./program.js";
 import { PASSPHRASE } from "./waiting.js";
 
-/** Options with which Node runs a program of the tests from its source, without a compiler. */
-export const TYPESCRIPT = ["--import", new URL("../../scripts/typescript.mjs", import.meta.url).href];
 const GUARD = fileURLToPath(new URL("./guard.mjs", import.meta.url));
 
 let guard: ChildProcess | undefined;

@@ -8,6 +8,7 @@ import { expect } from "chai";
 import { EVIDENCE_KINDS } from "../../../src/attestation/evidence/kinds.js";
 import { attestationTargets, innerTargets } from "./fuzz-targets.js";
 import type { HostileReport } from "./hostile-child.js";
+import { TYPESCRIPT } from "../../tools.js";
 
 const child = fileURLToPath(new URL("hostile-child.ts", import.meta.url));
 const RUNS = 400;
@@ -21,7 +22,7 @@ const GROWTH = 200;
 describe("hostile evidence", () => {
   it(`is refused with a typed error within ${HEAP} MB and ${LIMIT} ms, ${RUNS} times for each kind and decoder`, async function () {
     this.timeout(300_000);
-    const args = [`--max-old-space-size=${HEAP}`, "--import", "tsx", child, String(RUNS)];
+    const args = [`--max-old-space-size=${HEAP}`, ...TYPESCRIPT, child, String(RUNS)];
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 280_000 });
     const { targets, megabytes } = JSON.parse(stdout) as HostileReport;
     const kinds = EVIDENCE_KINDS.map(({ name }) => name);

@@ -7,7 +7,8 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
-import { TYPESCRIPT, guarded } from "../processes.js";
+import { guarded } from "../processes.js";
+import { TYPESCRIPT } from "../../tools.js";
 
 const INSIDE = "SWARMKEEP_TEST_NAMESPACE";
 const MOCHA = createRequire(import.meta.url).resolve("mocha/bin/mocha.js");

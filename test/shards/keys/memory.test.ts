@@ -23,6 +23,7 @@ import { withSeed } from "../../../src/shards/keys/reconstruct.js";
 import { SCHEME } from "../../../src/shards/keys/splitting.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { TYPESCRIPT } from "../../tools.js";
 
 const child = fileURLToPath(new URL("memory-child.ts", import.meta.url));
 const meshId = new Uint8Array(32).fill(7);
@@ -85,7 +86,7 @@ describe("a key in memory", () => {
       const file = join(await scratchFolder(), "given.json");
       const given = { root: hex(root), meshId: hex(meshId), mapRoot: hex(tree.root()), placed: hex(placed) };
       await writeFile(file, JSON.stringify({ ...given, sealed: sealed.map(hex) }));
-      process_ = spawn(process.execPath, ["--import", "tsx", child, file], { stdio: ["pipe", "pipe", "inherit"] });
+      process_ = spawn(process.execPath, [...TYPESCRIPT, child, file], { stdio: ["pipe", "pipe", "inherit"] });
       await line(process_, "in use");
       expect(await countIn(process_.pid as number, seed), "while it is in use").to.be.above(0);
       process_.stdin?.write("go on\n");

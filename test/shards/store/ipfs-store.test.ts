@@ -27,6 +27,7 @@ import { eventually } from "../../e2e/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { NETWORK, type Order, ipfsOptions } from "./ipfs-child.js";
 import { keepsTheContract, shard } from "./shard-store-contract.js";
+import { TYPESCRIPT } from "../../tools.js";
 
 const CHILD = fileURLToPath(new URL("ipfs-child.ts", import.meta.url));
 const PACKAGE = new URL("../../../package.json", import.meta.url);
@@ -70,7 +71,7 @@ describe("a holder's store in a private IPFS network", function () {
     /** Starts a process, and returns the port of its node. */
     async function start(seed: number, ...peers: number[]): Promise<{ child: ChildProcess; port: number }> {
       const args = [await scratchFolder(), String(seed), ...peers.map(String)];
-      const child = fork(CHILD, args, { execArgv: ["--import", "tsx"] });
+      const child = fork(CHILD, args, { execArgv: TYPESCRIPT });
       children.push(child);
       const [address] = (await once(child, "message")) as [string];
       return { child, port: portOf(address) };
