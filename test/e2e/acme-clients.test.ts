@@ -306,7 +306,10 @@ describe("ACME clients at their defaults, behind one address", function () {
     });
 
     it("the revocation list has the revoked certificates of these clients, and no others", async () => {
-      const { port } = (mesh.validators.find(({ isUp }) => isUp) ?? mesh.validator(1)).place;
+      // A validator that has left office serves its last list, which may be older than the last revocation.
+      const committee = (await mesh.ledger.contracts.groupKeys.committee()).map((one) => one.toLowerCase());
+      const member = mesh.validators.find(({ isUp, place }) => isUp && committee.includes(place.account.toLowerCase()));
+      const { port } = member!.place;
       await eventually("OpenSSL refuses exactly the revoked ones", async () => {
         await run("curl", [
           "-sSf",
