@@ -23,9 +23,9 @@ const LIMITS = { all: Math.floor(2.5 * CORES), scenarios: Math.floor(1.5 * CORES
 const NICENESS = 5;
 /**
  * A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process.
- * The compiler is silent for longest.
+ * Beside scenarios on two slow cores, the installations of test/package are silent for 18 minutes.
  */
-const SILENCE_SECONDS = 2_100;
+const SILENCE_SECONDS = 3_000;
 /** Characters at the end of the output of a process that has failed without a summary. */
 const SHOWN_OF_CRASH = 4_000;
 /** Tests that run the bundled program, and the code that bundles it. */

@@ -81,7 +81,7 @@ async function repository(): Promise<string> {
 }
 
 describe("the package", function () {
-  this.timeout(1_800_000);
+  this.timeout(2_700_000);
   let fromGit: string;
   let tarball: string;
   /** Installed with all optional packages, and with other versions of optional peers. */
