@@ -6,7 +6,8 @@ import { decodeText } from "../../../base/statements/text.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
 import { withLedger } from "../../../committee/client/ledger.js";
-import { MAXIMUM_SERIAL_TABLE, giveSerials, readSerialTable } from "../../client/registrar/serial-numbers.js";
+import { MAXIMUM_SERIAL_TABLE } from "../../client/registrar/serial-file.js";
+import { giveSerials, readSerialTable } from "../../client/registrar/serial-numbers.js";
 
 export function registerSerials(group: Command): void {
   group

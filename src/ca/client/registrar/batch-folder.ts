@@ -4,6 +4,7 @@
  * ```
  * batch.json            common properties of the devices, and the batch's place on the ledger
  * devices.bin           a record for each device, in index order: join method 1, key type 1, public key 33, salt 32
+ * inventory.bin         serial numbers, names and other columns, if the batch has them (inventory/inventory-file.ts)
  * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
  * devices/<position>/   files for the device: provisioning.json, and its generated secret, sealed
  * ```
@@ -11,7 +12,7 @@
  * The folder is created under a temporary name and renamed when it is complete. Devices are identified by their position in the
  * batch: their indexes follow from `base`, which may have to change before the batch is registered.
  */
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -71,6 +72,8 @@ export interface BatchFolder {
   file(...names: string[]): string;
   /** Returns the records of all devices, `RECORD_LENGTH` bytes each. */
   records(): Promise<Uint8Array>;
+  /** Returns the records of `count` devices from a position. */
+  someRecords(from: number, count: number): Promise<Uint8Array>;
   /** Replaces the common properties. */
   save(facts: BatchFacts): Promise<BatchFolder>;
 }
@@ -152,13 +155,25 @@ export async function createBatchFolder(
 
 /** Removes batches that killed processes left incomplete in `folder`, which no other process may use. */
 export async function removeUnfinishedBatches(folder: string): Promise<void> {
-  const names = await readdir(folder).catch((error: unknown) => {
-    if (systemCode(error) === "ENOENT") return [];
-    throw fileError(folder, error);
-  });
-  for (const name of names) {
+  for (const name of await namesIn(folder)) {
     if (name.startsWith(".") && name.endsWith(UNFINISHED)) await rm(join(folder, name), { recursive: true });
   }
+}
+
+/** Returns the names of the complete batches in `folder`, sorted. */
+export async function batchNames(folder: string): Promise<string[]> {
+  const names: string[] = [];
+  for (const name of await namesIn(folder)) {
+    if (!name.startsWith(".") && (await namesIn(join(folder, name))).includes(FILE.facts)) names.push(name);
+  }
+  return names.sort();
+}
+
+function namesIn(folder: string): Promise<string[]> {
+  return readdir(folder).catch((error: unknown) => {
+    if (systemCode(error) === "ENOENT" || systemCode(error) === "ENOTDIR") return [];
+    throw fileError(folder, error);
+  });
 }
 
 /** @throws SwarmkeepError `no-batch`, `batch-damaged`, and those of files. */
@@ -187,6 +202,19 @@ function batchAt(path: string, facts: BatchFacts): BatchFolder {
       const records = await readLimited(join(path, FILE.devices), MAXIMUM_BATCH * RECORD_LENGTH);
       if (records.length === facts.count * RECORD_LENGTH) return records;
       throw damaged(FILE.devices, `it has ${records.length} bytes, not ${facts.count * RECORD_LENGTH}`);
+    },
+    async someRecords(from, count) {
+      const records = new Uint8Array(count * RECORD_LENGTH);
+      try {
+        const handle = await open(join(path, FILE.devices), "r");
+        const { bytesRead } = await handle
+          .read(records, 0, records.length, from * RECORD_LENGTH)
+          .finally(() => handle.close());
+        if (bytesRead === records.length) return records;
+      } catch (error) {
+        throw fileError(join(path, FILE.devices), error);
+      }
+      throw damaged(FILE.devices, `it ends before device ${from + count - 1}`);
     },
     async save(next) {
       await writeAtomically(join(path, FILE.facts), formatFacts(next));

@@ -39,6 +39,7 @@ import {
   encodeRecord,
   manifestOf,
 } from "./batch-folder.js";
+import { INVENTORY_FILE } from "./inventory/inventory-file.js";
 
 /** Maximum number of devices whose folders are written immediately; others are written on request. */
 export const MAXIMUM_DELIVERIES = 10_000;
@@ -75,6 +76,8 @@ export interface BatchOrder {
   readonly deviceCost?: KdfCost;
   /** Number of devices, from the first, that get a folder; by default all, up to the maximum. */
   readonly deliveries?: number;
+  /** Content of the inventory file, with a row for each device. */
+  readonly inventory?: Uint8Array | undefined;
 }
 
 /** @throws SwarmkeepError `bad-batch-size`, `batch-exists`, and those of files. */
@@ -106,6 +109,7 @@ export async function provisionBatch(path: string, order: BatchOrder): Promise<B
   };
   try {
     return await createBatchFolder(path, records, facts, async function* (file) {
+      if (order.inventory) yield { folder: file(), files: [{ name: INVENTORY_FILE, content: order.inventory }] };
       yield* channelKeyFiles(file, order, made.preSharedKeys);
       yield* deliveries(file, order, made, { records, facts, tree });
     });

@@ -2,12 +2,9 @@
  * Serial numbers of a fleet's devices (docs/protocol.md, section 14.6). The registrar's folder has them all, since a page is
  * signed as a whole, and validators show pages only to each other.
  */
-import { join } from "node:path";
-
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { encodeCbor } from "../../../base/encoding/cbor.js";
-import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
@@ -26,12 +23,7 @@ import { CsvError, parse } from "./csv.js";
 import { deliver, deliverToCandidates } from "./deliveries.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
-
-/** Bytes of a table: a million devices with the longest serial numbers. */
-export const MAXIMUM_SERIAL_TABLE = 80 << 20;
-
-/** By device index; an empty text removes a serial number. */
-export type SerialNumbers = ReadonlyMap<number, string>;
+import { type SerialNumbers, storeSerials, storedSerials } from "./serial-file.js";
 
 function badTable(problem: string): SwarmkeepError {
   return new SwarmkeepError(`the serial numbers cannot be registered: ${problem}`, {
@@ -74,12 +66,6 @@ export function mergeSerials(known: SerialNumbers, changed: SerialNumbers): Seri
   return merged;
 }
 
-/** The file of a fleet. */
-interface Stored {
-  readonly issued: number;
-  readonly serials: readonly (readonly [number, string])[];
-}
-
 export interface GivenSerials {
   /** Number of the fleet's devices with a serial number. */
   readonly devices: number;
@@ -99,12 +85,10 @@ export async function giveSerials(
   changed: SerialNumbers,
 ): Promise<GivenSerials> {
   await expectOfFleet(ledger, fleetId, changed);
-  const path = join(await folder.folder("serials"), `${fleetId}.json`);
-  const file = await readIfPresent(path, 2 * MAXIMUM_SERIAL_TABLE);
-  const stored: Stored = file === undefined ? { issued: 0, serials: [] } : JSON.parse(Buffer.from(file).toString());
-  const merged = mergeSerials(new Map(stored.serials), changed);
+  const stored = await storedSerials(folder.path, fleetId);
+  const merged = mergeSerials(stored.serials, changed);
   const issued = Math.max(Math.floor(Date.now() / 1000), stored.issued + 1);
-  await writeAtomically(path, JSON.stringify({ issued, serials: [...merged] } satisfies Stored));
+  await storeSerials(folder.path, fleetId, { issued, serials: merged });
 
   const signed = async (page: number): Promise<Uint8Array> => {
     const serials = Array.from({ length: PAGE_DEVICES }, (_, i) => merged.get(page * PAGE_DEVICES + i) ?? "");
