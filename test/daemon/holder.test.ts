@@ -39,8 +39,7 @@ const PHRASE = "test test test test test test test test test test test junk";
 const NAME = { fleetId: 1, subject: 0, version: 1 };
 const GATEWAY = 7;
 
-describe("a gateway as a shard holder", function () {
-  this.timeout(60_000);
+describe("a gateway as a shard holder", () => {
   let mesh: Mesh;
   let served: Served;
   let proxy: Proxy;

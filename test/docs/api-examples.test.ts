@@ -61,8 +61,7 @@ for (const { name, module, valuesOf } of [
     const functions = Object.entries(module).filter(([, value]) => typeof value === "function");
     let values: Record<string, unknown>;
 
-    before(async function () {
-      this.timeout(60_000);
+    before(async () => {
       values = await valuesOf();
     });
 
@@ -74,8 +73,7 @@ for (const { name, module, valuesOf } of [
       expect(functions.map(([called]) => called).filter((called) => !examples.has(called))).to.deep.equal([]);
     });
 
-    it("return what they show", async function () {
-      this.timeout(120_000);
+    it("return what they show", async () => {
       for (const [called, code] of examples) {
         const folder = await scratchFolder();
         await runExample(code, { ...module, ...values, folder }).catch((error: unknown) => {

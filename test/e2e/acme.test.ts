@@ -29,8 +29,7 @@ const CLIENT_SECONDS = 120;
 /** Where the clients listen on the ports 80 and 443. */
 const ADDRESS = "127.41.80.2";
 
-describe("ACME", function () {
-  this.timeout(600_000);
+describe("ACME", () => {
   if (process.getuid?.() !== 0) {
     it.skip("run these tests as a user who can open port 80");
     return;

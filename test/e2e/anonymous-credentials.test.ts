@@ -17,8 +17,7 @@ import { eventually } from "./waiting.js";
 
 const SESSION = [`--session-key=${"11".repeat(32)}`, `--challenge=${"22".repeat(16)}`, "--audience=gate 7"];
 
-describe("anonymous credentials in a swarm of processes", function () {
-  this.timeout(600_000);
+describe("anonymous credentials in a swarm of processes", () => {
   let mesh: ScenarioMesh;
   let device: string;
   let data: string;

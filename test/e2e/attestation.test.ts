@@ -27,8 +27,7 @@ import { command, succeed } from "./processes.js";
 import { snpVendor } from "./snp-vendor.js";
 import { PASSPHRASE } from "./waiting.js";
 
-describe("attestation in a swarm of processes", function () {
-  this.timeout(600_000);
+describe("attestation in a swarm of processes", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   const devices: Device[] = [];

@@ -19,8 +19,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
-describe("a fleet with an appraisal policy", function () {
-  this.timeout(600_000);
+describe("a fleet with an appraisal policy", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let device: Device;

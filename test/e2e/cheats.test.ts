@@ -32,8 +32,7 @@ const copier: Cheat = {
 const badBlsShare: Cheat = { deals: (honest, _, seat) => [withBadShare(honest, victim(seat), 31)], accuses: false };
 const badEdShare: Cheat = { deals: (honest, _, seat) => [withBadShare(honest, victim(seat), 63)], accuses: false };
 
-describe("a key generation with f dishonest members", function () {
-  this.timeout(600_000);
+describe("a key generation with f dishonest members", () => {
   let mesh: ScenarioMesh;
   const cheats: RunningCheat[] = [];
   tellLogsOnFailure(() => mesh);

@@ -53,8 +53,7 @@ const GATEWAY = "hall-3";
 /** Positions in the batch. */
 const [BY_OPENSSL, BY_GNUTLS, IN_C, VICTIM, BYSTANDER] = [0, 1, 2, 3, 4];
 
-describe("a CoAP gateway", function () {
-  this.timeout(600_000);
+describe("a CoAP gateway", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let keys: ReadonlyMap<number, Uint8Array>;

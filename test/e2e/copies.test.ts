@@ -17,8 +17,7 @@ import { codeOf } from "../errors.js";
 
 const SKEWED_CLOCK = fileURLToPath(new URL("./skewed-clock.mjs", import.meta.url));
 
-describe("an additional or old process of a validator", function () {
-  this.timeout(600_000);
+describe("an additional or old process of a validator", () => {
   let mesh: ScenarioMesh;
   let original: ValidatorProcess;
   let fleet: Fleet;

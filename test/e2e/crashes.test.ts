@@ -17,8 +17,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { ISSUER_FAILPOINTS } from "../ca/node/issuer/key/failpoints.js";
 import { codeOf } from "../errors.js";
 
-describe("validators that are killed at any point", function () {
-  this.timeout(600_000);
+describe("validators that are killed at any point", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   tellLogsOnFailure(() => mesh);

@@ -25,8 +25,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
-describe("enrolment in a swarm of processes", function () {
-  this.timeout(600_000);
+describe("enrolment in a swarm of processes", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let verifier: OfflineVerifier;

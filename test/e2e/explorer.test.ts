@@ -34,8 +34,7 @@ const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 /** Maximum number of compressed bytes that the first view loads. */
 const BUDGET = 300 * 1024;
 
-describe("the explorer over a live swarm", function () {
-  this.timeout(600_000);
+describe("the explorer over a live swarm", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let device: Device | undefined;

@@ -50,8 +50,7 @@ import { codeOf } from "../errors.js";
 
 const now = (): number => Math.floor(Date.now() / 1000);
 
-describe("a swarm with failing members", function () {
-  this.timeout(600_000);
+describe("a swarm with failing members", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   const open: Device[] = [];

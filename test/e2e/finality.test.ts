@@ -25,8 +25,7 @@ const FINALITY_LAG = 90;
 const PACE = { blockSeconds: 0.1, finalitySeconds: 10 };
 const VALIDATORS = 4;
 
-describe("a mesh on a chain with slow finality", function () {
-  this.timeout(600_000);
+describe("a mesh on a chain with slow finality", () => {
   let mesh: ScenarioMesh;
   tellLogsOnFailure(() => mesh);
 

@@ -18,8 +18,7 @@ import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
-describe("governance of a swarm of processes", function () {
-  this.timeout(600_000);
+describe("governance of a swarm of processes", () => {
   let mesh: ScenarioMesh;
   let newcomer: ValidatorProcess;
   tellLogsOnFailure(() => mesh);

@@ -350,7 +350,6 @@ export function tellLogsOnFailure(mesh: () => ScenarioMesh | undefined): void {
 }
 
 // A root hook, so that shared meshes and those that a scenario did not close end after the last test.
-after(async function () {
-  this.timeout(120_000);
+after(async () => {
   await Promise.all([...open].map((mesh) => mesh.close()));
 });

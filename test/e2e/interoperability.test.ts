@@ -50,8 +50,7 @@ import { codeOf } from "../errors.js";
 const POLICY = { maximumLifetime: 3_600, quota: 8 };
 const COUNT = 6;
 
-describe("interoperability", function () {
-  this.timeout(600_000);
+describe("interoperability", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let folder: string;

@@ -36,8 +36,7 @@ const ACME_ADDRESS = "127.41.80.3";
 /** Positions in the fleet. */
 const [SERVER, CLIENT, STOLEN, FOLLOWER, SHOP, FIRMWARE] = [0, 1, 2, 3, 4, 5];
 
-describe("other TLS software with the P-256 issuer", function () {
-  this.timeout(600_000);
+describe("other TLS software with the P-256 issuer", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let names: NameServer;

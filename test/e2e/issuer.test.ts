@@ -18,8 +18,7 @@ import { succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
-describe("the P-256 issuer in a mesh of processes", function () {
-  this.timeout(600_000);
+describe("the P-256 issuer in a mesh of processes", () => {
   let mesh: ScenarioMesh;
   /** The certificates of the issuers, by number. */
   const issuers = new Map<number, X509Certificate>();

@@ -35,8 +35,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
-describe("a swarm with outages", function () {
-  this.timeout(600_000);
+describe("a swarm with outages", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   const open: Device[] = [];

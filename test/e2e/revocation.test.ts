@@ -11,8 +11,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
-describe("revocation in a swarm of processes", function () {
-  this.timeout(600_000);
+describe("revocation in a swarm of processes", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let verifier: OfflineVerifier;

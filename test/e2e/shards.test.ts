@@ -20,8 +20,7 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { command, daemon, succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
-describe("keys in shards in a swarm of processes", function () {
-  this.timeout(600_000);
+describe("keys in shards in a swarm of processes", () => {
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let fleetId = "";

@@ -15,8 +15,7 @@ import { eventually } from "./waiting.js";
  */
 const STARTED = process.env["SWARMKEEP_STARTED"];
 
-describe("swarmkeep start", function () {
-  this.timeout(600_000);
+describe("swarmkeep start", () => {
   after(removeScratchFolders);
 
   before(function () {

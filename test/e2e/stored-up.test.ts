@@ -12,8 +12,7 @@ import { eventually } from "./waiting.js";
 
 const NAMES = ["10.20.0.0/16", "example.test"];
 
-describe("the mesh of `swarmkeep up` stored by release 566d5392", function () {
-  this.timeout(600_000);
+describe("the mesh of `swarmkeep up` stored by release 566d5392", () => {
 
   let mesh: StoredMesh;
   let message: string;

@@ -38,8 +38,7 @@ async function up(words: readonly string[]): Promise<Command & { readonly printe
   return { ...one, printed: lines.join("\n") };
 }
 
-describe("swarmkeep up", function () {
-  this.timeout(600_000);
+describe("swarmkeep up", () => {
   after(async () => {
     // Processes of a failed test may still run.
     for (const { child, ended } of started) {

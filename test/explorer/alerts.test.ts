@@ -217,8 +217,7 @@ describe("the delivery of alerts", () => {
   });
 });
 
-describe("alerts of the explorer's process", function () {
-  this.timeout(240_000);
+describe("alerts of the explorer's process", () => {
   let served: Served;
   let proxy: Proxy;
   let receiver: Server;

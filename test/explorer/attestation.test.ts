@@ -60,8 +60,7 @@ const POLICY = encodePolicy({
 });
 const SEATS = [1, 2, 3];
 
-describe("the explorer's attested devices", function () {
-  this.timeout(120_000);
+describe("the explorer's attested devices", () => {
   let world: LogWorld;
   let side: HttpListener;
   let proxy: Proxy;

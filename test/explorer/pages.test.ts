@@ -33,8 +33,7 @@ import { EPOCH_SHOWN, skipWithoutBrowser, openPage, overflow, settled, startBrow
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 const MARKUP = "<img/src=x/onerror=alert(1)>:8443";
 
-describe("the explorer's pages", function () {
-  this.timeout(240_000);
+describe("the explorer's pages", () => {
   let mesh: Mesh;
   let served: Served;
   let proxy: Proxy;

@@ -20,8 +20,7 @@ const SCROLLED = 350;
 /** Sums over the whole mesh in overviews. Each reads only an index, with one entry for a word, batch or validator. */
 const SUMS = /^SELECT (count|sum|state, count|day, purpose)\b/;
 
-describe("explorer at scale", function () {
-  this.timeout(480_000);
+describe("explorer at scale", () => {
   let stage: OpenStage;
   let database: Database;
   let views: readonly ViewServer[];

@@ -25,8 +25,7 @@ import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 
-describe("the explorer's pages of a staged mesh", function () {
-  this.timeout(240_000);
+describe("the explorer's pages of a staged mesh", () => {
   /** Times on pages are relative to the reader's clock. */
   const T = 10 * Math.floor(Date.now() / 10_000) - 900;
   const labels = new Map([

@@ -22,8 +22,7 @@ import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js
 const POLICY = "0x821901";
 const HOUR = 3_600;
 
-describe("attest, as a registrar", function () {
-  this.timeout(180_000);
+describe("attest, as a registrar", () => {
   let world: LogWorld;
   let server: RunningServer;
   let folder: string;

@@ -7,8 +7,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { type Outcome, expectSentence, swarmkeep } from "../../cli/command-line.js";
 
-describe("attest, on the ledger", function () {
-  this.timeout(120_000);
+describe("attest, on the ledger", () => {
   let folder: string;
   const file = (name: string): string => join(folder, name);
   const attest = (...words: readonly string[]): Promise<Outcome> =>

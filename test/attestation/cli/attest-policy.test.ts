@@ -22,8 +22,7 @@ import { NOW } from "../evidence/test-vendor.js";
 const ownPolicy = ({ kind, evidence }: Made) => policyFor(kind, kind.verify(evidence, NOW), 3_600);
 const parsed = (text: string) => parsePolicyFile(Buffer.from(text), "policy.json");
 
-describe("attest policy", function () {
-  this.timeout(120_000);
+describe("attest policy", () => {
   let folder: string;
   const file = (name: string): string => join(folder, name);
   const policy = (...words: readonly string[]): Promise<Outcome> =>

@@ -20,8 +20,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { readVectorBytes, withVectors } from "../../vectors.js";
 import { type Outcome, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 
-describe("attest", function () {
-  this.timeout(300_000);
+describe("attest", () => {
   let tls: TlsMesh;
   let folder: string;
   const file = (name: string): string => join(folder, name);

@@ -352,8 +352,7 @@ describe("confidential machines", () => {
         return ftruncate(device, 0) || pwrite(device, message[0].iov_base, message[0].iov_len, 0) < 0 ? -1 : 0;
       }`;
 
-    it("show the document of a Nitro enclave, and report the module's errors", async function () {
-      this.timeout(120_000);
+    it("show the document of a Nitro enclave, and report the module's errors", async () => {
       const [program, device] = ["nsm", "device"].map((name) => join(dirname(cache), name)) as [string, string];
       await expectFailure(nitroSource({ program, device })(NONCE), "nitro-program-missing");
       const flags = ["-Wall", "-Wextra", "-Werror", "-Wl,--wrap=ioctl", "-o", program];

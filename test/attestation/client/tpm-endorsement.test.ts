@@ -38,8 +38,7 @@ function certify(key: Uint8Array, issuer: Issued): Uint8Array {
   return derSequence(tbs, parts.any(), derBitString(signDer(issuer, tbs)));
 }
 
-describe("endorsement of a TPM", function () {
-  this.timeout(600_000);
+describe("endorsement of a TPM", () => {
   if (missing !== undefined) return void it.skip(`install ${missing} to run these`);
   let machine: TpmMachine;
   let tpm: Tpm;

@@ -31,8 +31,7 @@ const missing = await missingForTpm();
 const QUOTE_COMMAND = 0x158;
 const digest = (text: string): string => createHash("sha256").update(text).digest("hex");
 
-describe("a fleet of machines with TPMs", function () {
-  this.timeout(600_000);
+describe("a fleet of machines with TPMs", () => {
   if (missing !== undefined) return void it.skip(`install ${missing} to run these`);
   let machine: TpmMachine;
   let bus: Bus;

@@ -30,8 +30,7 @@ const stage = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
 const APPROVED = { 0: stage(0xa0), 4: stage(0xb0), 7: stage(0xc0) };
 const missing = await missingForTpm();
 
-describe("a machine with a TPM", function () {
-  this.timeout(300_000);
+describe("a machine with a TPM", () => {
   if (missing !== undefined) return void it.skip(`install ${missing} to run these`);
   let machine: SoftwareTpm;
   let other: SoftwareTpm;

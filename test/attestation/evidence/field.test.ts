@@ -138,8 +138,7 @@ const CHECKS: Readonly<Record<Entry["type"], (entry: Entry) => void>> = {
 };
 
 withVectors("evidence from the field", () => {
-  describe("evidence from the field", function () {
-    this.timeout(120_000);
+  describe("evidence from the field", () => {
     const manifest = readVector<Entry[]>(FOLDER, "manifest.json");
     const named = (name: string): Entry => manifest.find((entry) => entry.name === name) as Entry;
 

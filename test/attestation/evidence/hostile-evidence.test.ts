@@ -20,8 +20,7 @@ const LIMIT = 500;
 const GROWTH = 200;
 
 describe("hostile evidence", () => {
-  it(`is refused with a typed error within ${HEAP} MB and ${LIMIT} ms, ${RUNS} times for each kind and decoder`, async function () {
-    this.timeout(300_000);
+  it(`is refused with a typed error within ${HEAP} MB and ${LIMIT} ms, ${RUNS} times for each kind and decoder`, async () => {
     const args = [`--max-old-space-size=${HEAP}`, ...TYPESCRIPT, child, String(RUNS)];
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 280_000 });
     const { targets, megabytes } = JSON.parse(stdout) as HostileReport;

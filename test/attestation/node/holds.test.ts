@@ -24,8 +24,7 @@ const POLICY = "0x821901";
 const FAILED = { reason: ATTESTATION_REASON.measurement, detail: "pcr4" } as const;
 const HOUR = 3_600;
 
-describe("holds because of attestations", function () {
-  this.timeout(120_000);
+describe("holds because of attestations", () => {
   let world: LogWorld;
 
   const setPolicy = async (policy: string): Promise<void> => {

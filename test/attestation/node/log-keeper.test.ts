@@ -19,8 +19,7 @@ import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { errorOf, revertName } from "../../errors.js";
 import { LogWorld } from "./log-world.js";
 
-describe("the log of attestation records", function () {
-  this.timeout(120_000);
+describe("the log of attestation records", () => {
   let world: LogWorld;
 
   beforeEach(async () => (world = await LogWorld.open()));

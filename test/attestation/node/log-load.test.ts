@@ -27,8 +27,7 @@ const FAILED = { reason: ATTESTATION_REASON.measurement, detail: "pcr7" } as con
 const ALL = [1, 2, 3, 4];
 const DAY = 86_400;
 
-describe("the log of attestation records under load", function () {
-  this.timeout(300_000);
+describe("the log of attestation records under load", () => {
   let world: LogWorld;
 
   afterEach(async () => {

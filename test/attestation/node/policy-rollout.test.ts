@@ -62,8 +62,7 @@ const committeeOf = (members: readonly ((request: { body: Uint8Array }) => Promi
 describe("members of different revisions", () => {
   after(removeScratchFolders);
 
-  it("sign and store no verdict by new rules until t of them can, and all others meanwhile", async function () {
-    this.timeout(60_000);
+  it("sign and store no verdict by new rules until t of them can, and all others meanwhile", async () => {
     const mesh = await TestMesh.create(4);
     const device = await makeDevice(mesh);
     await device.agent.adoptBundle(mesh.bundle);

@@ -25,8 +25,7 @@ const honest = (csr: Uint8Array): Uint8Array =>
   deviceCertificate({ index: INDEX, key: expectDeviceKey(decodeCertificateRequest(csr).key) });
 
 withHeaders(["mbedtls/ssl.h", "sodium.h"], "libmbedtls-dev and libsodium-dev", () =>
-  describe("the CoAP client in C", function () {
-    this.timeout(180_000);
+  describe("the CoAP client in C", () => {
     let [program, client] = ["", ""];
 
     before(async () => {

@@ -52,8 +52,7 @@ const CLIENT = "coap-client-openssl";
 
 withMbedTls(() =>
   withTool(CLIENT, "the CoAP gateway", () =>
-    describe("the CoAP gateway", function () {
-      this.timeout(120_000);
+    describe("the CoAP gateway", () => {
       let [program, port] = ["", 0];
       let lamp: TestDevice;
       let meter: TestDevice;

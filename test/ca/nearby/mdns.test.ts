@@ -19,8 +19,7 @@ const FOR_SERVERS: Question = { name: SERVICE_TYPE, type: "PTR" };
 const query = (id: number, more: Packet = {}): Packet => ({ type: "query", id, questions: [FOR_SERVERS], ...more });
 const recordsOf = ({ answers = [], additionals = [] }: Packet): Answer[] => [...answers, ...additionals];
 
-(process.platform === "linux" ? describe : describe.skip)("multicast DNS", function () {
-  this.timeout(60_000);
+(process.platform === "linux" ? describe : describe.skip)("multicast DNS", () => {
   let link: Link;
   let open: { close(): unknown }[] = [];
   const kept = async <T extends { close(): unknown }>(opening: Promise<T>): Promise<T> => {

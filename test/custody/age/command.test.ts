@@ -14,8 +14,7 @@ import { bundle } from "../../e2e/bundle.js";
 
 const TEXT = "a file for a key that no machine has\n";
 
-describe("X25519 keys in custody", function () {
-  this.timeout(300_000);
+describe("X25519 keys in custody", () => {
   let folder: string;
   let servers: CustodianServer[];
   let recipient: string;

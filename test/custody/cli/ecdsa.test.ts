@@ -16,8 +16,7 @@ import { expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { run, withTool } from "../../tools.js";
 import { type CustodianServer, PASSPHRASE, codeOf, keysClient, startCustodians } from "../client/custodian-servers.js";
 
-describe("swarmkeep with ECDSA keys in custody", function () {
-  this.timeout(600_000);
+describe("swarmkeep with ECDSA keys in custody", () => {
   const wallet = new Wallet(Wallet.createRandom().privateKey);
   let folder: string;
   let servers: CustodianServer[];

@@ -9,8 +9,7 @@ import { type CustodianServer, startCustodians } from "../client/custodian-serve
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
 
-describe("swarmkeep keys explain", function () {
-  this.timeout(300_000);
+describe("swarmkeep keys explain", () => {
   let folder: string;
   let servers: CustodianServer[];
   let file: string;

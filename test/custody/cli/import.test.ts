@@ -16,8 +16,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { run, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 
-describe("swarmkeep keys import", function () {
-  this.timeout(300_000);
+describe("swarmkeep keys import", () => {
   let folder: string;
   let servers: CustodianServer[];
   let custodians: readonly string[];

@@ -26,8 +26,7 @@ function interrupted(ask: Coordination["ask"]): Coordination["ask"] {
   };
 }
 
-describe("swarmkeep keys", function () {
-  this.timeout(300_000);
+describe("swarmkeep keys", () => {
   let folder: string;
   let servers: CustodianServer[];
   let agent: RunningAgent;

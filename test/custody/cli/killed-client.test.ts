@@ -28,8 +28,7 @@ const FAILPOINTS = [
   "client.after-answer:19",
 ];
 
-describe("a client that is killed while it replaces the shares of a key", function () {
-  this.timeout(120_000);
+describe("a client that is killed while it replaces the shares of a key", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[] = [];
   let first: KeyRecord;

@@ -30,8 +30,7 @@ const DAYS = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const another = DAYS[(new Date().getUTCDay() + 3) % 7] as string;
 const FAILURE = "0000000105";
 
-describe("refusals of custodians", function () {
-  this.timeout(300_000);
+describe("refusals of custodians", () => {
   let folder: string;
   let servers: CustodianServer[];
   let client: Awaited<ReturnType<typeof openKeysClient>>;

@@ -15,8 +15,7 @@ import { type CustodianServer, codeOf, inOrder, keysClient, newKey, startCustodi
 
 const MESSAGE = new TextEncoder().encode("a message");
 
-describe("custodians of a BLS key", function () {
-  this.timeout(180_000);
+describe("custodians of a BLS key", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];
   let record: KeyRecord;

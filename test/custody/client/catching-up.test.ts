@@ -32,8 +32,7 @@ import { type ListedWorld, listedWorld } from "./listed-world.js";
 const MESSAGE = new TextEncoder().encode("a message");
 const REFRESH = 7_200;
 
-describe("an owner whose key has parted from the ledger", function () {
-  this.timeout(240_000);
+describe("an owner whose key has parted from the ledger", () => {
   const clock = new FakeClock(Date.now());
   let world: ListedWorld;
   let client: Awaited<ReturnType<typeof keysClient>>;

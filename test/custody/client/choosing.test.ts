@@ -23,8 +23,7 @@ import { NOW, externalAad, groupSign, p256Holder, trust } from "../../ca/core/fi
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
-describe("the choice among running custodians", function () {
-  this.timeout(120_000);
+describe("the choice among running custodians", () => {
   let path: string;
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];

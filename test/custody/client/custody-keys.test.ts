@@ -33,8 +33,7 @@ async function adviceOf(work: Promise<unknown>): Promise<unknown> {
   );
 }
 
-describe("custody keys of a client", function () {
-  this.timeout(180_000);
+describe("custody keys of a client", () => {
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let other: Awaited<ReturnType<typeof keysClient>>;

@@ -19,8 +19,7 @@ import type { Custodian } from "../../../src/custody/node/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 
-describe("custodians of an X25519 key", function () {
-  this.timeout(180_000);
+describe("custodians of an X25519 key", () => {
   const clock = new FakeClock();
   const ephemeral = new Uint8Array(32).fill(3);
   const publicKey = x25519.getPublicKey(ephemeral);

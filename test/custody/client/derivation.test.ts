@@ -23,8 +23,7 @@ import { type CustodianServer, codeOf, inOrder, keysClient, newKey, startCustodi
 const text = (content: string): Uint8Array => new TextEncoder().encode(content);
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
-describe("custodians of a prf key", function () {
-  this.timeout(180_000);
+describe("custodians of a prf key", () => {
   const random = seeded("derivation");
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];

@@ -43,8 +43,7 @@ import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { asRecovery, recoveryFile } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
 
-describe("the ledger's directory of custody keys", function () {
-  this.timeout(240_000);
+describe("the ledger's directory of custody keys", () => {
   let path: string;
   let served: Served;
   let proxy: Proxy;

@@ -27,8 +27,7 @@ function isValid(record: KeyRecord, signature: Uint8Array): boolean {
   return verify("sha256", MESSAGE, { key: publicKeyObject(record), dsaEncoding: "ieee-p1363" }, signature);
 }
 
-describe("custodians of an ECDSA key", function () {
-  this.timeout(180_000);
+describe("custodians of an ECDSA key", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];
   let user: Uint8Array;

@@ -77,6 +77,6 @@ describe("a custodian that is killed while it writes its log", () => {
       expect(findings.map(({ problem }) => problem)).to.deep.equal(["unreachable"]);
       const signed = events.filter(({ action }) => action === "sign").map(({ refusal }) => refusal);
       expect(signed).to.deep.equal([...(isTorn ? [""] : ["", ""]), "custody-version"]);
-    }).timeout(60_000);
+    });
   }
 });

@@ -34,8 +34,7 @@ const MESSAGE = new TextEncoder().encode("a message");
 /** After `TURN` seconds another attempt begins. */
 const [REFRESH, TURN] = [7_200, 301];
 
-describe("a custodian that is killed", function () {
-  this.timeout(600_000);
+describe("a custodian that is killed", () => {
   let ahead = 0;
   let path: string;
   let port = "0";

@@ -41,8 +41,7 @@ import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } fro
 const MESSAGE = new TextEncoder().encode("a message");
 const KINDS = ["ed25519", "bls", "x25519", "prf"] as const;
 
-describe("a custodian that coordinates for a client", function () {
-  this.timeout(240_000);
+describe("a custodian that coordinates for a client", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let stranger: typeof client;
   let ordering: CustodianClient;

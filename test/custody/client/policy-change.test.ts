@@ -23,8 +23,7 @@ import {
 const MESSAGE = new TextEncoder().encode("a message");
 const DELAY = 7_200;
 
-describe("the policy of a key in custody", function () {
-  this.timeout(240_000);
+describe("the policy of a key in custody", () => {
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let other: Awaited<ReturnType<typeof keysClient>>;

@@ -34,8 +34,7 @@ import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } fro
 const MESSAGE = new TextEncoder().encode("a message");
 const DELAY = 3_600_000;
 
-describe("the approvers of a key", function () {
-  this.timeout(240_000);
+describe("the approvers of a key", () => {
   const clock = new FakeClock();
   let path: string;
   let client: Awaited<ReturnType<typeof keysClient>>;

@@ -23,8 +23,7 @@ import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCus
 const MESSAGE = new TextEncoder().encode("a message");
 const [SILENCE, REFRESH] = [3_600, 30 * 86_400];
 
-describe("custodians of a key with a mandate", function () {
-  this.timeout(300_000);
+describe("custodians of a key with a mandate", () => {
   let clock: FakeClock;
   let client: Awaited<ReturnType<typeof keysClient>>;
   /** Another customer of the same custodians. */
@@ -268,8 +267,7 @@ describe("custodians of a key with a mandate", function () {
   }
 });
 
-describe("a dishonest custodian of a key with a mandate", function () {
-  this.timeout(300_000);
+describe("a dishonest custodian of a key with a mandate", () => {
   after(removeScratchFolders);
 
   it("cannot keep the customer from replacing it by refreshes that it does not complete", async () => {

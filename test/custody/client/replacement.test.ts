@@ -27,8 +27,7 @@ import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } fro
 const MESSAGE = new TextEncoder().encode("a message");
 const DELAY = 3_600;
 
-describe("a custodian of a key", function () {
-  this.timeout(180_000);
+describe("a custodian of a key", () => {
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let other: Awaited<ReturnType<typeof keysClient>>;

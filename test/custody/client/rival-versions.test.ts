@@ -25,8 +25,7 @@ async function complete(by: CustodianClient, plan: KeyPlan, previous: KeyRecord)
   return { record: agreed.record, receipts: await storeKey(agreed, coordination) };
 }
 
-describe("rival versions of a key", function () {
-  this.timeout(240_000);
+describe("rival versions of a key", () => {
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let other: typeof client;

@@ -26,8 +26,7 @@ import {
 
 const MESSAGE = new TextEncoder().encode("a message");
 
-describe("the trust book of a client", function () {
-  this.timeout(180_000);
+describe("the trust book of a client", () => {
   let path: string;
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];

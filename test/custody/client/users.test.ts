@@ -39,8 +39,7 @@ const MESSAGE = new TextEncoder().encode("a message");
 const [DEVICE, REVOKED] = [7, 1];
 const WORKED = "it worked";
 
-describe("users of a key in custody", function () {
-  this.timeout(240_000);
+describe("users of a key in custody", () => {
   const wallet = Wallet.createRandom();
   let path: string;
   let owner: Awaited<ReturnType<typeof keysClient>>;

@@ -18,8 +18,7 @@ import { type CustodianServer, codeOf, keysClient, startCustodians } from "./cus
 const MESSAGE = new TextEncoder().encode("a message");
 const sharesOf = ({ plan }: KeyRecord): number[] => plan.custodians.map(({ shares }) => shares);
 
-describe("a key with more shares than custodians", function () {
-  this.timeout(180_000);
+describe("a key with more shares than custodians", () => {
   const clock = new FakeClock();
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[] = [];

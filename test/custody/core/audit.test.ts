@@ -73,7 +73,7 @@ describe("the log of a custodian", () => {
     const long = logOf(Array.from({ length: KEPT_ENTRIES + 1 }, (_, i) => entryOf(i, [1])));
     expect(problemsOf({ ...long, first: 2, entries: long.entries.slice(1) })).to.deep.equal([]);
     expect(problemsOf({ ...long, first: 3, entries: long.entries.slice(2) })).to.deep.equal(["gap"]);
-  }).timeout(20_000);
+  });
 });
 
 describe("merged logs of custodians", () => {

@@ -82,8 +82,7 @@ describe("the tree over a customer's key records", () => {
   });
 });
 
-describe("an update of a customer's directory", function () {
-  this.timeout(180_000);
+describe("an update of a customer's directory", () => {
 
   const customer = new TestCustomer("customer");
   const shares = [1, 1, 1];

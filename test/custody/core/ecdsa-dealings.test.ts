@@ -21,8 +21,7 @@ function changeDealing(custodian: TestCustodian, change: (ecdsa: Uint8Array) => 
   });
 }
 
-describe("dealings of an ECDSA key", function () {
-  this.timeout(120_000);
+describe("dealings of an ECDSA key", () => {
 
   it("need 2k - 1 shares, and leave one to spare by default", () => {
     const check = (threshold: number, n: number): void => {

@@ -27,8 +27,7 @@ function setting() {
   return { all, plan, scalar, publicKey: pointBytes, honest: coordination(all, plan), importWith };
 }
 
-describe("an imported key", function () {
-  this.timeout(120_000);
+describe("an imported key", () => {
 
   it("signs under its public key, also after its shares were replaced, and its record says where it is from", async () => {
     const { all, plan, publicKey, honest, importWith } = setting();

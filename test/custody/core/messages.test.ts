@@ -28,8 +28,7 @@ const FAULTS = ["dropped", "repeated", "reordered", "altered", "replayed"] as co
 type Fault = (typeof FAULTS)[number];
 const MESSAGE = new TextEncoder().encode("a message");
 
-describe("messages of custodians", function () {
-  this.timeout(300_000);
+describe("messages of custodians", () => {
 
   describe("that deal a key", () => {
     const shares = [1, 1, 1];

@@ -26,8 +26,7 @@ async function failure(work: Promise<unknown>): Promise<{ code: string; details:
   return outcome as { code: string; details: Record<string, unknown> };
 }
 
-describe("keys dealt by custodians", function () {
-  this.timeout(180_000);
+describe("keys dealt by custodians", () => {
 
   const threeShares = [1, 1, 1];
   const three = (): { all: TestCustodian[]; plan: KeyPlan } => {

@@ -33,8 +33,7 @@ const HELD = 4;
 const SILENCE = 365 * 86_400;
 const PATIENCE = 100_000;
 
-describe("a custodian that fails its attestation", function () {
-  this.timeout(180_000);
+describe("a custodian that fails its attestation", () => {
   const stops: (() => unknown)[] = [];
   after(async () => {
     for (const stop of stops.toReversed()) await stop();

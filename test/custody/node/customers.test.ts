@@ -20,8 +20,7 @@ import { OPEN_RUNS } from "../../../src/custody/node/run-files.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, type World, announce, invented, openWorld, withhold } from "./custody-world.js";
 
-describe("customers of the same custodians", function () {
-  this.timeout(240_000);
+describe("customers of the same custodians", () => {
   let world: World;
   beforeEach(async () => void (world = await openWorld(4)));
   afterEach(() => world.close());

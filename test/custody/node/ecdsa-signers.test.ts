@@ -46,8 +46,7 @@ const [DIGEST, ANOTHER] = [sha256(Uint8Array.of(1)), sha256(Uint8Array.of(2))];
 const SEATS = [1, 2, 3];
 const CURVE = CURVES.p256;
 
-describe("custodians of an ECDSA key with a hostile client", function () {
-  this.timeout(120_000);
+describe("custodians of an ECDSA key with a hostile client", () => {
   const clock = new FakeClock();
   const [shared, ecdsa] = [sharedKeys(3, "hostile", 2), sharedEcdsaKey("p256", 3, "hostile", 2)];
   let servers: CustodianServer[];

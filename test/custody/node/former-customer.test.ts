@@ -16,8 +16,7 @@ import type { ShareOperations } from "../../../src/custody/node/share-operations
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { HOUR, MESSAGE, type World, announce, invented, openWorld, refreshOf, withhold } from "./custody-world.js";
 
-describe("a client that approvers replace as the customer of a key", function () {
-  this.timeout(240_000);
+describe("a client that approvers replace as the customer of a key", () => {
   let world: World;
   before(async () => void (world = await openWorld(5)));
   after(() => world.close());

@@ -17,8 +17,7 @@ import { deleteApproved, permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { DAY, HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
-describe("what a custodian keeps of a key", function () {
-  this.timeout(240_000);
+describe("what a custodian keeps of a key", () => {
   let world: World;
   before(async () => void (world = await openWorld(5)));
   after(() => world.close());

@@ -11,8 +11,7 @@ import { firstPlan } from "../../../src/custody/client/custody-keys.js";
 import { codeOf, revokedPins } from "../client/custodian-servers.js";
 import { DAY, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
 
-describe("rival repairs of a listed key", function () {
-  this.timeout(240_000);
+describe("rival repairs of a listed key", () => {
   let world: World;
   /** With the custodians 0, 1, 3 and 0, 1, 4. The second one is completed last. */
   let [listed, rival] = [] as unknown as [CompleteRecord, CompleteRecord];

@@ -41,8 +41,7 @@ function watchedLog(): { readonly log: Logger; logged(message: string): Promise<
   };
 }
 
-describe("custodians that start while the chain cannot be reached", function () {
-  this.timeout(180_000);
+describe("custodians that start while the chain cannot be reached", () => {
   const stops: (() => unknown)[] = [];
   after(async () => {
     for (const stop of stops.toReversed()) await stop();

@@ -25,8 +25,7 @@ import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } fro
 const SSHD = "/usr/sbin/sshd";
 const [FAILURE, SUCCESS, SIGNATURE] = [5, 6, 14];
 
-describe("the SSH agent", function () {
-  this.timeout(300_000);
+describe("the SSH agent", () => {
   let folder: string;
   let servers: CustodianServer[];
   let client: Awaited<ReturnType<typeof keysClient>>;

@@ -12,8 +12,7 @@ import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type Ran, withTool } from "../../tools.js";
 import { type Agent, ask, runAt, startAgent, startVault } from "./agent-fixture.js";
 
-describe("clients of the transit API", function () {
-  this.timeout(600_000);
+describe("clients of the transit API", () => {
   let agent: Agent;
   /** Gets and refuses all that a program would send beyond loopback. */
   let proxy: HttpListener;

@@ -110,8 +110,7 @@ function without(value: unknown, fields: RegExp): unknown {
   return Object.fromEntries(kept.map(([name, one]) => [name, without(one, fields)]));
 }
 
-describe("the transit API beside HashiCorp Vault", function () {
-  this.timeout(600_000);
+describe("the transit API beside HashiCorp Vault", () => {
 
   withTool("vault", "comparisons with Vault", () => {
     let agent: Agent;

@@ -45,8 +45,7 @@ class WatchedClock extends FakeClock {
   }
 }
 
-describe("the server of the transit API", function () {
-  this.timeout(300_000);
+describe("the server of the transit API", () => {
   let agent: Agent;
   const stops: (() => unknown)[] = [];
 

@@ -43,8 +43,7 @@ interface Reply {
   readonly body: { readonly data?: Record<string, unknown>; readonly errors?: string[] };
 }
 
-describe("the transit API", function () {
-  this.timeout(300_000);
+describe("the transit API", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];
   let server: HttpListener;

@@ -26,8 +26,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { PASSPHRASE as DEVICE_PASSPHRASE, expectFailure } from "../../device/device-fixture.js";
 import { DAY, type SealingWorld, collect, openSealingWorld, textOf } from "./sealing-world.js";
 
-describe("sealed data", function () {
-  this.timeout(180_000);
+describe("sealed data", () => {
   let world: SealingWorld;
   beforeEach(async () => {
     world = await openSealingWorld();

@@ -18,8 +18,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 
 const ARCHIVE = fileURLToPath(new URL("../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
 
-describe("a file that release 566d5392 sealed", function () {
-  this.timeout(120_000);
+describe("a file that release 566d5392 sealed", () => {
   let [folder, passphrase, text] = ["", "", ""];
   let sealed: Uint8Array;
 

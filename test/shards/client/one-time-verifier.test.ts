@@ -32,8 +32,7 @@ async function signed(): Promise<{ mesh: Mesh; first: OneTimeSignature }> {
   return { mesh, first: await postSigningDevice(mesh, { version: 1 }) };
 }
 
-describe("a one-time signature against the mesh", function () {
-  this.timeout(120_000);
+describe("a one-time signature against the mesh", () => {
   let mesh: Mesh;
   let first: OneTimeSignature;
   beforeEach(async () => {

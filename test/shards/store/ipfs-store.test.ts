@@ -47,8 +47,7 @@ function portOf(address: string): number {
   return Number(address.split("/")[4]);
 }
 
-describe("a holder's store in a private IPFS network", function () {
-  this.timeout(60_000);
+describe("a holder's store in a private IPFS network", () => {
   after(removeScratchFolders);
 
   describe("alone", () => {

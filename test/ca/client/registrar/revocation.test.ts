@@ -28,8 +28,7 @@ const policy = { scopes: SCOPES, maximumLifetime: 86_400, quota: 1, joinMethods:
 const MAXIMUM_GAS = 2n ** 24n;
 const SECOND_BASE = 512 * 1_024;
 
-describe("a registrar's long list of devices", function () {
-  this.timeout(120_000);
+describe("a registrar's long list of devices", () => {
   let mesh: Mesh;
   let served: Served;
   let ledger: MeshLedger;

@@ -24,8 +24,7 @@ const until = (what: string, look: () => boolean): Promise<true> =>
 const [APPLICATION_DATA, SERVER_HELLO, HELLO_VERIFY_REQUEST] = [23, 2, 3];
 const isHello = (datagram: Buffer): boolean => datagram[0] === 22 && datagram[13] === 1;
 
-describe("DTLS", function () {
-  this.timeout(120_000);
+describe("DTLS", () => {
   after(removeScratchFolders);
 
   it("reports a missing compiler", async () => {

@@ -31,8 +31,7 @@ const HOSTS = { dns: ["v1.other.test"], ip: [Uint8Array.of(10, 0, 0, 9)] };
 const INSIDE = ["*.example.test", "127.0.0.1", "example.test", "fd00:1::5"];
 const OUTSIDE = ["www.myexample.test", "*.other.test", "127.0.0.4", "fd00:2::5"];
 
-describe("own names in name constraints", function () {
-  this.timeout(60_000);
+describe("own names in name constraints", () => {
   const now = Math.floor(Date.now() / 1000);
   const privateKey = generateDeviceKey(KEY_TYPE.p256);
   const authority = meshAuthority(facts);

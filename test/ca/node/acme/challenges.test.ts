@@ -69,8 +69,7 @@ describe("settings for challenges", () => {
 });
 
 describe("name servers for challenges", () => {
-  it("have no more time than the challenge, however many there are", async function () {
-    this.timeout(20_000);
+  it("have no more time than the challenge, however many there are", async () => {
     const silent = await Promise.all(
       [1, 2].map(async () => {
         const socket = createSocket("udp4").bind(0, "127.0.0.1");
@@ -95,8 +94,7 @@ describe("name servers for challenges", () => {
   });
 });
 
-describe("challenges", function () {
-  this.timeout(20_000);
+describe("challenges", () => {
   let names: NameServer;
   let web: Server;
   let answer: RequestListener;

@@ -239,8 +239,7 @@ async function answersOf(server: AcmeServer, given: Binding): Promise<Record<str
   return answers;
 }
 
-describe("ACME beside Pebble", function () {
-  this.timeout(120_000);
+describe("ACME beside Pebble", () => {
   const given = binding();
   const column = (pick: (both: (typeof EXPECTED)[string]) => string | undefined) =>
     Object.fromEntries(Object.entries(EXPECTED).map(([request, both]) => [request, pick(both)]));

@@ -15,8 +15,7 @@ const NAMES = [`shop.${DOMAIN}`];
 const ROOM = { fleet: { records: 100, bytes: 1 << 20 }, device: { records: 6, bytes: 1 << 20 } };
 const timeText = (seconds: number): string => new Date(seconds * 1000).toISOString().replace(".000", "");
 
-describe("ACME renewals", function () {
-  this.timeout(120_000);
+describe("ACME renewals", () => {
   let mesh: AcmeMesh;
   let user: AcmeUser;
 

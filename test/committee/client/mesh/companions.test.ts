@@ -17,8 +17,7 @@ import { serve } from "../../../base/ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";
 
-describe("contracts beside those of a mesh", function () {
-  this.timeout(120_000);
+describe("contracts beside those of a mesh", () => {
   after(removeScratchFolders);
 
   it("are deployed once beside a mesh that runs, and named in its mesh file", async () => {

@@ -45,8 +45,7 @@ const AWAY = address(103);
 const STRANGER = address(104);
 const CHALLENGE = new Uint8Array(32).fill(7);
 
-describe("probes", function () {
-  this.timeout(20_000);
+describe("probes", () => {
   const projection = new Projection();
   const signingStatus = new SigningStatus(projection);
   const identities = new Map<string, TlsIdentity>();

@@ -46,8 +46,7 @@ const OFFICE = { generation: 1n, epoch: 2n, ceremony: 3n } as Office;
 const NEXT_OFFICE = { generation: 1n, epoch: 3n, ceremony: 4n } as Office;
 const PERIOD_SECONDS = 60;
 
-describe("instance leases", function () {
-  this.timeout(20_000);
+describe("instance leases", () => {
   const identities = new Map<string, TlsIdentity>();
   const servers: RunningServer[] = [];
   const open: InstanceLease[] = [];
@@ -319,7 +318,7 @@ describe("instance leases", function () {
       PERIOD_SECONDS + 400,
     );
     await confirmed(silent);
-  }).timeout(60_000);
+  });
 
   it("of an original and its copy always silence the same one, and both report which one to stop", async () => {
     const path = await scratchFolder();
@@ -351,7 +350,7 @@ describe("instance leases", function () {
       120,
     );
     expect(original.signingStatus.isDisputed).to.equal(false);
-  }).timeout(60_000);
+  });
 
   it("do not confuse a restart with a copy, and a silenced process stays silent after a restart", async () => {
     const path = await scratchFolder();
@@ -371,7 +370,7 @@ describe("instance leases", function () {
     const again = await seated(copyPath, NEXT_OFFICE);
     await disputed(again);
     expect(speaker.signingStatus.doubts()).to.equal(undefined);
-  }).timeout(60_000);
+  });
 
   it("stop a process that too few members accept for a minute, until they do again", async () => {
     const process = await seated(await scratchFolder());

@@ -17,8 +17,7 @@ import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scrat
 import { deleteApproved } from "../approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "../custodian-servers.js";
 
-describe("the import of a key", function () {
-  this.timeout(120_000);
+describe("the import of a key", () => {
   let folder: string;
   let client: Awaited<ReturnType<typeof keysClient>>;
   let servers: CustodianServer[];

@@ -43,8 +43,7 @@ async function expectKey(text: string, publicKey: Uint8Array, passphrase?: strin
   }
 }
 
-describe("files of keys to import", function () {
-  this.timeout(120_000);
+describe("files of keys to import", () => {
   let folder: string;
   before(async () => void (folder = await scratchFolder()));
   after(removeScratchFolders);

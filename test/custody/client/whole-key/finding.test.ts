@@ -14,8 +14,7 @@ import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js"
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { type CustodianServer, keysClient, newKey, startCustodians } from "../custodian-servers.js";
 
-describe("the subkeys of a key", function () {
-  this.timeout(120_000);
+describe("the subkeys of a key", () => {
   let client: Awaited<ReturnType<typeof keysClient>>;
   let stranger: typeof client;
   let servers: CustodianServer[] = [];

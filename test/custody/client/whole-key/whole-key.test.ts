@@ -40,8 +40,7 @@ import {
 const DELAY = 3_600_000;
 type Client = Awaited<ReturnType<typeof keysClient>>;
 
-describe("a transit key as one key", function () {
-  this.timeout(240_000);
+describe("a transit key as one key", () => {
   const clock = new FakeClock();
   const closing: (() => unknown)[] = [];
   let path: string;

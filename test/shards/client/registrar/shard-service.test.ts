@@ -59,8 +59,7 @@ async function serve(turn: GeneratorTurn, steps = 1, changes: OrderChanges = { f
 const namesOf = (events: readonly ShardEvent[]): string[] => events.map(({ event }) => event);
 const lastRun = (events: readonly ShardEvent[]): Run => (events.at(-1) as { run: Run }).run;
 
-describe("the daemon of a fleet's shards", function () {
-  this.timeout(120_000);
+describe("the daemon of a fleet's shards", () => {
   let world: ShardWorld;
   beforeEach(async () => {
     world = await openShardWorld();

@@ -62,8 +62,7 @@ function faulty(member: number, kind: Message["kind"], fault: Link, onHit: () =>
 const provenFaults = (member: Validator): Promise<number> =>
   member.metric('swarmkeep_issuer_faults_total{kind="proven"}');
 
-describe("the P-256 issuer's key with faults", function () {
-  this.timeout(600_000);
+describe("the P-256 issuer's key with faults", () => {
   const open = keyMeshes();
 
   for (const [name, fault] of Object.entries(FAULTS)) {

@@ -30,8 +30,7 @@ async function withhold(mesh: KeyMesh): Promise<{ record: SignedIssuerRecord; ho
   return { record, honest: mesh.office.filter((member) => member !== proposer) as never };
 }
 
-describe("a record that its proposer shows only to the operator", function () {
-  this.timeout(120_000);
+describe("a record that its proposer shows only to the operator", () => {
   const open = keyMeshes();
 
   for (const isPosted of [true, false]) {
