@@ -10,6 +10,8 @@ const QUICK_SECONDS = 10;
 const BATCH_SECONDS = 60;
 /** Assumed for a file that has no record yet. */
 const UNKNOWN = [5, 5];
+/** Characters at the end of the output of a process that has failed without a summary. */
+const SHOWN_OF_CRASH = 4_000;
 
 export const isScenario = (path) => path.startsWith(SCENARIOS);
 
@@ -53,3 +55,6 @@ export function unexpectedSkips(skipped, allowed) {
     allowed.some((entry) => entry.file === file && title.includes(entry.title) && entry.reason?.length > 0);
   return skipped.filter((test) => !isAllowed(test));
 }
+
+/** Returns the part of a failed run's output that says what failed. A run that crashed has no list of failures. */
+export const failureOf = (text) => /^ *[0-9]+ failing\b.*/ms.exec(text)?.[0] ?? text.slice(-SHOWN_OF_CRASH);

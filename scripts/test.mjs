@@ -9,16 +9,16 @@ import { posix, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
 
 import { runJobs } from "./job-pool.mjs";
-import { batchesOf, isScenario, quickFiles, shardFiles, unexpectedSkips } from "./test-plan.mjs";
+import { batchesOf, failureOf, isScenario, quickFiles, shardFiles, unexpectedSkips } from "./test-plan.mjs";
 import { runWatched } from "./watched-process.mjs";
 
 /** More than 8 would exhaust the memory of small machines with many cores. */
 const CORES = Math.min(availableParallelism(), 8);
 /**
- * Processes at a time. Tests wait for two fifths of their time, and scenarios for two thirds: with one scenario for each
- * core, the last third of a run would have only scenarios, on cores that are mostly idle.
+ * Processes at a time. Tests wait for two fifths of their time, so two for each core keep it busy. More would only make
+ * each of them slower, and the daemons in tests have the deadlines of real ones.
  */
-const LIMITS = { all: Math.floor(2.5 * CORES), scenarios: Math.floor(1.5 * CORES) };
+const LIMITS = { all: 2 * CORES, scenarios: Math.floor(1.5 * CORES) };
 /** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
 /**
@@ -26,8 +26,6 @@ const NICENESS = 5;
  * Beside scenarios on two slow cores, the installations of test/package are silent for 18 minutes.
  */
 const SILENCE_SECONDS = 3_000;
-/** Characters at the end of the output of a process that has failed without a summary. */
-const SHOWN_OF_CRASH = 4_000;
 /** Tests that run the bundled program, and the code that bundles it. */
 const RUNS_PROGRAM = /\bprogram\(\)/;
 const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
@@ -80,7 +78,7 @@ function refuse(problem) {
 /** Returns the files to run, whether the tests in Solidity are among them, and the results that the totals include. */
 function plan() {
   const durations = readJson(DURATIONS);
-  const earlier = { files: [], totals: { passing: 0, pending: 0, failing: 0 }, isOk: true, durations: {} };
+  const earlier = { files: [], totals: { passing: 0, pending: 0, failing: 0 }, failures: [], durations: {} };
   if (positionals.length > 0) {
     const unknown = positionals.find((part) => !PARTS.includes(part));
     if (unknown !== undefined) refuse(`there is no part ${unknown}: name a file, or one of ${PARTS.join(", ")}`);
@@ -188,10 +186,6 @@ async function runAll({ files, hasSolidity, earlier }) {
   rmSync(COMPILE_CACHE, { recursive: true, force: true });
   process.env.NODE_COMPILE_CACHE = resolve(COMPILE_CACHE);
   const runs = await runFiles(files, hasSolidity);
-  // Failures are repeated at the end, where a long output is read first.
-  for (const { text, ok, isShown } of runs) {
-    if (!ok && !isShown) console.log(/^ *[0-9]+ failing\b.*/ms.exec(text)?.[0] ?? text.slice(-SHOWN_OF_CRASH));
-  }
 
   const { totals } = earlier;
   for (const { text, ok } of runs) {
@@ -202,16 +196,21 @@ async function runAll({ files, hasSolidity, earlier }) {
   }
   const skipped = runs.flatMap((run) => run.skipped ?? []);
   const refused = process.env.SWARMKEEP_SKIPS === "fail" ? unexpectedSkips(skipped, readJson(ALLOWED_SKIPS)) : [];
-  for (const { file, title } of refused) console.log(`error: skipped, and not in ${ALLOWED_SKIPS}: ${file}: ${title}`);
   totals.failing += refused.length;
   totals.pending -= refused.length;
 
-  const isOk = earlier.isOk && refused.length === 0 && runs.every(({ ok }) => ok);
+  // Repeated at the end, with those of the earlier run, since logs of long runs keep only their last lines.
+  const failures = [
+    ...earlier.failures,
+    ...runs.filter(({ ok }) => !ok).map(({ text }) => failureOf(text)),
+    ...refused.map(({ file, title }) => `error: skipped, and not in ${ALLOWED_SKIPS}: ${file}: ${title}`),
+  ];
+  for (const failure of failures) console.log(failure);
   const durations = Object.assign(earlier.durations, ...runs.map((run) => run.durations));
-  writeFileSync(RECORD, JSON.stringify({ files: [...earlier.files, ...files], totals, isOk, durations }));
+  writeFileSync(RECORD, JSON.stringify({ files: [...earlier.files, ...files], totals, failures, durations }));
   if (totals.pending > 0) console.log(`${totals.pending} skipped`);
   console.log(`${totals.passing} passed, ${totals.failing} failed`);
-  return isOk;
+  return failures.length === 0;
 }
 
 /** Adds the last summary of a run, such as `12 passing (12 mocha)`. */

@@ -32,6 +32,6 @@ export function runWatched(command, args, { silenceSeconds, niceness = 0, isShow
   });
   return new Promise((resolve, reject) => {
     child.once("error", reject);
-    child.once("close", (code) => resolve({ ok: code === 0, text: Buffer.concat(printed).toString(), isShown }));
+    child.once("close", (code) => resolve({ ok: code === 0, text: Buffer.concat(printed).toString() }));
   }).finally(() => clearTimeout(silence));
 }

@@ -31,7 +31,6 @@ const ARE_INSTALLED =
   "import sys; from importlib.util import find_spec; sys.exit(not all(map(find_spec, sys.argv[1:])))";
 
 describe("a device in Python", () => {
-
   if (spawnSync(PYTHON, ["-c", ARE_INSTALLED, ...PACKAGES]).status !== 0) {
     it.skip("install the packages of examples/python/README.md to run these tests");
     return;

@@ -13,7 +13,6 @@ import { eventually } from "./waiting.js";
 const NAMES = ["10.20.0.0/16", "example.test"];
 
 describe("the mesh of `swarmkeep up` stored by release 566d5392", () => {
-
   let mesh: StoredMesh;
   let message: string;
   const sample = (name: string): string => mesh.file("..", "samples", name);

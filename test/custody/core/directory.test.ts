@@ -83,7 +83,6 @@ describe("the tree over a customer's key records", () => {
 });
 
 describe("an update of a customer's directory", () => {
-
   const customer = new TestCustomer("customer");
   const shares = [1, 1, 1];
   const all = custodians(shares);

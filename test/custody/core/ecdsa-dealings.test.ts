@@ -22,7 +22,6 @@ function changeDealing(custodian: TestCustodian, change: (ecdsa: Uint8Array) => 
 }
 
 describe("dealings of an ECDSA key", () => {
-
   it("need 2k - 1 shares, and leave one to spare by default", () => {
     const check = (threshold: number, n: number): void => {
       const shares = Array.from({ length: n }, () => 1);

@@ -28,7 +28,6 @@ function setting() {
 }
 
 describe("an imported key", () => {
-
   it("signs under its public key, also after its shares were replaced, and its record says where it is from", async () => {
     const { all, plan, publicKey, honest, importWith } = setting();
     const agreed = await importWith(honest);

@@ -29,7 +29,6 @@ type Fault = (typeof FAULTS)[number];
 const MESSAGE = new TextEncoder().encode("a message");
 
 describe("messages of custodians", () => {
-
   describe("that deal a key", () => {
     const shares = [1, 1, 1];
     const isHeld = ({ held }: TestCustodian, record: KeyRecord): boolean => held.has(hex(recordDigest(record)));

@@ -27,7 +27,6 @@ async function failure(work: Promise<unknown>): Promise<{ code: string; details:
 }
 
 describe("keys dealt by custodians", () => {
-
   const threeShares = [1, 1, 1];
   const three = (): { all: TestCustodian[]; plan: KeyPlan } => {
     const all = custodians(threeShares);

@@ -111,7 +111,6 @@ function without(value: unknown, fields: RegExp): unknown {
 }
 
 describe("the transit API beside HashiCorp Vault", () => {
-
   withTool("vault", "comparisons with Vault", () => {
     let agent: Agent;
     let vault: Server;
