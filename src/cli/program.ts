@@ -14,57 +14,142 @@ export interface CommandGroup {
 
 interface GroupEntry {
   readonly name: string;
+  readonly role: keyof typeof ROLES;
   readonly summary: string;
   load(): Promise<CommandGroup>;
 }
 
+/** Headings of the help. */
+const ROLES = {
+  trying: "On one machine:",
+  operator: "For the operators of a mesh:",
+  registrar: "For the registrar of a fleet:",
+  device: "On devices and gateways:",
+  custody: "For keys in custody:",
+  verifier: "For verifiers and auditors:",
+} as const;
+
 /** In the order of the help. */
 const GROUPS: readonly GroupEntry[] = [
-  { name: "start", summary: "run a complete mesh on this machine", load: () => import("../demo/start.js") },
-  { name: "up", summary: "run your own mesh on this machine", load: () => import("../local/up.js") },
-  { name: "explorer", summary: "show a mesh in a browser", load: () => import("../explorer/cli.js") },
-  { name: "mesh", summary: "found and operate a mesh", load: () => import("../committee/cli/mesh/mesh.js") },
-  { name: "fleet", summary: "provision and register devices", load: () => import("../ca/cli/fleet/fleet.js") },
-  { name: "revoke", summary: "revoke, hold and release devices", load: () => import("../ca/cli/revoke.js") },
+  {
+    name: "up",
+    role: "trying",
+    summary: "run a mesh of your own, which is kept",
+    load: () => import("../local/up.js"),
+  },
+  {
+    name: "start",
+    role: "trying",
+    summary: "watch a demonstration on a temporary mesh",
+    load: () => import("../demo/start.js"),
+  },
+  {
+    name: "mesh",
+    role: "operator",
+    summary: "found and operate a mesh",
+    load: () => import("../committee/cli/mesh/mesh.js"),
+  },
   {
     name: "validator",
+    role: "operator",
     summary: "run a member of the swarm",
     load: () => import("../committee/cli/validator/validator.js"),
   },
   {
+    name: "fleet",
+    role: "registrar",
+    summary: "provision and register devices",
+    load: () => import("../ca/cli/fleet/fleet.js"),
+  },
+  {
+    name: "revoke",
+    role: "registrar",
+    summary: "revoke, hold and release devices",
+    load: () => import("../ca/cli/revoke.js"),
+  },
+  {
+    name: "shards",
+    role: "registrar",
+    summary: "keys of devices in shards: generate, rotate, verify",
+    load: () => import("./shards.js"),
+  },
+  {
     name: "device",
+    role: "device",
     summary: "enrol this device and prove its identity",
     load: () => import("../ca/cli/device/device.js"),
   },
-  { name: "attest", summary: "show and judge what machines run", load: () => import("../attestation/cli/attest.js") },
+  {
+    name: "attest",
+    role: "device",
+    summary: "show and judge what machines run",
+    load: () => import("../attestation/cli/attest.js"),
+  },
   {
     name: "anonymous",
+    role: "device",
     summary: "prove attestation without an identity (experimental)",
     load: () => import("../attestation/cli/anonymous.js"),
   },
   {
-    name: "shards",
-    summary: "keys of devices in shards: generate, rotate, verify",
-    load: () => import("./shards.js"),
+    name: "holder",
+    role: "device",
+    summary: "store shards on a gateway-class device",
+    load: () => import("../shards/cli/holder.js"),
   },
-  { name: "holder", summary: "store shards on a gateway-class device", load: () => import("../shards/cli/holder.js") },
-  { name: "coap", summary: "run a gateway for devices without TCP", load: () => import("../ca/cli/coap.js") },
+  {
+    name: "coap",
+    role: "device",
+    summary: "run a gateway for devices without TCP",
+    load: () => import("../ca/cli/coap.js"),
+  },
   {
     name: "keys",
+    role: "custody",
     summary: "keys that no machine holds: sign, log in, decrypt",
     load: () => import("../custody/cli/keys.js"),
   },
-  { name: "cert", summary: "show and verify certificates, offline", load: () => import("../ca/cli/cert.js") },
+  { name: "explorer", role: "verifier", summary: "show a mesh in a browser", load: () => import("../explorer/cli.js") },
+  {
+    name: "cert",
+    role: "verifier",
+    summary: "show and verify certificates, offline",
+    load: () => import("../ca/cli/cert.js"),
+  },
+  {
+    name: "drl",
+    role: "verifier",
+    summary: "show the revocation list and fetch proofs from it",
+    load: () => import("../ca/cli/drl.js"),
+  },
   {
     name: "committee",
+    role: "verifier",
     summary: "show the committee and why it was drawn",
     load: () => import("../committee/cli/committee.js"),
   },
-  { name: "beacon", summary: "verify the mesh's random values", load: () => import("../committee/cli/beacon.js") },
-  { name: "drl", summary: "show the revocation list and fetch proofs from it", load: () => import("../ca/cli/drl.js") },
+  {
+    name: "beacon",
+    role: "verifier",
+    summary: "verify the mesh's random values",
+    load: () => import("../committee/cli/beacon.js"),
+  },
 ];
 
 const USAGE_ERROR = 2;
+
+/** Ends the parsing where help is due, so that only then its texts are loaded. */
+class HelpRequest extends Error {
+  readonly command: Command;
+  /** Whether the command line was incomplete, and did not ask for help. */
+  readonly isError: boolean;
+
+  constructor(command: Command, isError: boolean) {
+    super("help");
+    this.command = command;
+    this.isError = isError;
+  }
+}
 
 /** Creates the command line; a group's commands are loaded when it is called. */
 export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
@@ -73,15 +158,31 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
     .option("--json", "print JSON, for programs")
     .option("--data <folder>", "the data folder (SWARMKEEP_DATA)")
     .option("--passphrase-file <file>", "the passphrase of the data folder (SWARMKEEP_PASSPHRASE_FILE)")
-    .configureHelp({ showGlobalOptions: true })
-    .addHelpText("after", "\nswarmkeep --version prints the version of this program.")
+    .addHelpText("beforeAll", ({ command, error }) => {
+      throw new HelpRequest(command, error);
+    })
     .exitOverride()
     .configureOutput({ outputError: () => undefined }) // `run` writes it, like every other error
     .hook("preSubcommand", async (_, called) => {
       const entry = groups.find(({ name }) => name === called.name());
       if (entry !== undefined && called.commands.length === 0) (await loaded(entry)).register(called);
     });
-  for (const { name, summary } of groups) program.command(name).summary(summary).description(summary).exitOverride();
+  for (const { name, role, summary } of groups) {
+    program.command(name).helpGroup(ROLES[role]).summary(summary).description(summary).exitOverride();
+  }
+  return program;
+}
+
+/** Returns the command line with the commands of all groups whose packages are installed. */
+export async function wholeProgram(): Promise<Command> {
+  const program = createProgram();
+  for (const [i, entry] of GROUPS.entries()) {
+    const group = await loaded(entry).catch((error: unknown) => {
+      if (error instanceof SwarmkeepError && error.code === "package-missing") return undefined;
+      throw error;
+    });
+    group?.register(program.commands[i] as Command);
+  }
   return program;
 }
 
@@ -115,9 +216,10 @@ export async function run(argv: readonly string[]): Promise<number> {
     await program.parseAsync(first === "help" ? [node, script, ...others, "--help"] : argv);
     return 0;
   } catch (error) {
-    // Help was printed, on request or because no command was given.
-    if (error instanceof CommanderError && (error.exitCode === 0 || error.code === "commander.help")) {
-      return error.exitCode === 0 ? 0 : USAGE_ERROR;
+    if (error instanceof HelpRequest) {
+      const { helpOf } = await import("./help/help.js");
+      (error.isError ? process.stderr : process.stdout).write(helpOf(error.command, error.isError));
+      return error.isError ? USAGE_ERROR : 0;
     }
     const failure = error instanceof CommanderError ? usageError(error) : asSwarmkeepError(error);
     process.stderr.write(renderError(failure, program.opts<GlobalOptions>().json === true));

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { contextOf, toJson } from "../../src/cli/shared/command.js";
-import { createProgram } from "../../src/cli/program.js";
+import { createProgram, wholeProgram } from "../../src/cli/program.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { formatBeaconChain } from "../../src/committee/core/beacon-chain.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -13,7 +13,9 @@ import { expectSentence, swarmkeep } from "./command-line.js";
 describe("the command line", () => {
   const failureOf = async (cause: Error): Promise<unknown> => {
     const load = (): Promise<never> => Promise.reject(cause);
-    const program = createProgram([{ name: "mesh", summary: "a group whose packages are not there", load }]);
+    const program = createProgram([
+      { name: "mesh", role: "operator", summary: "a group whose packages are not there", load },
+    ]);
     return program.parseAsync(["node", "swarmkeep", "mesh", "status"]).catch((error: unknown) => error);
   };
 
@@ -30,11 +32,9 @@ describe("the command line", () => {
   });
 
   it("has no option that conflicts with one of a command", async () => {
-    const program = createProgram();
+    const program = await wholeProgram();
     const taken = program.options.map(({ long }) => long);
     for (const group of program.commands) {
-      group.configureOutput({ writeOut: () => undefined });
-      await program.parseAsync(["node", "swarmkeep", group.name(), "--help"]).catch(() => undefined);
       for (const command of [group, ...group.commands]) {
         const shared = command.options.flatMap(({ long }) => (taken.includes(long) ? [long] : []));
         expect(shared, `${group.name()} ${command.name()}`).to.deep.equal([]);

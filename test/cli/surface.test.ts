@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { expect } from "chai";
 
-import { createProgram } from "../../src/cli/program.js";
+import { wholeProgram } from "../../src/cli/program.js";
 
 /**
  * The commits of the releases. The list of each has one item on each line: `export <path> <name> <type>`, or `command <words> [<option
@@ -38,16 +38,6 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
   ];
 }
 
-async function commandLine(): Promise<string[]> {
-  const program = createProgram();
-  for (const group of program.commands) {
-    // Commands are loaded when the program is called.
-    group.configureOutput({ writeOut: () => undefined });
-    await program.parseAsync(["node", "swarmkeep", group.name(), "--help"]).catch(() => undefined);
-  }
-  return commandsBelow(program, []);
-}
-
 for (const release of RELEASES)
   describe(`the interface of release ${release}`, () => {
     let released: string[];
@@ -66,7 +56,7 @@ for (const release of RELEASES)
 
     it("still has its commands with their options", async () => {
       const promised = released.filter((line) => line.startsWith("command "));
-      const found = new Set(await commandLine());
+      const found = new Set(commandsBelow(await wholeProgram(), []));
       expect(promised).to.have.length.above(200);
       expect(promised.filter((line) => !found.has(withoutNames(line)))).to.deep.equal([]);
     });

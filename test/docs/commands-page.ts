@@ -1,7 +1,8 @@
 /** Generates docs/commands.md from the program. */
 import type { Argument, Command, Option } from "commander";
 
-import { createProgram } from "../../src/cli/program.js";
+import { examplesOf } from "../../src/cli/help/help.js";
+import { wholeProgram } from "../../src/cli/program.js";
 
 const HEAD = `# Commands
 
@@ -69,20 +70,8 @@ function section(words: string, command: Command, level: string): string {
     ...explained.map((argument) => `- \`${argumentText(argument)}\`: ${argument.description}`),
     ...(explained.length === 0 ? [] : [""]),
     ...(command.options.length === 0 ? [] : [optionTable(command.options)]),
+    ...examplesOf(command).map((line) => `Example: \`${line}\`\n`),
   ].join("\n");
-}
-
-/**
- * Returns the program with the commands of all groups. Each group loads its commands when it is called, so this
- * requests their help.
- */
-export async function wholeProgram(): Promise<Command> {
-  const program = createProgram();
-  for (const group of program.commands) {
-    group.configureOutput({ writeOut: () => undefined });
-    await program.parseAsync(["node", "swarmkeep", group.name(), "--help"]).catch(() => undefined);
-  }
-  return program;
 }
 
 /** Returns the commands that do something, with their words: a group may contain groups. */

@@ -1,0 +1,112 @@
+/** The text of `--help`, and the view of the commands that it shares with completion and the manual pages. */
+import type { Command, Option } from "commander";
+
+import { EXAMPLES } from "./examples.js";
+
+/** Headings in the help of large groups, with their commands. The others follow under `OTHERS`. */
+const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+  mesh: {
+    "Found a mesh:": ["init", "deploy", "certify", "status"],
+    "Propose to the validators:": [
+      "grant",
+      "admit",
+      "resize",
+      "attested-validators",
+      "rekey",
+      "cancel-recovery",
+      "succeed",
+    ],
+    "Act as the root CA:": ["issuer", "names", "root-crl", "recover", "migrate"],
+    "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
+  },
+  validator: {
+    "Run a validator:": ["init", "run", "apply", "approve", "declare-compromise"],
+    "Stake and rewards:": ["history", "claim", "stake", "exit", "withdraw", "unjail"],
+  },
+  device: {
+    "Get a certificate:": ["new", "init", "enroll", "renew", "run", "csr", "coap", "discover"],
+    "Use and end it:": ["show", "prove", "recover", "revoke"],
+    "Sign and seal with the key in shards:": ["reconstruct", "sign", "iv", "seal", "open", "reseal", "restore-keys"],
+  },
+  keys: {
+    "Get a key:": ["init", "create", "import", "add", "identify"],
+    "Use it:": ["sign", "verify", "encrypt", "decrypt", "derive", "hmac", "agent"],
+    "Inspect it:": ["list", "show", "custodians", "explain", "audit"],
+    "Change it:": ["approve", "rotate", "recovery", "delete"],
+  },
+};
+const OTHERS = "Other commands:";
+
+/** Returns the words that call a command, without the name of the program. */
+export function wordsOf(command: Command): string[] {
+  return command.parent === null ? [] : [...wordsOf(command.parent), command.name()];
+}
+
+/** Returns a command and all commands below it. */
+export function commandsFrom(command: Command): Command[] {
+  return [command, ...command.commands.flatMap(commandsFrom)];
+}
+
+/** Returns a command's own options without their former spellings. */
+export function optionsOf(command: Command): Option[] {
+  return command.options.filter(({ hidden }) => !hidden);
+}
+
+/** Returns the examples of a command; of a group, the first one of its commands. */
+export function examplesOf(command: Command): string[] {
+  if (command.parent === null) return ["swarmkeep up"];
+  const start = `${wordsOf(command).join(" ")} `;
+  const found = EXAMPLES.filter((line) => `${line} `.startsWith(start)).map((line) => `swarmkeep ${line}`);
+  return command.commands.length === 0 ? found : found.slice(0, 1);
+}
+
+/** Returns the commands of a group by their headings, both in the order of the help. */
+export function sectionsOf(group: Command): Map<string, Command[]> {
+  const listed = Object.entries(SECTIONS[wordsOf(group).join(" ")] ?? {});
+  const sections = new Map(
+    listed.map(([heading, names]) => [
+      heading,
+      names.flatMap((name) => group.commands.filter((command) => command.name() === name)),
+    ]),
+  );
+  const placed = new Set([...sections.values()].flat());
+  for (const command of group.commands.filter((one) => !placed.has(one))) {
+    const heading = command.helpGroup() || (listed.length === 0 ? "Commands:" : OTHERS);
+    sections.set(heading, [...(sections.get(heading) ?? []), command]);
+  }
+  return sections;
+}
+
+/** Returns the name of a command with its operands, without aliases: they are former spellings. */
+export function termOf(command: Command): string {
+  const operands = command.registeredArguments.map((operand) => {
+    const name = `${operand.name()}${operand.variadic ? "..." : ""}`;
+    return operand.required ? `<${name}>` : `[${name}]`;
+  });
+  return [command.name(), ...(command.options.length === 0 ? [] : ["[options]"]), ...operands].join(" ");
+}
+
+/** Returns the help of a command. @param error whether it goes to the standard error, which has a width of its own */
+export function helpOf(command: Command, error = false): string {
+  const sections = sectionsOf(command);
+  for (const [heading, commands] of sections) for (const one of commands) one.helpGroup(heading);
+  const standard = command.createHelp();
+  command.configureHelp({
+    showGlobalOptions: true,
+    commandUsage: () => ["swarmkeep", ...wordsOf(command), command.usage()].join(" "),
+    subcommandTerm: termOf,
+    visibleCommands: () => [...sections.values()].flat(),
+    groupItems: (_, visible, headingOf) => standard.groupItems(visible, visible, headingOf),
+    optionDescription: (option) => `${standard.optionDescription(option)}${option.mandatory ? " (required)" : ""}`,
+  });
+  const examples = examplesOf(command);
+  return [
+    command.helpInformation({ error }),
+    ...(command.parent === null
+      ? ["swarmkeep help <command> explains a command, and swarmkeep --version prints the version.\n"]
+      : []),
+    examples.length === 1 ? "Example:" : "Examples:",
+    ...examples.map((line) => `  ${line}`),
+    "",
+  ].join("\n");
+}
