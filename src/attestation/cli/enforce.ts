@@ -31,14 +31,17 @@ export function registerEnforce(group: Command): void {
     .action(action(enforce));
 }
 
-async function dueOn(ledger: MeshLedger, { validator }: EnforceOptions): Promise<Enforcement> {
-  const endpoints = validator ?? (await contactsOf(ledger)).map(({ endpoint }) => endpoint);
-  const sources = endpoints.map(
-    (endpoint): DeadlineSource =>
-      (path) =>
-        askPatiently(() => fetchFromAny([endpoint], path, (body) => body), AbortSignal.timeout(PAGE_TIMEOUT)),
+/** @param given endpoints; by default those of the committee */
+export async function deadlineSources(ledger: MeshLedger, given?: readonly string[]): Promise<DeadlineSource[]> {
+  const endpoints = given ?? (await contactsOf(ledger)).map(({ endpoint }) => endpoint);
+  return endpoints.map(
+    (endpoint) => (path) =>
+      askPatiently(() => fetchFromAny([endpoint], path, (body) => body), AbortSignal.timeout(PAGE_TIMEOUT)),
   );
-  return dueEnforcement(ledger, sources);
+}
+
+async function dueOn(ledger: MeshLedger, { validator }: EnforceOptions): Promise<Enforcement> {
+  return dueEnforcement(ledger, await deadlineSources(ledger, validator));
 }
 
 async function enforce(context: CommandContext, options: EnforceOptions): Promise<void> {

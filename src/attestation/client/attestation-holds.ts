@@ -7,7 +7,7 @@ import { fromHex0x } from "../../base/encoding/hex.js";
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { type DueWord, ENFORCED_AT_ONCE, dueWords, enforceCall } from "../ledger/attestation-holds.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
-import { type DeadlineTable, readDeadlineTable } from "../core/attestation-deadlines.js";
+import { DeadlineTable, readDeadlineTable } from "../core/attestation-deadlines.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, acceptingAddress } from "../../committee/client/ledger.js";
 
@@ -45,6 +45,15 @@ async function tableFrom(sources: readonly DeadlineSource[], root: Uint8Array, w
   });
 }
 
+/** Returns the deadlines after the newest batch. @throws SwarmkeepError `no-attestation-log`, `no-deadlines` */
+export async function currentDeadlines(ledger: MeshLedger, sources: readonly DeadlineSource[]): Promise<DeadlineTable> {
+  const log = AttestationLog__factory.connect(acceptingAddress(ledger, "attestations"), ledger.endpoint.provider);
+  const root = await log.deadlines();
+  if (root === ZeroHash) return new DeadlineTable();
+  const words = Math.ceil(Number(await ledger.contracts.fleets.nextIndex()) / WORD_BITS);
+  return tableFrom(sources, fromHex0x(root), words);
+}
+
 const count = (due: readonly DueWord[], bits: "toHold" | "toRelease"): number =>
   due.reduce((sum, one) => sum + one[bits].toString(2).replaceAll("0", "").length, 0);
 
@@ -56,10 +65,8 @@ export async function dueEnforcement(ledger: MeshLedger, sources: readonly Deadl
   const { provider } = ledger.endpoint;
   const to = acceptingAddress(ledger, "attestations");
   const log = AttestationLog__factory.connect(to, provider);
-  const root = await log.deadlines();
-  if (root === ZeroHash) return { toHold: 0, toRelease: 0, calls: [] };
-  const words = Math.ceil(Number(await ledger.contracts.fleets.nextIndex()) / WORD_BITS);
-  const table = await tableFrom(sources, fromHex0x(root), words);
+  const table = await currentDeadlines(ledger, sources);
+  if (table.words.length === 0) return { toHold: 0, toRelease: 0, calls: [] };
 
   const held = await readEach(
     table.words.map(({ word }) => word),

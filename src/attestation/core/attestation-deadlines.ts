@@ -129,10 +129,13 @@ export class DeadlineTable {
   }
 
   /** Returns the deadline of a device in a term, seconds since 1970; 0 if it has none. */
-  deadlineOf(index: number, { fleetId, term }: Duty): number {
-    const known = this.#word(Math.floor(index / WORD_BITS));
-    if (known?.fleetId !== fleetId || known.term !== term) return 0;
-    return viewOf(known.deadlines).getUint32(TIME_BYTES * (index % WORD_BITS));
+  deadlineOf(index: number, duty: Duty): number {
+    return this.#time("deadlines", index, duty);
+  }
+
+  /** Returns the time of the record that set a device's deadline; 0 if it has none. */
+  issuedOf(index: number, duty: Duty): number {
+    return this.#time("issued", index, duty);
   }
 
   /** @param one of this table */
@@ -140,6 +143,12 @@ export class DeadlineTable {
     const position = this.#positions.get(one.word) ?? -1;
     const path = merklePath(keccak_256, this.words.map(leafOf), position);
     return { ...one, issuedHash: keccak_256(issued), position, words: this.words.length, path };
+  }
+
+  #time(times: "deadlines" | "issued", index: number, { fleetId, term }: Duty): number {
+    const known = this.#word(Math.floor(index / WORD_BITS));
+    if (known?.fleetId !== fleetId || known.term !== term) return 0;
+    return viewOf(known[times]).getUint32(TIME_BYTES * (index % WORD_BITS));
   }
 
   #word(word: number): DeadlineWord | undefined {

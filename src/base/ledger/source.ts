@@ -222,8 +222,11 @@ export async function logsOf(
   addresses: readonly string[],
   from: number,
   to: number,
+  /** First topics of the wanted events; by default all. */
+  events?: readonly string[],
 ): Promise<readonly LedgerLog[]> {
-  const filter = { address: addresses, fromBlock: hexNumber(from), toBlock: hexNumber(to) };
+  const range = { fromBlock: hexNumber(from), toBlock: hexNumber(to) };
+  const filter = { address: addresses, ...range, ...(events && { topics: [events] }) };
   const answer = await endpoint.send("eth_getLogs", [filter]);
   if (!Array.isArray(answer))
     throw new LedgerError("bad-answer", `${endpoint.label} answered eth_getLogs without a list`);

@@ -25,6 +25,20 @@ export function toUtf8(bytes: Uint8Array): Uint8Array {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? bytes.subarray(3) : bytes;
 }
 
+/** Controls, line breaks, invisible characters and changes of direction; not the two joiners, which scripts need. */
+const HIDDEN = /(?!\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+/** Makes a user's text safe for one line of a terminal, with the escapes of JSON: a JSON text keeps its value. */
+export function visibleText(text: string): string {
+  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return text.replace(HIDDEN, (hidden) => hidden.split("").map(escaped).join(""));
+}
+
+/** Quotes the first 100 characters of a user's text for a message. */
+export function quotedText(text: string): string {
+  return visibleText(JSON.stringify(text.length > 100 ? `${text.slice(0, 100)}…` : text));
+}
+
 /** Line and column of the character at `offset`, both counted from 1. */
 export function placeOf(text: string, offset: number): { readonly line: number; readonly column: number } {
   const lines = text.slice(0, offset).split(/\r\n|\r|\n/);

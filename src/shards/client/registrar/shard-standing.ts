@@ -1,0 +1,29 @@
+/** Reports whether a device gets shards, by the rules that holders apply. */
+import { scopesOverlap } from "../../../base/statements/scope.js";
+import type { ShardStanding } from "../../../ca/client/registrar/answers/answers.js";
+import { SERVED, type ShardBook } from "../../ledger/shard-book.js";
+
+/**
+ * Returns the newest version that has begun, or else the first; null if the fleet has none.
+ * @param device its `scope` is undefined if it is not known, and then only limits of the device count
+ */
+export function shardStanding(
+  book: ShardBook,
+  device: { readonly fleet: number; readonly index: number; readonly scope: string | undefined },
+  now: number,
+): ShardStanding | null {
+  const { fleet, index, scope } = device;
+  const versions = book.versions(BigInt(fleet), 0n);
+  const current = versions.findLast(({ map }) => map.validFrom <= now) ?? versions[0];
+  if (current === undefined) return null;
+  const status = book.statusAt(current, now);
+  const covers = (limited: string): boolean => scope !== undefined && scopesOverlap(limited, scope);
+  const { version, threshold, shards, validUntil } = current.map;
+  return {
+    version: Number(version),
+    state: SERVED.has(status) && book.isLimited(current, BigInt(index), covers, now) ? "excluded" : status,
+    threshold: Number(threshold),
+    shards: Number(shards),
+    validUntil: Number(validUntil),
+  };
+}
