@@ -4,7 +4,7 @@
  */
 import { BoundedMap } from "../base/collections/bounded-map.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { type Sqlite, type SqliteStatement, type Value, openSqlite } from "./sqlite.js";
+import { type Sqlite, type SqliteStatement, type Value, openSqlite } from "../base/runtime/sqlite.js";
 
 export type Row = Readonly<Record<string, Value>>;
 

@@ -13,7 +13,7 @@ import type { Database } from "./database.js";
 import type { Decoder, Mention } from "./decoding.js";
 import { DEPLOYMENT, purposeOf } from "./purposes.js";
 import { forgetAbove, rowNumber } from "./schema.js";
-import type { Value } from "./sqlite.js";
+import type { Value } from "../base/runtime/sqlite.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
 
 export interface IndexerOptions {

@@ -10,7 +10,7 @@ import type { Page } from "./lines.js";
 import { type Query, badParameter } from "./query.js";
 import type { EventRow } from "./records.js";
 import { rowNumber } from "./schema.js";
-import type { Value } from "./sqlite.js";
+import type { Value } from "../base/runtime/sqlite.js";
 
 /** Maximum number of rows that a request searches. */
 const SEARCHED_ROWS = 2_000;

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import type { Database } from "../../src/explorer/database.js";
-import type { Value } from "../../src/explorer/sqlite.js";
+import type { Value } from "../../src/base/runtime/sqlite.js";
 import { Query } from "../../src/explorer/query.js";
 import type { ViewContext, ViewServer } from "../../src/explorer/view.js";
 import type { ApiDescription } from "../../src/explorer/views/api/view.js";

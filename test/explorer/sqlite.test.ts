@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { openSqlite, openWebAssembly } from "../../src/explorer/sqlite.js";
+import { openSqlite, openWebAssembly } from "../../src/base/runtime/sqlite.js";
 
 const ROWS = [
   [1, "a", new Uint8Array([1, 2]), null],

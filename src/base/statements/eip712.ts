@@ -57,6 +57,7 @@ export const STATEMENTS = {
   CredentialKey: "uint64 number,uint64 epoch,bytes32 keyHash,bytes32 dealingsHash",
   // Verified by validators alone: no contract has its type.
   FleetIssuer: "uint64 fleetId,uint8 isP256,uint8 uriName,uint64 issued",
+  RecordAccess: "uint64 fleetId,address member,uint64 expiry",
   // For contracts of release 1, instead of RekeyAfter and CommitteeResize.
   Rekey: "uint64 generation,uint64 expiry",
   Resize: "uint8 seats,uint64 expiry",

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 
 export type Value = string | number | Uint8Array | null;
 
-/** The part of `DatabaseSync` that the index uses, as in `node:sqlite`. */
+/** The part of `DatabaseSync` that is used, as in `node:sqlite`. */
 export interface Sqlite {
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;
@@ -63,7 +63,7 @@ export function openWebAssembly(path: string): Sqlite {
   };
 }
 
-/** Node 22 warns once that its SQLite is experimental, which users of the explorer need not read. */
+/** Node 22 warns once that its SQLite is experimental, which users need not read. */
 async function quietly<T>(load: () => Promise<T>): Promise<T> {
   const { emitWarning } = process;
   process.emitWarning = ((warning: string | Error, ...rest: unknown[]): void => {

@@ -1,0 +1,167 @@
+/**
+ * Entries of a member's records (docs/protocol.md, section 13.6). Those of one table have the same length and begin
+ * with the device's index, so that they sort by device, and two members agree if their bytes are equal. They are held
+ * as hexadecimal text, which compares and counts faster than arrays of bytes.
+ */
+import type { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { IssuedRecord } from "../issued-serials.js";
+
+/** Bytes of an entry in each table. */
+export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512 } as const;
+export type Table = keyof typeof ENTRY_BYTES;
+/** In the order of their numbers on the wire. */
+export const TABLES = ["claims", "certificates", "refusals"] as const satisfies readonly Table[];
+
+/** Lower-case hexadecimal digits. */
+export type Entry = string;
+
+/** Above the indexes of all devices, and those that members use for their own serials. */
+export const END_OF_INDEXES = 2 ** 48 - 1;
+
+/** Retention of the record. */
+export const RECORD_KEPT = {
+  /** Seconds after the end of a certificate, and after a refusal. */
+  seconds: 7 * 86_400,
+  /** Newest certificates of a device, which are kept without a limit in time. */
+  lastCertificates: 4,
+  /** Reasons of one device's refusals, each with its last time; those of strangers are counted apart. */
+  reasons: { proven: 8, unproven: 2 },
+} as const;
+
+/**
+ * Protocols, in the order of their numbers. Signers see `own`, `est` or `acme`. An entry with `coap` or `twin` is a
+ * mark on the certificate with the same fields, from the members that took part. `unknown` is that of a serial signed
+ * by a release, which stored only a digest.
+ */
+export const WAYS = ["unknown", "own", "est", "acme", "coap", "twin"] as const;
+export type Way = (typeof WAYS)[number];
+
+export const digits = (value: number, bytes: number): string => value.toString(16).padStart(2 * bytes, "0");
+const numberAt = (entry: Entry, offset: number, bytes: number): number =>
+  Number.parseInt(entry.slice(2 * offset, 2 * (offset + bytes)), 16);
+const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
+const wayAt = (entry: Entry, offset: number): Way => WAYS[numberAt(entry, offset, 1)] ?? "unknown";
+
+export const deviceOf = (entry: Entry): number => numberAt(entry, 0, 6);
+/** Returns the beginning of a certificate, or the time of a refusal. */
+export const timeOf = (entry: Entry): number => numberAt(entry, 6, 5);
+
+/** Splits ascending entries into those of each device. */
+export function byDevice(entries: readonly Entry[]): Entry[][] {
+  const devices: Entry[][] = [];
+  let prefix = "-";
+  for (const entry of entries) {
+    if (entry.startsWith(prefix)) devices.at(-1)?.push(entry);
+    else {
+      prefix = entry.slice(0, 12);
+      devices.push([entry]);
+    }
+  }
+  return devices;
+}
+
+/** u48 index | u48 period | u32 k | SHA-256 of the signed bytes */
+export function claimEntry({ index, period, k, digest }: IssuedRecord): Entry {
+  return digits(index, 6) + digits(period, 6) + digits(k, 4) + hexOf(digest);
+}
+
+export function claimOf(entry: Entry): IssuedRecord {
+  const digest = Uint8Array.from(Buffer.from(entry.slice(32), "hex"));
+  return { index: deviceOf(entry), period: numberAt(entry, 6, 6), k: numberAt(entry, 12, 4), digest };
+}
+
+export interface CertificateEntry {
+  readonly index: number;
+  /** Seconds since 1970. The way `unknown` has the beginning and the end of the period. */
+  readonly notBefore: number;
+  readonly expires: number;
+  /** 32 hexadecimal digits. */
+  readonly serial: string;
+  /** SHA-256 of the SubjectPublicKeyInfo, 64 hexadecimal digits; zeros for the way `unknown`. */
+  readonly key: string;
+  readonly way: Way;
+}
+
+const LAST_TIME = 2 ** 40 - 1;
+
+/** u48 index | u40 notBefore | u40 expires | serial 16 | key 32 | u8 way */
+export function certificateEntry({ index, notBefore, expires, serial, key, way }: CertificateEntry): Entry {
+  const times = digits(Math.min(notBefore, LAST_TIME), 5) + digits(Math.min(expires, LAST_TIME), 5);
+  return digits(index, 6) + times + serial + key + digits(WAYS.indexOf(way), 1);
+}
+
+export const serialOf = (entry: Entry): string => entry.slice(32, 64);
+export const isMark = (entry: Entry): boolean => entry.endsWith("04") || entry.endsWith("05");
+/** Returns the fields that a certificate has in common with its marks. */
+export const withoutWay = (entry: Entry): string => entry.slice(0, -2);
+
+export function certificateOf(entry: Entry): CertificateEntry {
+  return {
+    index: deviceOf(entry),
+    notBefore: timeOf(entry),
+    expires: numberAt(entry, 11, 5),
+    serial: serialOf(entry),
+    key: entry.slice(64, 128),
+    way: wayAt(entry, 64),
+  };
+}
+
+/** Returns the last `count` certificates in the ascending entries of one device, with their marks. */
+export function lastOf(entries: readonly Entry[], count: number): readonly Entry[] {
+  for (let [at, left] = [entries.length - 1, count]; at > 0; at--) {
+    if (!isMark(entries[at] as Entry) && --left === 0) return entries.slice(at);
+  }
+  return entries;
+}
+
+export interface RefusalEntry extends Pick<SwarmkeepError, "code" | "message" | "advice"> {
+  readonly index: number;
+  /** Seconds since 1970. */
+  readonly time: number;
+  /** Whether the request had the device's signature, code or account. Otherwise it only named the device. */
+  readonly isProven: boolean;
+  /** Whether the member has it from one of an earlier committee. */
+  readonly isRelayed: boolean;
+  readonly way: Way;
+}
+
+const TEXT_BYTES = { code: 35, message: 232, advice: 232 } as const;
+
+/** Replaces all but printable ASCII: texts quote requests, come from single members, and end in terminals. */
+const printable = (text: string): string => text.replace(/[^ -~]/g, "?");
+
+function textDigits(text: string, bytes: number): string {
+  const cut = text.length > bytes ? `${text.slice(0, bytes - 3)}...` : text;
+  return Buffer.from(printable(cut).padEnd(bytes), "latin1").toString("hex");
+}
+
+/** u48 index | u40 time | u8 flags | u8 way | code 35 | message 232 | advice 232, the texts padded with spaces */
+export function refusalEntry(refusal: RefusalEntry): Entry {
+  const { index, time, isProven, isRelayed, way } = refusal;
+  const flags = digits(Number(isProven) + 2 * Number(isRelayed), 1) + digits(WAYS.indexOf(way), 1);
+  const texts = (["code", "message", "advice"] as const).map((name) => textDigits(refusal[name], TEXT_BYTES[name]));
+  return digits(index, 6) + digits(time, 5) + flags + texts.join("");
+}
+
+export function refusalOf(entry: Entry): RefusalEntry {
+  const texts = printable(Buffer.from(entry.slice(26), "hex").toString("latin1"));
+  const [flags, adviceAt] = [numberAt(entry, 11, 1), TEXT_BYTES.code + TEXT_BYTES.message];
+  return {
+    index: deviceOf(entry),
+    time: timeOf(entry),
+    isProven: (flags & 1) !== 0,
+    isRelayed: (flags & 2) !== 0,
+    way: wayAt(entry, 12),
+    code: texts.slice(0, TEXT_BYTES.code).trimEnd(),
+    message: texts.slice(TEXT_BYTES.code, adviceAt).trimEnd(),
+    advice: texts.slice(adviceAt).trimEnd(),
+  };
+}
+
+/** Splits the digits of several entries. */
+export function entriesIn(all: string, table: Table): Entry[] {
+  const length = 2 * ENTRY_BYTES[table];
+  const entries: Entry[] = [];
+  for (let at = 0; at < all.length; at += length) entries.push(all.slice(at, at + length));
+  return entries;
+}

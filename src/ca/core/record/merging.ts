@@ -1,0 +1,177 @@
+/**
+ * Reads the same devices from all members of a committee, and counts who reports each entry (docs/protocol.md, section
+ * 13.6). Of the t signers of a certificate more than f are neither corrupt nor unavailable, so the entries that more than
+ * f report include all certificates, and none that only dishonest members name.
+ */
+import { type Clock, pause } from "../../../base/runtime/clock.js";
+import { type Entry, digits, isMark, withoutWay } from "./entries.js";
+import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
+
+/** Milliseconds that remaining members have to answer once enough have. */
+export const GRACE_MILLISECONDS = 4_000;
+/** Milliseconds for which a member that missed the grace is asked, but not waited for. */
+const LATE_MILLISECONDS = 30_000;
+
+export interface RecordSource {
+  /** The member's account. */
+  readonly name: string;
+  /** Returns the first page of a range. The signal is aborted when the page is no longer needed. */
+  read(range: DeviceRange, signal: AbortSignal): Promise<RecordPage>;
+}
+
+export interface Report extends RecordPage {
+  readonly name: string;
+}
+
+/** The members' entries of the devices from the requested one up to `end`. */
+export interface Round {
+  readonly end: number;
+  readonly reports: readonly Report[];
+  /** Members without a report, with their errors; undefined for one that was too slow. */
+  readonly missing: ReadonlyMap<string, unknown>;
+}
+
+export interface RoundOptions {
+  readonly f: number;
+  /** Reports after which the grace begins. */
+  readonly needed: number;
+  /** Milliseconds after which fewer are accepted; by default only when all others have failed. */
+  readonly patience?: number | undefined;
+  /** Ends the grace as soon as the missing members could not change which entries more than f report. */
+  readonly isUrgent?: boolean;
+  readonly signal: AbortSignal;
+}
+
+export class RecordReader {
+  readonly #clock: Clock;
+  /** Time until which a member is not waited for, so that one that hangs does not delay every page. */
+  readonly #late = new Map<string, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Reads a page from each member. The round ends where the f + 1 shortest pages do, so that dishonest members cannot
+   * slow the reading with short pages; the up to f shorter ones are continued to there. @throws the signal's reason
+   */
+  async round(sources: readonly RecordSource[], { from, to }: DeviceRange, options: RoundOptions): Promise<Round> {
+    const missing = new Map<string, unknown>();
+    const first = await this.#ask(sources, { from, to }, options, missing);
+    const ends = first.map(({ end }) => end).toSorted((a, b) => a - b);
+    const end = ends[Math.min(options.f, ends.length - 1)] ?? to;
+    const short = new Map(first.filter((report) => report.end < end).map((report) => [report.name, report]));
+    const continued = sources.flatMap((source): RecordSource[] => {
+      const begun = short.get(source.name);
+      return begun ? [{ name: source.name, read: (_, signal) => readOn(source, begun, end, signal) }] : [];
+    });
+    const rest = await this.#ask(continued, { from, to: end }, { ...options, needed: 0, isUrgent: false }, missing);
+    const limit = digits(end, 6);
+    const reports = [...first.filter(({ name }) => !short.has(name)), ...rest].map((report) =>
+      report.end === end ? report : { ...report, end, entries: report.entries.filter((entry) => entry < limit) },
+    );
+    for (const { name } of reports) if (first.length === sources.length) this.#late.delete(name);
+    return { end, reports, missing };
+  }
+
+  async #ask(
+    sources: readonly RecordSource[],
+    range: DeviceRange,
+    { f, needed, patience, isUrgent, signal }: RoundOptions,
+    missing: Map<string, unknown>,
+  ): Promise<Report[]> {
+    const clock = this.#clock;
+    const reports: Report[] = [];
+    const open = new Set(sources.map(({ name }) => name));
+    const over = new AbortController();
+    const stop = AbortSignal.any([signal, over.signal]);
+    const endAfter = async (milliseconds: number): Promise<void> => {
+      await pause(milliseconds, stop, clock);
+      if (stop.aborted) return;
+      for (const name of open) this.#late.set(name, clock.now() + LATE_MILLISECONDS);
+      over.abort();
+    };
+    let isGrace = false;
+    const look = (): void => {
+      if (open.size === 0) return over.abort();
+      if (reports.length < needed) return;
+      const isLate = (name: string): boolean => (this.#late.get(name) ?? 0) > clock.now();
+      if (isUrgent ? isDecided(reports, open.size, f) : needed > 0 && [...open].every(isLate)) return over.abort();
+      if (!isGrace) void endAfter(GRACE_MILLISECONDS);
+      isGrace = true;
+    };
+    const ended = new Promise((resolve) => stop.addEventListener("abort", resolve));
+    signal.throwIfAborted();
+    if (patience !== undefined) void endAfter(patience);
+    for (const source of sources) {
+      const { name } = source;
+      const settle = (note: () => void): void => {
+        if (stop.aborted) return;
+        note();
+        open.delete(name);
+        look();
+      };
+      source.read(range, stop).then(
+        (page) => settle(() => reports.push({ ...page, name })),
+        (error: unknown) => settle(() => missing.set(name, error)),
+      );
+    }
+    look();
+    await ended;
+    signal.throwIfAborted();
+    for (const name of open) missing.set(name, undefined);
+    return reports;
+  }
+}
+
+/** Continues a member's page up to `end`. */
+async function readOn(source: RecordSource, begun: RecordPage, end: number, signal: AbortSignal): Promise<RecordPage> {
+  let page = begun;
+  while (page.end < end) {
+    signal.throwIfAborted();
+    const bytes = (page.entries.length * (page.entries[0]?.length ?? 0)) / 2;
+    if (bytes > MAXIMUM_PAGE_BYTES) throw new RangeError(`its report has ${bytes} bytes where others have one page`);
+    const next = await source.read({ from: page.end, to: end }, signal);
+    page = { ...page, end: next.end, entries: page.entries.concat(next.entries) };
+  }
+  return page;
+}
+
+function isDecided(reports: readonly Report[], open: number, f: number): boolean {
+  return open <= f && [...countsOf(reports).values()].every((count) => count > f || count + open <= f);
+}
+
+type Entries = Pick<RecordPage, "entries">;
+
+/** Returns the number of members that report each entry. */
+export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
+  const counts = new Map<Entry, number>();
+  for (const { entries } of reports) for (const entry of entries) counts.set(entry, (counts.get(entry) ?? 0) + 1);
+  return counts;
+}
+
+/** Returns the entries that more than f members report, ascending. */
+export function confirmed(reports: readonly Entries[], f: number): Entry[] {
+  const found: Entry[] = [];
+  for (const [entry, count] of countsOf(reports)) if (count > f) found.push(entry);
+  return found.sort();
+}
+
+/**
+ * Returns the certificates that more than f members report, ascending, with the marks that any member has for them:
+ * only one member sees a gateway's request, and only f + 1 sign a twin.
+ */
+export function confirmedCertificates(counts: ReadonlyMap<Entry, number>, f: number): Entry[] {
+  const [found, marks]: [Entry[], Entry[]] = [[], []];
+  for (const [entry, count] of counts) {
+    if (isMark(entry)) marks.push(entry);
+    else if (count > f) found.push(entry);
+  }
+  const marked = new Set(marks.length === 0 ? [] : found.map(withoutWay));
+  return found.concat(marks.filter((mark) => marked.has(withoutWay(mark)))).sort();
+}
+
+/** Returns the time from which more than f members have the record; null if fewer have any. */
+export function beginningOf(reports: readonly RecordPage[], f: number): number | null {
+  return reports.flatMap(({ begins }) => begins ?? []).toSorted((a, b) => a - b)[f] ?? null;
+}

@@ -1,0 +1,133 @@
+/** Requests for a range of a member's records, and the pages that answer them (docs/protocol.md, section 13.6). */
+import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { bytes, nullable, text, tuple, uint } from "../../../base/encoding/reader.js";
+import { malformed } from "../../../base/encoding/refusal.js";
+import { END_OF_INDEXES, ENTRY_BYTES, type Entry, TABLES, type Table, deviceOf, entriesIn } from "./entries.js";
+
+/** Bytes of entries that a member reads for one page. It then completes the last device. */
+export const PAGE_BYTES = 128 << 10;
+/** Limit of an answer in bytes: both forms of one device's serials in a period, at the largest quota. */
+export const MAXIMUM_PAGE_BYTES = 8 << 20;
+/** Longest validity of a registrar's signature in seconds. */
+export const ACCESS_SECONDS = 600;
+/** Number of each device's certificates in the view `last`. */
+export const LAST_SHOWN = 2;
+
+/** The devices from `from` up to, but without, `to`. */
+export interface DeviceRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface RecordPage {
+  /** Ascending, and complete for the devices below `end`. */
+  readonly entries: readonly Entry[];
+  readonly end: number;
+  /** Name of the committee term at whose beginning the member had all earlier entries of this table. */
+  readonly known: string | null;
+  /** Time from which its record of certificates is complete; null if it has none. */
+  readonly begins: number | null;
+}
+
+/** Request of a member that takes over records. */
+export interface HandoverRequest extends DeviceRange {
+  /** The ceremony that put its committee into office. */
+  readonly ceremony: number;
+  readonly table: Table;
+  /** The first period of claims, or the earliest time of other entries. */
+  readonly since: number;
+}
+
+/** In the order of their numbers on the wire. */
+const VIEWS = ["certificates", "last", "refusals"] as const;
+export type View = (typeof VIEWS)[number];
+
+export const tableOf = (view: View): Table => (view === "refusals" ? view : "certificates");
+
+export interface RecordQuery extends DeviceRange {
+  readonly view: View;
+  /** Earliest time of entries. */
+  readonly since: number;
+  /** Selects the certificates with this serial, 16 bytes. */
+  readonly serial: Uint8Array | null;
+}
+
+/** A registrar's statement `RecordAccess` for one member. */
+export interface RecordAccess {
+  readonly fleetId: number;
+  readonly expiry: number;
+  /** r | s | v, 65 bytes. */
+  readonly signature: Uint8Array;
+}
+
+const REQUEST: CborLimits = { maximumLength: 256, maximumDepth: 1 };
+const PAGE: CborLimits = { maximumLength: MAXIMUM_PAGE_BYTES, maximumDepth: 1 };
+const INDEX = uint(END_OF_INDEXES);
+const TIME = uint(2 ** 40 - 1);
+
+const readHandover = tuple({ ceremony: uint(), table: uint(TABLES.length - 1), from: INDEX, to: INDEX, since: TIME });
+const readQuery = tuple({
+  fleetId: uint(),
+  expiry: uint(),
+  signature: bytes(65),
+  view: uint(VIEWS.length - 1),
+  from: INDEX,
+  to: INDEX,
+  since: TIME,
+  serial: nullable(bytes(16)),
+});
+const readPage = tuple({
+  entries: bytes(0, MAXIMUM_PAGE_BYTES),
+  end: INDEX,
+  known: nullable(text("the name of a committee term", (name) => name.length <= 100)),
+  begins: nullable(TIME),
+});
+
+function withDevices<T extends DeviceRange>(request: T, field: string): T {
+  if (request.from < request.to) return request;
+  throw malformed(`${field}.to`, `is ${request.to}, which is not above the first index, ${request.from}`);
+}
+
+export function encodeHandoverRequest({ ceremony, table, from, to, since }: HandoverRequest): Uint8Array {
+  return encodeCbor([ceremony, TABLES.indexOf(table), from, to, since]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeHandoverRequest(encoded: Uint8Array): HandoverRequest {
+  const request = readHandover(decodeCbor(encoded, "records", REQUEST), "records");
+  return withDevices({ ...request, table: TABLES[request.table] as Table }, "records");
+}
+
+export function encodeRecordQuery(query: RecordAccess & RecordQuery): Uint8Array {
+  const { fleetId, expiry, signature, view, from, to, since, serial } = query;
+  return encodeCbor([fleetId, expiry, signature, VIEWS.indexOf(view), from, to, since, serial]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeRecordQuery(encoded: Uint8Array): RecordAccess & RecordQuery {
+  const query = readQuery(decodeCbor(encoded, "query", REQUEST), "query");
+  return withDevices({ ...query, view: VIEWS[query.view] as View }, "query");
+}
+
+export function encodeRecordPage({ entries, end, known, begins }: RecordPage): Uint8Array {
+  return encodeCbor([new Uint8Array(Buffer.from(entries.join(""), "hex")), end, known, begins]);
+}
+
+/**
+ * Accepts only a page that makes progress, with strictly ascending entries of the requested devices: a member so counts
+ * once for an entry. @throws Refusal `malformed`
+ */
+export function decodeRecordPage(encoded: Uint8Array, table: Table, { from, to }: DeviceRange): RecordPage {
+  const { entries: packed, ...page } = readPage(decodeCbor(encoded, "page", PAGE), "page");
+  if (page.end <= from || page.end > to) throw malformed("page.end", `is ${page.end}, outside ${from + 1} to ${to}`);
+  if (packed.length % ENTRY_BYTES[table] !== 0) throw malformed("page.entries", `have ${packed.length} bytes`);
+  const entries = entriesIn(Buffer.from(packed.buffer, packed.byteOffset, packed.length).toString("hex"), table);
+  const [first, last] = [entries[0], entries.at(-1)];
+  if (entries.some((entry, i) => i > 0 && entry <= (entries[i - 1] as Entry))) {
+    throw malformed("page.entries", "are not strictly ascending");
+  }
+  if (first !== undefined && last !== undefined && (deviceOf(first) < from || deviceOf(last) >= page.end)) {
+    throw malformed("page.entries", `are not all of the devices ${from} to ${page.end - 1}`);
+  }
+  return { ...page, entries };
+}
