@@ -109,6 +109,12 @@ const GROUPS: readonly GroupEntry[] = [
     summary: "keys that no machine holds: sign, log in, decrypt",
     load: () => import("../custody/cli/keys.js"),
   },
+  {
+    name: "custodian",
+    role: "custody",
+    summary: "hold shares of customers' keys",
+    load: () => import("./custodian.js"),
+  },
   { name: "explorer", role: "verifier", summary: "show a mesh in a browser", load: () => import("../explorer/cli.js") },
   {
     name: "cert",

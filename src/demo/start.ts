@@ -34,7 +34,9 @@ interface StartOptions {
 
 export function register(group: Command): void {
   group
-    .description("run a complete mesh on this machine and demonstrate its functions")
+    .description(
+      "watch a demonstration: seven validators in ./.swarmkeep enrol and revoke sample devices and rotate; each start makes a new mesh. For a mesh of your own, use `swarmkeep up`",
+    )
     .option("--once", "exit with code 0 after the demonstration")
     .option("--persist", "keep the chain, so that the next start continues this mesh")
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")

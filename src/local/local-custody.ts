@@ -92,7 +92,7 @@ export async function startCustodian(
     await initialiseHolder(own, passphrase, settings, LIGHT_KDF).finally(() => own.close());
     running.custodian = await startDaemon({
       name: "the fifth custodian",
-      words: ["holder", "run", "--data", path, "--mesh", mesh, "--passphrase-file", passphraseFile],
+      words: ["custodian", "run", "--data", path, "--mesh", mesh, "--passphrase-file", passphraseFile],
       logFile: folder.file("logs", "custodian.log"),
       endCode: "custodian-ended",
       signal: running.stop.signal,

@@ -52,7 +52,7 @@ interface GivenSettings {
 export function register(group: Command): void {
   group
     .description(
-      "run your own mesh on this machine until Ctrl-C: a chain, a root CA, validators, a registrar and the explorer; the next start continues it",
+      "run your own mesh on this machine until Ctrl-C: a chain, a root CA, validators, a registrar and the explorer; the next start continues it. It has no sample devices: for a demonstration, use `swarmkeep start`",
     )
     .option("--validators <number>", `members of the committee (default: ${DEFAULTS.validators})`)
     .option("--port <number>", "port of the chain on 127.0.0.1; validators use the following ones (default: free ones)")

@@ -13,7 +13,8 @@ Every command accepts these options, before or after its name:
 `;
 
 const AFTER_GLOBALS = `
-Secrets are never arguments of a command. Without \`--passphrase-file\`, a passphrase is read from \`SWARMKEEP_PASSPHRASE\` or from the terminal.
+Secrets are never arguments of a command. Without \`--passphrase-file\`, a passphrase is read from \`SWARMKEEP_PASSPHRASE\`. Without both, the
+program asks for it, twice for a new folder, if the standard input and the standard error are a terminal.
 With \`--json\`, results and errors are one line of JSON each. The codes of errors are in [errors](errors.md).
 
 \`--out <file>\` replaces a file atomically, follows links, and writes to a device or a pipe. \`--out -\` is the standard output; the

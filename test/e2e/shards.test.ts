@@ -116,7 +116,7 @@ describe("keys in shards in a swarm of processes", () => {
     await eventually("a version has shards with the gateway", async () => {
       newest = /version +(\d+)/.exec(await succeed(generate()))?.[1] ?? "";
       await read();
-      return (await succeed(ofFleet("check"))).includes(`good         ${endpoint}: `) ? true : undefined;
+      return (await command(ofFleet("check")).ended).stdout.includes(`good         ${endpoint}: `) ? true : undefined;
     });
     const node = await startIpfsNode({
       listen: { host: "127.0.0.1", port: 0 },
@@ -156,6 +156,10 @@ describe("keys in shards in a swarm of processes", () => {
       pack,
       content.map((byte, at) => (at < 84 ? byte : byte ^ 1)),
     );
+    const failing = await command(ofFleet("check")).ended;
+    expect(failing.code, failing.stderr).to.equal(4);
+    expect(failing.stderr).to.contain("(holders-failed)");
+    expect(failing.stdout).to.contain(`failed       127.0.0.1:${mesh.validator(3).place.port}: `);
     const checked = await succeed(ofFleet("check", "--replace"));
     expect(checked).to.contain(`version      ${newest} of fleet ${fleetId}`);
     expect(checked).to.contain(`failed       127.0.0.1:${mesh.validator(3).place.port}: `);

@@ -2,6 +2,7 @@
  * Reads the passphrase that seals a process's secrets, and the PIN of a token, from a file or from the environment.
  * Command-line arguments are not supported, since every user of the machine can read them.
  */
+import { existsSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
@@ -116,6 +117,16 @@ export async function givenPassphrase(sources: PassphraseSources = {}): Promise<
       return usable(PASSPHRASE, meant);
     },
   };
+}
+
+/** Whether the environment has a passphrase, or names its file. */
+export function hasPassphrase(environment: NodeJS.ProcessEnv = process.env): boolean {
+  return Boolean(environment[PASSPHRASE_FILE_VARIABLE]) || environment[PASSPHRASE_VARIABLE] !== undefined;
+}
+
+/** Whether a folder has its passphrase already. */
+export function isSealed(folder: string): boolean {
+  return SEALS.some((name) => existsSync(join(folder, name)));
 }
 
 /** Same as `givenPassphrase`, for a single use. @param folder the existing folder to open */

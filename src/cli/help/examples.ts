@@ -145,6 +145,9 @@ export const EXAMPLES: readonly string[] = [
   "keys derive disks volume-7 --out volume-7.key",
   "keys hmac webhooks payload.json",
 
+  'custodian init --listen 0.0.0.0:7450 --endpoint one.example.com:7450 --customer "$PIN"',
+  "custodian run --mesh mesh.json",
+
   "cert show answer.bin",
   'cert verify answer.bin --root "$ROOT" --validator north.example.com:7400 --challenge "$CHALLENGE" --audience "front door"',
 

@@ -1,6 +1,7 @@
 /** Shared parts of all commands: global options, input files, output for people and programs, and errors. */
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { isatty } from "node:tty";
 
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { Command, CommanderError } from "commander";
@@ -11,7 +12,13 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readStream } from "../../base/runtime/limited-stream.js";
 import type { DurationLimits } from "../../base/runtime/option-values.js";
 import { isStandardOutput } from "../../base/runtime/output.js";
-import { type GivenPassphrase, givenPassphrase } from "../../base/runtime/passphrase.js";
+import {
+  type GivenPassphrase,
+  PASSPHRASE_VARIABLE,
+  givenPassphrase,
+  hasPassphrase,
+  isSealed,
+} from "../../base/runtime/passphrase.js";
 import { parseEther } from "../../base/statements/ether.js";
 import { shellWord } from "../../base/statements/shell.js";
 
@@ -41,7 +48,7 @@ export interface CommandContext {
   dataFolder(role: string): string;
   /**
    * The passphrase for a new folder, or for the existing `folder`. The passphrase file is read once, since it may be a
-   * pipe.
+   * pipe. If none is given, a terminal is asked once.
    * @throws SwarmkeepError `passphrase-missing` and others of src/base/runtime/passphrase.ts
    */
   passphrase(folder?: string): Promise<string>;
@@ -61,7 +68,11 @@ export function action<Options>(
   return async (...given) => {
     const command = given.at(-1) as Command;
     const operands = given.slice(0, -2) as string[];
-    const context = contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command));
+    const context = contextOf(
+      command.optsWithGlobals<GlobalOptions>(),
+      resultStream(command),
+      command.name() === "init",
+    );
     await work(context, command.opts() as Options, ...operands);
   };
 }
@@ -82,12 +93,17 @@ function resultStream(command: Command): NodeJS.WriteStream {
   });
 }
 
-export function contextOf(globals: GlobalOptions, results: NodeJS.WriteStream = process.stdout): CommandContext {
+/** @param creates whether the command may choose the passphrase of a new folder */
+export function contextOf(
+  globals: GlobalOptions,
+  results: NodeJS.WriteStream = process.stdout,
+  creates = false,
+): CommandContext {
   let given: Promise<GivenPassphrase> | undefined;
   return {
     globals,
     dataFolder: (role) => globals.data ?? process.env["SWARMKEEP_DATA"] ?? join(homedir(), ".swarmkeep", role),
-    passphrase: async (folder) => (await (given ??= givenPassphrase({ file: globals.passphraseFile }))).for(folder),
+    passphrase: async (folder) => (await (given ??= passphraseOf(globals, folder, creates))).for(folder),
     next(words) {
       const { data, passphraseFile } = globals;
       const given = [data && ["--data", data], passphraseFile && ["--passphrase-file", passphraseFile]];
@@ -97,6 +113,18 @@ export function contextOf(globals: GlobalOptions, results: NodeJS.WriteStream = 
       results.write(globals.json === true ? `${toJson(value)}\n` : `${text}\n`);
     },
   };
+}
+
+/** Asks only if both the input and the questions are at a terminal: a script must fail instead of waiting. */
+async function passphraseOf(
+  { passphraseFile: file }: GlobalOptions,
+  folder: string | undefined,
+  creates: boolean,
+): Promise<GivenPassphrase> {
+  if (file !== undefined || hasPassphrase() || !isatty(0) || !isatty(2)) return givenPassphrase({ file });
+  const { typedPassphrase } = await import("./typed-passphrase.js");
+  const typed = await typedPassphrase(folder, creates && (folder === undefined || !isSealed(folder)));
+  return givenPassphrase({ environment: { [PASSPHRASE_VARIABLE]: typed } });
 }
 
 /** One line of JSON. */

@@ -84,7 +84,7 @@ export function register(group: Command): void {
                 : [
                     `account      ${account}; ${isFunded ? "funded" : "fund it"}: it pays for new versions of keys on the ledger`,
                   ]),
-              `next         the operator of each custodian: swarmkeep holder init ... --customer ${toHex0x(pin)}`,
+              `next         the operator of each custodian: swarmkeep custodian init ... --customer ${toHex0x(pin)}`,
             ].join("\n"),
           );
         } finally {

@@ -262,7 +262,7 @@ function tooFew({ candidates }: Choice, found: number, count: number): Swarmkeep
       kind: "refused",
       code: "custodians-few",
       advice:
-        "Ask the operators of custodians to serve this client (`--customer` of `holder init` or `validator init`), or name other candidates.",
+        "Ask the operators of custodians to serve this client (`--customer` of `custodian init` or `validator init`), or name other candidates.",
       details: { found, count, candidates: candidates.length },
     },
   );

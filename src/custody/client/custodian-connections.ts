@@ -118,7 +118,7 @@ function refusalOf(endpoint: string, error: unknown): unknown {
     return new SwarmkeepError(`${endpoint} has a TLS key that does not match the pin`, {
       kind: "refused",
       code: "wrong-key",
-      advice: "Compare the custodian's pin and endpoint with what its operator reads in the output of `holder run`.",
+      advice: "Compare the custodian's pin and endpoint with what its operator reads in the output of `custodian run`.",
       details: error.details,
       cause: error,
     });
@@ -128,7 +128,7 @@ function refusalOf(endpoint: string, error: unknown): unknown {
     kind: "refused",
     code: "not-custodian",
     advice:
-      "Have its operator stop it, run `swarmkeep holder init --customer` with this client's pin, and start it again.",
+      "Have its operator stop it, run `swarmkeep custodian init --customer` with this client's pin, and start it again.",
     details: { endpoint },
     cause: error,
   });

@@ -118,7 +118,7 @@ export function parseCustodian(text: string): Custodian {
       kind: "usage",
       code: "bad-custodian",
       advice:
-        "Write pin@host:port, and after it #258 for the gateway with that index, or ,2 for two shares; `swarmkeep holder init` prints the pin.",
+        "Write pin@host:port, and after it #258 for the gateway with that index, or ,2 for two shares; `swarmkeep custodian init` prints the pin.",
     });
   }
   parseEndpoint(endpoint);

@@ -252,7 +252,7 @@ export function stranger(customer: Uint8Array): SwarmkeepError {
   return new SwarmkeepError("this custodian keeps no keys for this client", {
     kind: "refused",
     code: "custody-stranger",
-    advice: `Have its operator run \`swarmkeep holder init\` again with --customer ${toHex0x(customer)}.`,
+    advice: `Have its operator run \`swarmkeep custodian init\` again with --customer ${toHex0x(customer)}.`,
   });
 }
 

@@ -1,4 +1,4 @@
-/** The custodian of a process: a gateway that runs `holder run`, or a validator, whose operator has named customers. */
+/** The custodian of a process: a machine that runs `custodian run`, or a validator, whose operator has named customers. */
 import type { Projection } from "../../base/ledger/projection.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { TrustBook } from "../client/trust-book.js";

@@ -39,6 +39,6 @@ export function checkCustody({ customers = [], region = "" }: CustodySettings): 
 }
 
 /** Whether the process is a custodian. Existing keys stay in custody also if no customers are left. */
-export function isCustodian(folder: DataFolder, { customers }: CustodySettings): boolean {
+export function isCustodian(folder: Pick<DataFolder, "file">, { customers }: CustodySettings): boolean {
   return customers !== undefined || existsSync(folder.file(CUSTODY_FOLDER));
 }

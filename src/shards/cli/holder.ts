@@ -11,6 +11,7 @@ import { runUntilStopped } from "../../base/runtime/signals.js";
 import {
   DEFAULT_QUOTA_BYTES,
   HOLDER_ROLE,
+  type HolderSettings,
   checkedSettings,
   initialiseHolder,
   openHolder,
@@ -42,12 +43,26 @@ interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly attestation?: string;
 }
 
+/** The daemon under one of its names. */
+export interface HolderKind {
+  /** Name of the group of commands. */
+  readonly name: string;
+  /** Begins the description of `run`. */
+  readonly serves: string;
+  /** Throws if the settings of the folder at `path` do not suit the name. */
+  expect?(path: string, settings: HolderSettings): void;
+}
+
 export function register(group: Command): void {
+  registerHolder(group, { name: "holder", serves: "serve shards" });
+}
+
+export function registerHolder(group: Command, { name, serves, expect }: HolderKind): void {
   withIpfsOptions(
     group
       .command("init")
       .description(
-        "create the TLS key and the settings of a holder; a second run keeps the key, and the settings that are not given",
+        `create the TLS key and the settings of a ${name}; a second run keeps the key, and the settings that are not given`,
       )
       .option("--listen <host:port>", "address to listen on; required in the first run")
       .option("--endpoint <host:port>", "public address, for the ledger (default: the listening address)")
@@ -72,6 +87,7 @@ export function register(group: Command): void {
           ...(region === undefined ? {} : { region }),
           ...(attestation === undefined ? {} : { attestation: resolve(attestation) }),
         });
+        expect?.(path, settings);
         const { endpoint } = settings;
         const passphrase = await context.passphrase(path);
         const folder = await openDataFolder(path, HOLDER_ROLE);
@@ -91,7 +107,7 @@ export function register(group: Command): void {
               ...news,
               settings.customers === undefined || settings.customers.length === 0
                 ? `next         the fleet's registrar: swarmkeep shards offer --device <index> --pin ${toHex0x(pin)} --endpoint ${endpoint}`
-                : `next         ${context.next("holder run --mesh <file>")}; then each customer: swarmkeep keys create ... --custodian ${toHex0x(pin)}@${endpoint}`,
+                : `next         ${context.next("custodian run --mesh <file>")}; then each customer: swarmkeep keys create ... --custodian ${toHex0x(pin)}@${endpoint}`,
             ].join("\n"),
           );
         } finally {
@@ -102,13 +118,14 @@ export function register(group: Command): void {
 
   group
     .command("run")
-    .description("serve shards until stopped with SIGINT or SIGTERM; logs go to standard error as JSON")
+    .description(`${serves} until stopped with SIGINT or SIGTERM; logs go to standard error as JSON`)
     .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
     .action(
       action<{ readonly mesh: string }>(async (context, options) => {
         const mesh = await readMeshFile(options.mesh);
         const folder = await openDataFolder(context.dataFolder(HOLDER_ROLE), HOLDER_ROLE);
         try {
+          expect?.(folder.path, await readHolderSettings(folder.path));
           const opened = await openHolder(folder, await context.passphrase(folder.path));
           const holder = await startHolder({ folder, ...opened, mesh, log: createLogger({ name: HOLDER_ROLE }) });
           const { host, port } = holder.server;

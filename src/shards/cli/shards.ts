@@ -66,7 +66,9 @@ export function registerGeneratorCommands(group: Command): void {
     .action(action(serve));
   group
     .command("check")
-    .description("check that the holders of a fleet's newest version still have its shards")
+    .description(
+      "check that the holders of a fleet's newest version still have its shards; exits with 4 if one fails and is not replaced",
+    )
     .requiredOption("--fleet <number>", "number of the fleet")
     .option("--replace", "replace holders that fail, with copies of their shards from the others")
     .action(action(check));
@@ -334,6 +336,13 @@ async function check(
     lines.unshift(`version      ${run.version} of fleet ${fleetId}`);
     if (replaced) lines.push(`replaced     ${failed.length}: copies of their shards are with other holders`);
     context.print({ fleetId, version: run.version, holders: rows, replaced }, lines.join("\n"));
+    if (failed.length === 0 || replaced) return;
+    throw new SwarmkeepError(`${failed.length} of ${checks.length} holders of fleet ${fleetId} failed the check`, {
+      kind: "refused",
+      code: "holders-failed",
+      advice: "Start the holders that are down, or run the command again with --replace.",
+      details: { holders: failed.map(({ endpoint }) => endpoint) },
+    });
   });
 }
 

@@ -211,7 +211,7 @@ describe("custody keys of a client", () => {
       return adviceOf(createKey(client, "x", { ...newKey(servers, 2, client.folder.identity.pin), custodians }));
     };
     const endpoint = `127.0.0.1:${holder.port}`;
-    expect(await creation({ pin: client.folder.identity.pin, endpoint })).to.contain("holder init --customer");
+    expect(await creation({ pin: client.folder.identity.pin, endpoint })).to.contain("custodian init --customer");
     expect(await creation({ ...third, endpoint })).to.contain("Compare the custodian's pin");
     await holder.close(0);
     expect(await creation({ ...third, endpoint })).to.contain("when they can be reached");

@@ -74,7 +74,7 @@ describe("swarmkeep shards", () => {
     expect([made.code, key.length]).to.deep.equal([0, 96]);
     const custodian = [...listening, "--data", join(folder, "custodian"), "--customer", "ab".repeat(32)];
     expect((await swarmkeep(custodian)).stdout).to.match(
-      /holder run .*keys create .*--custodian 0x\w{64}@127.0.0.1:1$/m,
+      /custodian run .*keys create .*--custodian 0x\w{64}@127.0.0.1:1$/m,
     );
     const again = await swarmkeep([...holder, "--quota", "5000"]);
     expect([again.code, again.stdout], "a second run keeps the key").to.deep.equal([

@@ -57,8 +57,9 @@ async function init(context: CommandContext, options: InitOptions, delivery?: st
   const folder = context.dataFolder("device");
   const stored = await storedProvisioning(folder);
   if (stored === undefined) {
-    const passphrase = await context.passphrase();
+    // The delivery comes first: if both share a passphrase, a terminal has to ask for that one, not for a new one.
     const sealed = delivery === undefined ? undefined : await sealedDelivery(context, options, delivery);
+    const passphrase = await context.passphrase();
     const secret = await secretFrom(options, sealed);
     // The delivery's root applies also if the device's key comes from another source.
     const shardRoot = sealed && (await readShardRoot(sealed.file, sealed.passphrase));
