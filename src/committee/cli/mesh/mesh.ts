@@ -12,7 +12,7 @@ import { addCompanion } from "../../client/mesh/companions.js";
 import { confirmHolders, keyHolders } from "../../client/mesh/key-holders.js";
 import type { Custody } from "../../client/custody-link.js";
 import { withSender, withLedger } from "../../client/ledger.js";
-import { describeStatus, meshStatus } from "../../client/mesh/mesh-status.js";
+import { describeStatus, expectSigning, meshStatus } from "../../client/mesh/mesh-status.js";
 import { createOperatorFolder, parametersPath } from "../../client/mesh/operator-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { fingerprintOf } from "../../../base/runtime/mesh-file.js";
@@ -73,8 +73,9 @@ export function register(group: Command): void {
     .action(action(deploy));
   group
     .command("status")
-    .description("show the state of a mesh on the ledger")
+    .description("show the state of a mesh, and which of its validators answer")
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
+    .option("--check", "exit with a failure if too few validators are ready to sign")
     .action(action(status));
   group
     .command("certify")
@@ -197,11 +198,11 @@ async function deploy(context: CommandContext, options: DeployOptions): Promise<
   });
 }
 
-async function status(context: CommandContext, options: { readonly mesh?: string }): Promise<void> {
+async function status(context: CommandContext, options: { readonly mesh?: string; readonly check?: boolean }): Promise<void> {
   await withLedger(await meshFileOf(context, options.mesh), async (ledger) => {
-    const found = await meshStatus(ledger);
-    const { report, lines } = await issuerStatus(ledger);
+    const [found, { report, lines }] = await Promise.all([meshStatus(ledger), issuerStatus(ledger)]);
     context.print({ ...found, issuer: lines.length === 0 ? undefined : report }, describeStatus(found, lines));
+    if (options.check === true) expectSigning(found);
   });
 }
 

@@ -1,14 +1,16 @@
-/** Current state of a mesh on the ledger, for information only: nothing here is verified. */
+/** Current state of a mesh by its ledger and its validators' own reports, for information only: nothing is verified. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { newestCeremony } from "../../../base/ledger/newest-ceremony.js";
 import { paysRewards } from "../../../base/ledger/reward-projection.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime } from "../ledger.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "./parameters.js";
+import { type Presence, type Signing, askValidators, presenceOf, signingOf } from "./signing-check.js";
 
 const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
 
@@ -30,6 +32,20 @@ export async function meshStatus(ledger: MeshLedger) {
   const [grants, fleetCount, nextIndex] = counts.map(Number) as [number, number, number];
   const certificateHash = office.generation === 0n ? undefined : await anchor.certificateHash(office.generation);
   const seats = quorumOf(Number(parameters.committeeSize));
+  const entries = await Promise.all(
+    candidates.map(async (account) => {
+      const { state, stake, endpoint: address, scope, tlsPin } = await registry.validator(account);
+      return { account, state: VALIDATOR_STATES[Number(state)] ?? "unknown", stake, endpoint: address, scope, tlsPin };
+    }),
+  );
+  const term = {
+    generation: Number(office.generation),
+    epoch: Number(office.epoch),
+    committee: [...office.committee],
+    headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
+  };
+  const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
+  const replies = await askValidators(expected, term.committee);
   return {
     meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
@@ -45,6 +61,7 @@ export async function meshStatus(ledger: MeshLedger) {
       (Object.keys(PUBLIC_PARAMETERS) as (keyof MeshParameters)[]).map((name) => [name, parameters[name]]),
     ) as Record<keyof MeshParameters, bigint>,
     quorum: { seats: seats.n, faulty: seats.f, signatures: seats.t },
+    signing: { ...signingOf(replies.values(), term) },
     office:
       office.generation === 0n
         ? undefined
@@ -65,9 +82,10 @@ export async function meshStatus(ledger: MeshLedger) {
             deadline: Number(running.status.deadline),
           },
     members: await Promise.all(
-      candidates.map(async (account, rank) => {
-        const [{ state, stake, endpoint: address, scope }, quality, score, weight] = await Promise.all([
-          registry.validator(account),
+      entries.map(async ({ account, state, stake, endpoint: address, scope }, rank) => {
+        const reply = replies.get(account);
+        const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
+        const [quality, score, weight] = await Promise.all([
           measurement.qualityOf(rank),
           reputation.scoreOf(account),
           rotation.weightOf(rank),
@@ -76,7 +94,11 @@ export async function meshStatus(ledger: MeshLedger) {
           account,
           /** From 1; undefined for a candidate that is not in office. */
           seat: seatOf(office.committee, account),
-          state: VALIDATOR_STATES[Number(state)] ?? "unknown",
+          /** Its registration on the ledger, which says nothing of its process. */
+          state,
+          /** Undefined if it was not asked. */
+          answers: presence.answers,
+          problem: presence.problem,
           stake,
           endpoint: address,
           scope,
@@ -109,9 +131,37 @@ function seatOf(committee: readonly string[], account: string): number | undefin
 
 export type MeshStatus = Awaited<ReturnType<typeof meshStatus>>;
 
+function describeSigning({ canSign, ready, needed }: Signing): string {
+  if (needed === 0) return "no committee is in office";
+  const count = `${ready} ${ready === 1 ? "validator is" : "validators are"} ready to sign`;
+  return canSign ? `${count}, ${ready - needed} more may fail` : `${count}, but ${needed} are needed`;
+}
+
+/** @throws SwarmkeepError `cannot-sign` */
+export function expectSigning({ signing, members }: MeshStatus): void {
+  if (signing.canSign) return;
+  const away = members.filter(({ seat, problem }) => seat !== undefined && problem !== undefined);
+  const which = away.length === 0 ? "" : `; not ready: ${away.map(({ endpoint }) => endpoint).join(", ")}`;
+  throw new SwarmkeepError(`the mesh cannot sign: ${describeSigning(signing)}${which}`, {
+    kind: "network",
+    code: "cannot-sign",
+    advice: "Start the validators that are not ready, and read their /health and their logs.",
+    details: { ready: signing.ready, needed: signing.needed },
+  });
+}
+
+function describeMember(member: MeshStatus["members"][number]): string {
+  const { account, seat, state, answers, problem, quality, reputation, endpoint } = member;
+  const place = seat === undefined ? "no seat" : `seat ${seat}`;
+  const condition = problem === undefined ? state : answers === true ? "FAULTY" : "DOWN";
+  const rating = `quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)}`;
+  const why = problem === undefined ? "" : ` (${problem})`;
+  return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${endpoint}${why}`;
+}
+
 /** Formats the status as text, with a line or two on each subject. @param issuer lines that the ledger does not have */
 export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
-  const { office, ceremony, members, head, quorum } = status;
+  const { office, ceremony, members, head, quorum, signing } = status;
   const keys =
     office === undefined
       ? "no group keys yet"
@@ -128,20 +178,18 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     `keys         ${keys}`,
     ...issuer,
     `quorum       ${quorum.signatures} of ${quorum.seats} validators sign, ${quorum.faulty} may be faulty`,
+    `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(signing)}`,
     `ceremony     ${
       ceremony === undefined ? "none yet" : `number ${ceremony.number}, attempt ${ceremony.attempt}, ${ceremony.phase}`
     }`,
-    `head         ${head === undefined ? "none posted" : `number ${head.number}, expires in ${head.expires - status.time} s`}`,
+    `head         ${head === undefined ? "none posted" : `number ${head.number}, ${head.expires < status.time ? `EXPIRED ${status.time - head.expires} s ago` : `expires in ${head.expires - status.time} s`}`}`,
     `fleets       ${status.fleets}, grants ${status.grants}, device indexes used ${status.devices}`,
     `rewards      ${
       !paysRewards(status.parameters)
         ? "not enabled for this mesh"
         : `${formatEther(status.rewards.unallotted)} in the pool, ${formatEther(status.rewards.owed)} to claim`
     }`,
-    ...members.map(
-      ({ account, seat, state, quality, reputation, endpoint }) =>
-        `validator    ${account} ${(seat === undefined ? "no seat" : `seat ${seat}`).padEnd(7)} ${state.padEnd(8)} quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)} ${endpoint}`,
-    ),
+    ...members.map(describeMember),
     ...Object.entries(status.parameters).map(([name, value]) => `parameter    ${name} ${value}`),
   ];
   return lines.join("\n");

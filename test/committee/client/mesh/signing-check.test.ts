@@ -1,0 +1,42 @@
+/** Whether a mesh can sign, by the replies of its validators. */
+import { expect } from "chai";
+import { ZeroAddress } from "ethers";
+
+import { type Reply, presenceOf, signingOf } from "../../../../src/committee/client/mesh/signing-check.js";
+import type { Status } from "../../../../src/committee/core/api.js";
+
+const term = { generation: 1, epoch: 5, committee: ["a", "b", "c", "d"], headLifetimeSeconds: 300 };
+const DOWN = { failure: "connection refused" };
+
+function status(seat: number, change: Partial<Status> = {}): Status {
+  const ledger = { time: 9_000, finalisedBlock: 7, blockTime: 8_990, certificatePeriodSeconds: 60, headNumber: 3 };
+  return { ...ledger, generation: 1, epoch: 5, seat, ...change };
+}
+
+describe("the check whether a mesh can sign", () => {
+  const withThird = (third: Reply) => signingOf([status(1), status(2), third, DOWN], term);
+
+  it("needs a quorum of members that answer, hold a share and follow the ledger", () => {
+    expect(withThird(status(3))).to.deep.equal({ canSign: true, ready: 3, needed: 3 });
+    for (const third of [DOWN, status(0), status(2), status(3, { blockTime: 8_000 }), status(3, { epoch: 4 })]) {
+      expect(withThird(third)).to.deep.equal({ canSign: false, ready: 2, needed: 3 });
+    }
+  });
+
+  it("accepts the previous committee while the handover is not final", () => {
+    const previous = [1, 2, 3].map((seat) => status(seat, { epoch: 4 }));
+    expect(signingOf(previous, term).canSign).to.equal(true);
+  });
+
+  it("fails before the first committee", () => {
+    for (const committee of [[], [ZeroAddress]]) expect(signingOf([], { ...term, committee }).canSign).to.equal(false);
+  });
+
+  it("names the problem of each validator, and none for a candidate without a seat", () => {
+    expect(presenceOf("a", DOWN, term)).to.deep.equal({ answers: false, problem: "connection refused" });
+    expect(presenceOf("a", status(0), term).problem).to.equal("it has no share of the group keys");
+    expect(presenceOf("a", status(1, { blockTime: 8_000 }), term).problem).to.equal("its ledger is 1000 s old");
+    expect(presenceOf("a", status(0, { epoch: 4 }), term)).to.deep.equal({ answers: true });
+    expect(presenceOf("e", status(0), term)).to.deep.equal({ answers: true });
+  });
+});
