@@ -11,7 +11,7 @@ import { AlertWatch } from "./alerts/watch.js";
 import { AttestationReader } from "./attestation-reader.js";
 import { Database } from "./database.js";
 import { Follower } from "./follower.js";
-import { IssuerReader } from "./issuer-reader.js";
+import { HealthReader } from "./health-reader.js";
 import type { Labels } from "./labels.js";
 import { Live } from "./live.js";
 import { RequestRecord } from "./requests/record.js";
@@ -61,7 +61,7 @@ const ALERTS_FILE = "alerts.json";
 const REQUESTS_FILE = "requests.sqlite";
 const DEFAULT_POLL = 1_000;
 /** Polls of the ledger between two of the validators' health. */
-const POLLS_PER_HEALTH = 10;
+const POLLS_PER_HEALTH = 5;
 
 export async function startExplorer(options: ExplorerOptions): Promise<RunningExplorer> {
   const { rpc, anchor, chainId, folder, firstBlock = 0, pollMs = DEFAULT_POLL, onStatus } = options;
@@ -84,7 +84,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     },
   });
   const { host = "127.0.0.1", port, now, labels = new Map() } = options;
-  const issuer = new IssuerReader(options.metrics ?? []);
+  const health = new HealthReader(options.metrics ?? [], now);
   let requests: RequestRecord | undefined;
   try {
     requests = await requestsOf(options);
@@ -98,11 +98,11 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       files,
       endpoint,
       labels,
-      issuer,
+      health,
       ...(requests === undefined ? {} : { requests }),
       ...(now === undefined ? {} : { now }),
     });
-    const watch = await watchOf(options, { url: server.url, database, follower, endpoint, issuer }).catch(
+    const watch = await watchOf(options, { url: server.url, database, follower, endpoint, health }).catch(
       async (error: unknown) => {
         // An open server would keep the process running, without an index.
         await server.close();
@@ -120,7 +120,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       watch?.run(),
       requests?.run(),
       attestations.run(),
-      issuer.run(POLLS_PER_HEALTH * pollMs),
+      health.run(POLLS_PER_HEALTH * pollMs),
     ]);
     return {
       url: server.url,
@@ -128,7 +128,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       async close() {
         watch?.close();
         attestations.close();
-        issuer.close();
+        health.close();
         follower.close();
         endpoint.close();
         await server.close();
@@ -156,7 +156,7 @@ async function requestsOf(options: ExplorerOptions): Promise<RequestRecord | und
 /** Watches the mesh if there are rules of alerts. */
 async function watchOf(
   { alerts, anchor, folder, now = () => Date.now() / 1000, onProblem = () => undefined }: ExplorerOptions,
-  { url, ...parts }: { url: string; database: Database; follower: Follower; endpoint: Endpoint; issuer: IssuerReader },
+  { url, ...parts }: { url: string; database: Database; follower: Follower; endpoint: Endpoint; health: HealthReader },
 ): Promise<AlertWatch | undefined> {
   if (alerts === undefined) return undefined;
   const { follower } = parts;

@@ -38,7 +38,7 @@ export interface ExplorerServerOptions {
   readonly endpoint: ViewContext["endpoint"];
   readonly labels?: Labels;
   readonly requests?: ViewContext["requests"];
-  readonly issuer?: ViewContext["issuer"];
+  readonly health?: ViewContext["health"];
   readonly now?: () => number;
 }
 
@@ -167,7 +167,7 @@ function viewNames({ follower }: Pick<ExplorerServerOptions, "follower">): strin
 
 /** @throws HttpError `mesh-unknown` if the mesh has not been found yet */
 export function contextOf(
-  options: Pick<ExplorerServerOptions, "database" | "follower" | "endpoint" | "labels" | "requests" | "issuer" | "now">,
+  options: Pick<ExplorerServerOptions, "database" | "follower" | "endpoint" | "labels" | "requests" | "health" | "now">,
 ): ViewContext {
   const { database, follower, endpoint, requests, now = () => Date.now() / 1000 } = options;
   const { mesh } = follower;
@@ -191,7 +191,7 @@ export function contextOf(
     routes: routeGroups(mesh.views),
     status: () => follower.status,
     now,
-    issuer: options.issuer,
+    health: options.health,
     ...(requests === undefined ? {} : { requests }),
   };
 }

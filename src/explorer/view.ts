@@ -7,7 +7,7 @@ import type { Release } from "../base/ledger/release.js";
 import type { AnyContractName, MeshAddresses } from "../base/ledger/contracts.js";
 import type { Database } from "./database.js";
 import type { Decoder, MeshContracts } from "./decoding.js";
-import type { IssuerReader } from "./issuer-reader.js";
+import type { HealthReader } from "./health-reader.js";
 import type { Args } from "./json.js";
 import type { Labels } from "./labels.js";
 import type { IndexStatus } from "./status.js";
@@ -45,8 +45,8 @@ export interface ViewContext {
   readonly views: ReadonlySet<string>;
   /** Answered certificate requests, if the operator gave the addresses of validators' metrics. */
   readonly requests?: Pick<RequestRecord, "served">;
-  /** State of the P-256 issuer, from the same addresses. */
-  readonly issuer?: Pick<IssuerReader, "state"> | undefined;
+  /** State of the validators and of the P-256 issuer, from the same addresses. */
+  readonly health?: Pick<HealthReader, "reports" | "issuer"> | undefined;
   /** All available routes by subject. */
   readonly routes: readonly RouteGroup[];
   status(): IndexStatus;

@@ -3,6 +3,7 @@
  * that nothing is hidden.
  */
 import { isJsonObject } from "../base/statements/json.js";
+import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
 import type { Args, Json } from "./json.js";
 import { type Entry, bitsOf, entriesOf, runsOf } from "./entries.js";
 import { words } from "./purposes.js";
@@ -129,7 +130,27 @@ const seats = (bitmap: Json | undefined): string => {
   for (let seat = 0; bits > 0n && seat < 64; seat++, bits >>= 1n) if ((bits & 1n) === 1n) list.push(seat);
   return list.length === 0 ? "none" : list.join(", ");
 };
-const listed = (value: Json | undefined): string => (Array.isArray(value) ? value.map(text).join(", ") : text(value));
+
+/** Separates the scopes of a grant: those of devices, and the domains and ranges of addresses that others encode. */
+export function splitScopes(scopes: readonly string[]): { deviceScopes: string[]; names: string[] } {
+  return {
+    deviceScopes: scopes.filter((scope) => nameSpaceOfScope(scope) === undefined),
+    names: scopes.flatMap((scope) => nameSpaceOfScope(scope) ?? []),
+  };
+}
+
+function rights(args: Args): string {
+  const { deviceScopes, names } = splitScopes(Array.isArray(args["scopes"]) ? args["scopes"].map(text) : []);
+  const register = `register ${counted(args["indexes"], "device")} within ${deviceScopes.join(", ")}`;
+  const name = `give its devices names within ${names.join(", ")}`;
+  return names.length === 0 ? register : deviceScopes.length === 0 ? name : `${register}, and ${name}`;
+}
+
+/** Whether contracts copied a revocation or hold from their predecessor (contracts/interfaces/IRevocationList.sol). */
+export function isCopy(args: Args): boolean {
+  return /^0x0{64}$/.test(text(args["digest"])) || args["fleetId"] === "0";
+}
+
 const present = (value: Json | undefined): number =>
   Array.isArray(value) ? value.filter((account) => !isNobody(text(account as Json))).length : 0;
 
@@ -190,15 +211,20 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   Activated: (args) =>
     say`${ceremony(args)} succeeded: epoch ${text(args["epoch"])} of generation ${text(args["generation"])} holds the keys`,
   GrantGiven: (args) =>
-    say`${link("address", text(args["registrar"]))} may register ${counted(args["indexes"], "device")} within ${listed(args["scopes"])} until ${utc(args["expiry"])} (${grant(args)})`,
+    say`${link("address", text(args["registrar"]))} may ${rights(args)} until ${utc(args["expiry"])} (${grant(args)})`,
   CandidateTaken: (args) =>
     say`${link("device", text(args["index"]))} may become a candidate for the committee; ${text(args["left"])} more of ${grant(args)} may`,
   FleetRegistered: (args) => say`${fleet(args)} was registered under ${grant(args)}`,
   BatchAppended: (args) =>
     say`${counted(args["count"], "device")} joined ${fleet(args)}: ${link("device", text(args["base"]))} to ${link("device", String(Number(args["base"]) + Number(args["count"]) - 1))}`,
   Revoked: (args) =>
-    say`The swarm revoked ${devices(args["entries"])} permanently, reason: ${reasonName(args["reason"])}`,
-  Held: (args) => say`The registrar of ${fleet(args)} holds ${devices(args["entries"])}`,
+    isCopy(args)
+      ? say`After the move of the mesh, the new contracts list ${devices(args["entries"])} as revoked`
+      : say`The swarm revoked ${devices(args["entries"])} permanently, reason: ${reasonName(args["reason"])}`,
+  Held: (args) =>
+    isCopy(args)
+      ? say`After the move of the mesh, the new contracts list ${devices(args["entries"])} as held`
+      : say`The registrar of ${fleet(args)} holds ${devices(args["entries"])}`,
   Released: (args) => say`The registrar of ${fleet(args)} released ${devices(args["entries"])}`,
   HeadPosted: (args) => say`Head ${text(args["number"])} of the revocation list was posted`,
   WeightChanged: (args) => say`${validator(args)} weighs ${text(args["weight"])} in the next draw`,

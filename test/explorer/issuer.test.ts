@@ -3,7 +3,7 @@ import { expect } from "chai";
 
 import { startSideServer } from "../../src/base/net/side-server.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
-import { IssuerReader } from "../../src/explorer/issuer-reader.js";
+import { HealthReader } from "../../src/explorer/health-reader.js";
 import { issuerFindings } from "../../src/explorer/views/overview/issuer.js";
 
 const DAY = 86_400;
@@ -19,10 +19,10 @@ async function findingsFor(...fields: readonly unknown[]): Promise<string[]> {
   const servers = await Promise.all(
     fields.map((issuer) => startSideServer({ port: 0, metrics, health: () => ({ ok: true, issuer }) })),
   );
-  const reader = new IssuerReader(servers.map(({ port }) => `http://127.0.0.1:${port}/metrics`));
+  const reader = new HealthReader(servers.map(({ port }) => `http://127.0.0.1:${port}/metrics`));
   await reader.read();
   await Promise.all(servers.map((server) => server.close()));
-  return issuerFindings({ issuer: reader.state(), now }).map(({ level, detail }) => `${level}: ${detail}`);
+  return issuerFindings({ issuer: reader.issuer(), now }).map(({ level, detail }) => `${level}: ${detail}`);
 }
 
 describe("the explorer's findings about the P-256 issuer", () => {

@@ -39,6 +39,16 @@ describe("certificate requests in the trends", () => {
     expect(addedSince({ answers: 5, seconds: 9, timed: 9 }, counters)).to.deep.equal(counters);
   });
 
+  it("include those of EST and ACME, but not their other routes", () => {
+    const lines = [
+      ["est", "/.well-known/est/simpleenroll"],
+      ["p256_est", "/.well-known/est/:label/simplereenroll"],
+      ["est", "/acme/finalize/:id"],
+      ["est", "/.well-known/est/cacerts"],
+    ].map(([port, route], i) => `swarmkeep_${port}_answers_total{route="${route}",status="200"} ${10 ** i}`);
+    expect(countersIn(lines.join("\n")).answers).to.equal(111);
+  });
+
   it("are recorded by hour, without those before the first sample, and redirects are not followed", async () => {
     const { text, answer } = validator();
     answer("/v1/issue", "200", 7);
@@ -69,6 +79,8 @@ describe("certificate requests in the trends", () => {
         record.served(0, 3_600, 3)[2]?.answers === 2 ? true : undefined,
       );
       expect(record.served(0, 3_600, 3)).to.deep.equal([{ answers: 0 }, { answers: 0 }, { answers: 2, seconds: 0.5 }]);
+      // An hour counts wherever it lies in a longer interval.
+      expect(record.served(0, 21_600, 1)).to.deep.equal([{ answers: 2, seconds: 0.5 }]);
       expect(problems).to.have.length(1);
       expect(strays).to.deep.equal([]);
     } finally {

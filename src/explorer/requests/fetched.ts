@@ -3,8 +3,14 @@ import { httpRequest } from "../../base/net/http-request.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 
-export async function fetched(url: string, maximumBytes: number, signal: AbortSignal): Promise<Buffer<ArrayBuffer>> {
+/** @param accepted statuses besides 2xx whose body is an answer */
+export async function fetched(
+  url: string,
+  maximumBytes: number,
+  signal: AbortSignal,
+  accepted: readonly number[] = [],
+): Promise<Buffer<ArrayBuffer>> {
   const { status, body } = await httpRequest(url, { maximumBytes, milliseconds: TIMEOUT_MILLISECONDS, signal });
-  if (status < 200 || status > 299) throw new Error(`HTTP ${status}`);
+  if ((status < 200 || status > 299) && !accepted.includes(status)) throw new Error(`HTTP ${status}`);
   return body;
 }

@@ -57,8 +57,9 @@ export class RequestRecord {
 
   /** Requests in consecutive intervals of whole hours. */
   served(start: number, step: number, count: number): readonly Served[] {
+    // Numbers are bound as floating-point values, whose quotient is not rounded.
     const rows = this.#database.all<Counters & { place: number }>(
-      `SELECT (time - ?) / ? AS place, sum(answers) AS answers, sum(seconds) AS seconds, sum(timed) AS timed
+      `SELECT CAST((time - ?) / ? AS INTEGER) AS place, sum(answers) AS answers, sum(seconds) AS seconds, sum(timed) AS timed
        FROM hours WHERE time >= ? AND time < ? GROUP BY place`,
       start,
       step,

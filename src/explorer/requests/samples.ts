@@ -9,7 +9,10 @@ export interface Counters {
   readonly timed: number;
 }
 
-const LINE = /^(swarmkeep_http_(?:answers_total|duration_seconds_sum|duration_seconds_count))\{([^}]*)\} ([0-9.e+-]+)/i;
+/** Routes of EST and ACME at which a certificate is requested. */
+const OTHER_ROUTES = /route="[^"]*\/(?:simpleenroll|simplereenroll|finalize)(?:\/[^"]*)?"/;
+const LINE =
+  /^(swarmkeep_(?:http|est|p256_est)_(?:answers_total|duration_seconds_sum|duration_seconds_count))\{([^}]*)\} ([0-9.e+-]+)/i;
 
 /** Returns zeros for a validator that has not answered any request. */
 export function countersIn(text: string): Counters {
@@ -17,7 +20,8 @@ export function countersIn(text: string): Counters {
   for (const line of text.split("\n")) {
     const [, name = "", labels = "", value = ""] = LINE.exec(line) ?? [];
     const number = Number(value);
-    if (!labels.includes(`route="${CA_PATH.issue}"`) || !Number.isFinite(number) || number < 0) continue;
+    const isRequest = labels.includes(`route="${CA_PATH.issue}"`) || OTHER_ROUTES.test(labels);
+    if (!isRequest || !Number.isFinite(number) || number < 0) continue;
     if (name.endsWith("_sum")) sums.seconds += number;
     else if (name.endsWith("_count")) sums.timed += number;
     else if (labels.includes('status="200"')) sums.answers += number;

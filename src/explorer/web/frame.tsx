@@ -2,6 +2,7 @@
 import type { FunctionComponent, JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
+import { GROUPS } from "../manifest.js";
 import type { IndexStatus } from "../status.js";
 import { presentViews, serverAway, status } from "./data.js";
 import { capital, count, short, span } from "./format.js";
@@ -11,9 +12,7 @@ import { type Match, type PageModule, VIEWS, matchPath } from "./registry.js";
 import { Search } from "./search.js";
 import { now, theme, zone } from "./settings.js";
 
-const MENU = VIEWS.filter(({ manifest }) => manifest.order !== undefined).toSorted(
-  (a, b) => (a.manifest.order ?? 0) - (b.manifest.order ?? 0),
-);
+const MENU = VIEWS.map(({ manifest }) => manifest).toSorted((a, b) => (a.order ?? 0) - (b.order ?? 0));
 
 export function Frame(): JSX.Element {
   const { pathname } = usePlace();
@@ -74,20 +73,26 @@ export function Frame(): JSX.Element {
 function Menu({ current, isOpen }: { current: Match | undefined; isOpen: boolean }): JSX.Element {
   const present = presentViews.value;
   const state = status.value;
+  const shown = MENU.filter(({ name }) => present?.has(name) ?? true);
   return (
     <nav id="menu" class={isOpen ? "menu open" : "menu"} aria-label="Views">
-      <ul>
-        {MENU.filter(({ manifest }) => present?.has(manifest.name) ?? true).map(({ manifest }) => (
-          <li key={manifest.name}>
-            <a
-              href={manifest.paths[0]}
-              aria-current={current?.view.manifest.name === manifest.name ? "page" : undefined}
-            >
-              {manifest.title}
-            </a>
-          </li>
-        ))}
-      </ul>
+      {GROUPS.map((group) => {
+        const entries = shown.filter((manifest) => manifest.group === group);
+        return entries.length === 0 ? null : (
+          <div key={group} class="group">
+            <p id={`menu-${group}`}>{group}</p>
+            <ul aria-labelledby={`menu-${group}`}>
+              {entries.map(({ name, title, paths }) => (
+                <li key={name}>
+                  <a href={paths[0]} aria-current={current?.view.manifest.name === name ? "page" : undefined}>
+                    {title}
+                  </a>
+                </li>
+              ))}
+            </ul>
+          </div>
+        );
+      })}
       {state === undefined ? null : (
         <p class="where quiet">
           Chain {state.chainId}

@@ -198,7 +198,10 @@ async function deploy(context: CommandContext, options: DeployOptions): Promise<
   });
 }
 
-async function status(context: CommandContext, options: { readonly mesh?: string; readonly check?: boolean }): Promise<void> {
+async function status(
+  context: CommandContext,
+  options: { readonly mesh?: string; readonly check?: boolean },
+): Promise<void> {
   await withLedger(await meshFileOf(context, options.mesh), async (ledger) => {
     const [found, { report, lines }] = await Promise.all([meshStatus(ledger), issuerStatus(ledger)]);
     context.print({ ...found, issuer: lines.length === 0 ? undefined : report }, describeStatus(found, lines));

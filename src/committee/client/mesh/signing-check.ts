@@ -72,7 +72,8 @@ function isBehind({ time, blockTime }: Status, { headLifetimeSeconds }: Term): b
 export function presenceOf(account: string, reply: Reply, term: Term): Presence {
   if ("failure" in reply) return { answers: false, problem: reply.failure };
   if (isBehind(reply, term)) {
-    const age = reply.blockTime === 0 ? "it has not read the ledger" : `its ledger is ${reply.time - reply.blockTime} s old`;
+    const age =
+      reply.blockTime === 0 ? "it has not read the ledger" : `its ledger is ${reply.time - reply.blockTime} s old`;
     return { answers: true, problem: age };
   }
   const isCurrent = reply.generation === term.generation && reply.epoch === term.epoch;

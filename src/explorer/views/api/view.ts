@@ -1,7 +1,7 @@
 /** The JSON API: all routes with their parameters, errors and examples, from the definitions that the server uses. */
 import type { Manifest } from "../../manifest.js";
 
-export const manifest: Manifest = { name: "api", title: "API", order: 110, paths: ["/api"] };
+export const manifest: Manifest = { name: "api", title: "API", group: "Developers", order: 110, paths: ["/api"] };
 
 export interface ApiParameter {
   readonly name: string;

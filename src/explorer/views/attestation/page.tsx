@@ -5,9 +5,8 @@ import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Digest, Facts, Link, Loaded, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
+import { TONES } from "./parts.js";
 import type { AttestationTotals, BatchLine, FleetPolicyLine, RecordLine } from "./view.js";
-
-const TONES = { attested: "good", failed: "bad", expired: "warning" } as const;
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/attestation" ? <All /> : <One index={parameters["index"] ?? ""} />;
@@ -87,7 +86,7 @@ function Totals({ totals }: { totals: AttestationTotals }): JSX.Element {
     <>
       <Facts
         list={[
-          ["Attested", <Badge tone="good">{plural(attested, "device")}</Badge>],
+          ["Attested", <Badge tone={attested > 0 ? "good" : "note"}>{plural(attested, "device")}</Badge>],
           ["Failed", <Badge tone={failed > 0 ? "bad" : "note"}>{plural(failed, "device")}</Badge>],
           ["Record expired", <Badge tone={expired > 0 ? "warning" : "note"}>{plural(expired, "device")}</Badge>],
         ]}

@@ -16,8 +16,16 @@ import {
   TABLES,
   applyToAttestation,
   forgetAttestationAbove,
+  nextUnread,
 } from "./table.js";
-import { type AttestationTotals, type BatchLine, type FleetPolicyLine, type RecordLine, manifest } from "./view.js";
+import {
+  type AttestationTotals,
+  type BatchLine,
+  type DeviceAttestation,
+  type FleetPolicyLine,
+  type RecordLine,
+  manifest,
+} from "./view.js";
 
 const INDEX = wholeNumber("index of the device", {
   example: (database) =>
@@ -48,6 +56,19 @@ function recordLine({ database, now }: Pick<ViewContext, "database" | "now">, ro
     isOfFleet,
     batch,
   };
+}
+
+/** Returns undefined for a device without a record whose fleet has no policy. */
+export function attestationOf(context: ViewContext, index: number, fleetId: number): DeviceAttestation | undefined {
+  const { database } = context;
+  const row = database.get<RecordRow>("SELECT * FROM attestationRecords WHERE device = ? AND isNewest = 1", index);
+  const policy = database.get("SELECT 1 FROM appraisalPolicies WHERE fleetId = ? AND until IS NULL", fleetId);
+  const isRequired = policy !== undefined;
+  if (row !== undefined) {
+    const record = recordLine(context, row);
+    return { state: record.state, isRequired, record };
+  }
+  return isRequired ? { state: nextUnread(database, 0) === undefined ? "missing" : "unknown", isRequired } : undefined;
 }
 
 function policyLine({ database, now }: Pick<ViewContext, "database" | "now">, row: PolicyRow): FleetPolicyLine {

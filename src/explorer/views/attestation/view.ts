@@ -5,7 +5,8 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "attestation",
   title: "Attestation",
-  order: 33,
+  group: "Devices",
+  order: 36,
   paths: ["/attestation", "/attestation/:index"],
 };
 
@@ -32,6 +33,16 @@ export interface RecordLine {
   readonly isOfFleet: boolean;
   /** Number of its batch. */
   readonly batch: number;
+}
+
+/** Where a device stands with its attestation. */
+export interface DeviceAttestation {
+  /** `missing`: it has no record; `unknown`: it may have one in a batch that was not read. */
+  readonly state: AttestationState | "missing" | "unknown";
+  /** Whether its fleet has a policy. */
+  readonly isRequired: boolean;
+  /** The newest one. */
+  readonly record?: RecordLine;
 }
 
 export interface FleetPolicyLine {

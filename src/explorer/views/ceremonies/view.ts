@@ -5,7 +5,8 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "ceremonies",
   title: "Ceremonies",
-  order: 20,
+  group: "Committees",
+  order: 52,
   paths: ["/ceremonies", "/ceremonies/:ceremony"],
 };
 

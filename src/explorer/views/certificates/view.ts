@@ -8,7 +8,8 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "certificates",
   title: "Certificates",
-  order: 50,
+  group: "Devices",
+  order: 32,
   paths: ["/certificates"],
 };
 

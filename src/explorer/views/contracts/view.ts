@@ -5,6 +5,7 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "contracts",
   title: "Contracts",
+  group: "Developers",
   order: 100,
   paths: ["/contracts", "/contracts/:name"],
 };

@@ -2,7 +2,13 @@
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
-export const manifest: Manifest = { name: "draws", title: "Epochs", order: 15, paths: ["/epochs", "/epochs/:epoch"] };
+export const manifest: Manifest = {
+  name: "draws",
+  title: "Epochs",
+  group: "Committees",
+  order: 50,
+  paths: ["/epochs", "/epochs/:epoch"],
+};
 
 export interface EpochLine {
   readonly epoch: number;

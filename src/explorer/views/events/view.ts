@@ -2,7 +2,7 @@
 import type { Manifest } from "../../manifest.js";
 import type { EventWithArgs } from "../transactions/view.js";
 
-export const manifest: Manifest = { name: "events", title: "Events", order: 90, paths: ["/events"] };
+export const manifest: Manifest = { name: "events", title: "Events", group: "Ledger", order: 90, paths: ["/events"] };
 
 export type EventItem = EventWithArgs;
 

@@ -1,22 +1,14 @@
 import type { JSX } from "preact";
 
 import { useData, useTable } from "../../web/data.js";
-import { capital, count, plural, span } from "../../web/format.js";
-import { Badge, Card, Countdown, Empty, Facts, From, Hex, Link, Loaded, Name, Time, Title } from "../../web/parts.js";
+import { count, plural, span } from "../../web/format.js";
+import { Badge, Card, Countdown, Facts, From, Link, Loaded, Name, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
-import { ProofBox } from "../../web/proof.js";
-import { type Column, LongTable, Table } from "../../web/table.js";
+import { type Column, LongTable } from "../../web/table.js";
 import { ShardsCard } from "../shards/parts.js";
-import type {
-  BatchLine,
-  DeviceDetail,
-  FleetDetail,
-  FleetLine,
-  FleetTotals,
-  GrantLine,
-  Policy,
-  TenantDetail,
-} from "./view.js";
+import { Device } from "./device.js";
+import { policyFacts } from "./parts.js";
+import type { BatchLine, FleetDetail, FleetLine, FleetTotals, GrantLine, TenantDetail } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   switch (path) {
@@ -40,7 +32,7 @@ const tenant = (account: string): JSX.Element => <Link kind="tenant" value={acco
 const GRANTS: readonly Column<GrantLine>[] = [
   { title: "Grant", sort: "", width: 0.6, cell: ({ grantId }) => <Link kind="grant" value={String(grantId)} /> },
   { title: "Tenant", sort: "account", width: 1.2, cell: ({ registrar }) => tenant(registrar) },
-  { title: "Scopes", width: 2, cell: ({ scopes }) => scopes.join(", ") },
+  { title: "Scopes and names", width: 2, cell: ({ deviceScopes, names }) => [...deviceScopes, ...names].join(", ") },
   { title: "Left", sort: "left", width: 2, cell: (grant) => <Left grant={grant} /> },
   { title: "Expires", sort: "expiry", width: 1.4, cell: ({ expiry }) => <Ends at={expiry} /> },
   { title: "Given by", width: 1.1, cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
@@ -71,7 +63,8 @@ const BATCHES: readonly Column<BatchLine>[] = [
   { title: "Registered by", cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
 ];
 
-function Left({ grant: { left, indexes } }: { grant: GrantLine }): JSX.Element {
+function Left({ grant: { left, indexes, deviceScopes } }: { grant: GrantLine }): JSX.Element {
+  if (deviceScopes.length === 0) return <span class="quiet">names only</span>;
   return (
     <span class="meter">
       <span>
@@ -132,22 +125,6 @@ function All(): JSX.Element {
       </Card>
     </>
   );
-}
-
-function policyFacts({
-  scopes,
-  maximumLifetime,
-  quota,
-  joinMethods,
-  graceSeconds,
-}: Policy): readonly (readonly [string, string])[] {
-  return [
-    ["Scopes of its certificates", scopes.join(", ")],
-    ["Longest certificate", span(maximumLifetime)],
-    ["Certificates per period", plural(quota, "for each device", "for each device")],
-    ["Join methods", joinMethods.join(", ")],
-    ["Renewal after expiry", graceSeconds === 0 ? "not possible" : `for ${span(graceSeconds)}`],
-  ];
 }
 
 /** How many devices are accepted. Whether one has a certificate now is only known to the device and validators. */
@@ -258,8 +235,9 @@ function Grant({ id }: { id: string }): JSX.Element {
               <Facts
                 list={[
                   ["Tenant", tenant(grant.registrar)],
-                  ["Where", grant.scopes.join(", ")],
-                  ["Budget", <Left grant={grant} />],
+                  grant.deviceScopes.length > 0 && ["Scopes", grant.deviceScopes.join(", ")],
+                  grant.names.length > 0 && ["Domains and addresses", grant.names.join(", ")],
+                  grant.deviceScopes.length > 0 && ["Budget", <Left grant={grant} />],
                   grant.candidates > 0 && ["Candidates for the committee", plural(grant.candidates, "gateway")],
                   ["Expires", <Ends at={grant.expiry} />],
                   ["Given", <From source={grant.source} />],
@@ -278,118 +256,6 @@ function Grant({ id }: { id: string }): JSX.Element {
             </Card>
           </>
         )}
-      </Loaded>
-    </>
-  );
-}
-
-/** Names the account that ordered a revocation or hold, and the number of its devices. */
-function Ordered({
-  change: { id, by, count: many, source },
-}: {
-  change: DeviceDetail["changes"][number];
-}): JSX.Element {
-  return (
-    <>
-      {by === undefined ? null : (
-        <>
-          Ordered by <Link kind="address" value={by} />
-          {many === 1 ? "" : " "}
-          {many === 1 ? null : <a href={`/revocation/changes/${id}`}>for {count(many)} devices</a>},{" "}
-        </>
-      )}
-      <From source={source} />.
-    </>
-  );
-}
-
-function Device({ index }: { index: string }): JSX.Element {
-  const detail = useData<DeviceDetail>(`/devices/${index}`);
-  return (
-    <>
-      <Title kind="Device">{index}</Title>
-      <Loaded of={detail} what="the device">
-        {(device) => {
-          const revocation = device.changes.find(({ kind }) => kind === "revoked");
-          const hold = device.changes.findLast(
-            ({ kind, reason }, i, all) =>
-              kind === "held" && !all.slice(i).some((one) => one.kind === "released" && !one.reason === !reason),
-          );
-          return (
-            <>
-              <Card title="Revocation">
-                {revocation !== undefined ? (
-                  <p class="answer bad">
-                    <Badge tone="bad">revoked</Badge> Permanently revoked since <Time at={revocation.source.time} />,
-                    reason: {revocation.reason}. <Ordered change={revocation} />
-                  </p>
-                ) : device.held && hold !== undefined ? (
-                  <p class="answer warning">
-                    <Badge tone="warning">held</Badge> Held{" "}
-                    {hold.reason === "" ? "by its registrar" : "because of its attestation"} since{" "}
-                    <Time at={hold.source.time} />; it is refused until it is released. <Ordered change={hold} />
-                  </p>
-                ) : (
-                  <p class="answer good">
-                    <Badge tone="good">not revoked</Badge> The device is not on the revocation list.
-                  </p>
-                )}
-                {device.changes.length === 0 ? (
-                  <Empty>There are no changes.</Empty>
-                ) : (
-                  <Table
-                    label="Changes in the revocation list"
-                    columns={[
-                      {
-                        title: "When",
-                        cell: ({ source }: DeviceDetail["changes"][number]) => <Time at={source.time} />,
-                      },
-                      {
-                        title: "What",
-                        width: 2,
-                        cell: ({ kind, reason }) => `${capital(kind)}${reason === "" ? "" : `: ${reason}`}`,
-                      },
-                      {
-                        title: "Ordered by",
-                        cell: ({ by }) => (by === undefined ? null : <Link kind="address" value={by} />),
-                      },
-                      { title: "Transaction", cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
-                    ]}
-                    keyOf={({ id }) => id}
-                    items={device.changes}
-                  />
-                )}
-              </Card>
-              <Card title="Revocation proof">
-                <ProofBox index={device.index} isRefused={revocation !== undefined || device.held} />
-              </Card>
-              <ShardsCard of="device" index={device.index} isRefused={revocation !== undefined || device.held} />
-              <Card title="Registration">
-                <Facts
-                  list={[
-                    [
-                      "Fleet",
-                      <Link
-                        kind="fleet"
-                        value={String(device.fleet.fleetId)}
-                        label={`Fleet ${device.fleet.fleetId}`}
-                      />,
-                    ],
-                    ["Tenant", tenant(device.fleet.registrar)],
-                    [
-                      "Batch",
-                      `${device.batch.batch}, of devices ${count(device.batch.base)} to ${count(device.batch.base + device.batch.count - 1)}`,
-                    ],
-                    ["Manifest root", <Hex value={device.batch.manifestRoot} />],
-                    ["Registered", <From source={device.batch.source} />],
-                    ["Position in the revocation list", `bit ${device.bit} of word ${count(device.word)}`],
-                    ...policyFacts(device.fleet.policy),
-                  ]}
-                />
-              </Card>
-            </>
-          );
-        }}
       </Loaded>
     </>
   );

@@ -5,7 +5,8 @@ import { DEVICE, FLEET, GRANT, TENANT, wholeNumber } from "../../parameters.js";
 import { type Query, notFound, numberIn } from "../../query.js";
 import { readPage } from "../../lists.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { changesOfDevice, countsNow } from "../revocation/table.js";
+import { attestationOf } from "../attestation/server.js";
+import { changesOfDevice, countsNow, listingOf } from "../revocation/table.js";
 import {
   TABLES,
   type BatchRow,
@@ -15,6 +16,7 @@ import {
   batchLine,
   batchOfDevice,
   fleetLine,
+  fleetTotals,
   forgetFleetsAbove,
   grantLine,
 } from "./table.js";
@@ -31,23 +33,22 @@ import {
 
 const MOST = 200;
 
-function deviceOf({ database }: ViewContext, index: number): DeviceDetail | undefined {
+function deviceOf(context: ViewContext, index: number): DeviceDetail | undefined {
+  const { database } = context;
   const batch = batchOfDevice(database, index);
   if (batch === undefined) return undefined;
   const fleet = database.get<FleetRow>("SELECT * FROM fleets WHERE fleetId = ?", batch.fleetId) as FleetRow;
   const changes = changesOfDevice(database, index);
   const { position: word, bit } = drlPosition(index);
-  // Only holds because of attestation have a reason; they are independent of the registrar's.
-  const isHeld = (hasReason: boolean): boolean =>
-    changes.findLast(({ kind, reason }) => kind !== "revoked" && (reason !== "") === hasReason)?.kind === "held";
+  const attestation = context.views.has("attestation") ? attestationOf(context, index, batch.fleetId) : undefined;
   return {
     index,
     fleet: fleetLine(fleet),
     batch: batchLine(batch),
     word,
     bit,
-    revoked: changes.some(({ kind }) => kind === "revoked"),
-    held: isHeld(false) || isHeld(true),
+    ...listingOf(database, index),
+    ...(attestation === undefined ? {} : { attestation }),
     changes,
   };
 }
@@ -101,14 +102,7 @@ export const view: ViewServer = {
     {
       path: "/fleet-totals",
       about: "Numbers of grants, fleets and devices",
-      answer({ database }): FleetTotals {
-        const count = (sql: string): number => database.get<{ count: number | null }>(sql)?.count ?? 0;
-        return {
-          grants: count("SELECT count(*) AS count FROM grants"),
-          fleets: count("SELECT count(*) AS count FROM fleets"),
-          devices: count("SELECT sum(count) AS count FROM batches"),
-        };
-      },
+      answer: ({ database }): FleetTotals => fleetTotals(database),
     },
     {
       path: "/fleets/:fleet",
@@ -187,7 +181,8 @@ export const view: ViewServer = {
     },
     {
       path: "/devices/:index",
-      about: "A device: its fleet and batch, whether it is revoked or held, and each change with its transaction",
+      about:
+        "A device: its fleet and batch, whether it is revoked or held, its attestation, and each change with its transaction",
       missing: "no batch has this index",
       parameters: { index: DEVICE },
       answer(context, query): DeviceDetail {

@@ -4,8 +4,9 @@ import type { Database } from "../../database.js";
 import { field, listOf, numberOf, sourceOf, textOf } from "../../records.js";
 import type { Args } from "../../json.js";
 import type { Source } from "../../lines.js";
+import { splitScopes } from "../../words.js";
 import type { IndexedEvent } from "../../view.js";
-import type { BatchLine, FleetLine, GrantLine, Policy } from "./view.js";
+import type { BatchLine, FleetLine, FleetTotals, GrantLine, Policy } from "./view.js";
 
 export const TABLES = `
 CREATE TABLE IF NOT EXISTS grants (
@@ -25,14 +26,16 @@ CREATE INDEX IF NOT EXISTS fleetsByGrant ON fleets (grantId, fleetId);
 CREATE INDEX IF NOT EXISTS fleetsByRegistrar ON fleets (registrar, fleetId);
 CREATE TABLE IF NOT EXISTS batches (
   base INTEGER PRIMARY KEY, count INTEGER NOT NULL, fleetId INTEGER NOT NULL, grantId INTEGER NOT NULL, batch INTEGER NOT NULL,
-  root TEXT NOT NULL, charged INTEGER NOT NULL, block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL
+  root TEXT NOT NULL, charged INTEGER NOT NULL, block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL,
+  id INTEGER NOT NULL
 );
+CREATE INDEX IF NOT EXISTS batchesByEvent ON batches (id, time, count);
 CREATE INDEX IF NOT EXISTS batchesByFleet ON batches (fleetId, batch, count);
 `;
 
 const JOIN_METHODS = ["identity key", "pre-shared key", "PKCS#10 request", "attestation"];
 
-export function applyToFleets(database: Database, { name, args, release, block, time, hash }: IndexedEvent): void {
+export function applyToFleets(database: Database, { id, name, args, release, block, time, hash }: IndexedEvent): void {
   switch (name) {
     case "GrantGiven":
       database.run(
@@ -76,7 +79,7 @@ export function applyToFleets(database: Database, { name, args, release, block, 
       // The last batch of a grant may be charged less, if it uses up the grant.
       const charged = Number(RELEASES[release].charge(BigInt(count), BigInt(Number.MAX_SAFE_INTEGER)));
       database.run(
-        "INSERT INTO batches VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+        "INSERT INTO batches VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         base,
         count,
         fleetId,
@@ -87,6 +90,7 @@ export function applyToFleets(database: Database, { name, args, release, block, 
         block,
         time,
         hash,
+        id,
       );
       addToSums(database, { fleetId, grantId, devices: count, batches: 1, charged });
       return;
@@ -161,10 +165,12 @@ export interface BatchRow extends Source {
 
 export function grantLine(row: GrantRow): GrantLine {
   const { grantId, registrar, scopes, indexes, candidates, expiry, remaining } = row;
+  const all = JSON.parse(scopes) as string[];
   return {
     grantId,
     registrar,
-    scopes: JSON.parse(scopes) as string[],
+    scopes: all,
+    ...splitScopes(all),
     indexes,
     left: Math.max(0, remaining),
     candidates,
@@ -189,6 +195,21 @@ export function fleetLine(row: FleetRow): FleetLine {
 export function batchLine(row: BatchRow): BatchLine {
   const { fleetId, batch, root, base, count } = row;
   return { fleetId, batch, manifestRoot: root, base, count, source: sourceOf(row) };
+}
+
+export function fleetTotals(database: Database): FleetTotals {
+  const count = (sql: string): number => database.get<{ count: number | null }>(sql)?.count ?? 0;
+  return {
+    grants: count("SELECT count(*) AS count FROM grants"),
+    fleets: count("SELECT count(*) AS count FROM fleets"),
+    devices: count("SELECT sum(count) AS count FROM batches"),
+  };
+}
+
+/** The account that registered a device. */
+export function registrarOfDevice(database: Database, index: number): string | undefined {
+  const fleetId = batchOfDevice(database, index)?.fleetId ?? 0;
+  return database.get<{ registrar: string }>("SELECT registrar FROM fleets WHERE fleetId = ?", fleetId)?.registrar;
 }
 
 /** The batch that contains a device. */

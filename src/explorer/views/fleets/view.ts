@@ -1,11 +1,13 @@
 /** Tenants, their grants and fleets, and single devices. */
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
+import type { DeviceAttestation } from "../attestation/view.js";
 import type { ChangeLine } from "../revocation/view.js";
 
 export const manifest: Manifest = {
   name: "fleets",
   title: "Fleets",
+  group: "Devices",
   order: 30,
   paths: ["/fleets", "/fleets/:fleet", "/tenants/:account", "/grants/:grant", "/devices/:index"],
 };
@@ -13,7 +15,11 @@ export const manifest: Manifest = {
 export interface GrantLine {
   readonly grantId: number;
   readonly registrar: string;
+  /** As the ledger has them: those of devices, and those that encode names. */
   readonly scopes: readonly string[];
+  readonly deviceScopes: readonly string[];
+  /** Domains and ranges of IP addresses for which its devices may get certificates. */
+  readonly names: readonly string[];
   /** Number of devices that may be registered, and the remaining number. */
   readonly indexes: number;
   readonly left: number;
@@ -75,6 +81,8 @@ export interface DeviceDetail {
   readonly bit: number;
   readonly revoked: boolean;
   readonly held: boolean;
+  /** Undefined if it has no record, and its fleet no policy. */
+  readonly attestation?: DeviceAttestation;
   /** In the order of the chain. */
   readonly changes: readonly Omit<ChangeLine, "devices">[];
 }

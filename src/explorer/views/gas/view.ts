@@ -2,7 +2,7 @@
 import type { Manifest } from "../../manifest.js";
 import type { TransactionLine } from "../../lines.js";
 
-export const manifest: Manifest = { name: "gas", title: "Gas", order: 60, paths: ["/gas"] };
+export const manifest: Manifest = { name: "gas", title: "Gas", group: "Ledger", order: 60, paths: ["/gas"] };
 
 export interface GasShare {
   readonly purpose: string;

@@ -6,7 +6,8 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "keys",
   title: "Keys",
-  order: 37,
+  group: "Secrets",
+  order: 45,
   paths: ["/keys", "/keys/:customer/:key"],
 };
 

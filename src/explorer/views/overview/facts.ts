@@ -1,8 +1,8 @@
-/** Collects the evidence for the state of the mesh from the index. */
+/** Collects the evidence for the state of the mesh from the index and from side ports. */
 import { placeInTurn } from "../../../committee/core/turns.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
-import type { IssuerState } from "../../issuer-reader.js";
+import type { IssuerState, Report } from "../../health-reader.js";
 import type { Labels } from "../../labels.js";
 import type { Seen } from "../../lines.js";
 import {
@@ -32,10 +32,12 @@ import { schedulesOfFleets } from "../shards/schedule.js";
 import type { Schedule } from "../shards/view.js";
 import { firstClause, isNobody } from "../../wording.js";
 import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../validators/table.js";
+import { type Outage, type Outages, outagesOf } from "./outages.js";
 import type { Overview, Seat, SilentCandidate } from "./view.js";
 
 /** A seat in office with the evidence of what its member did and missed. */
-export interface SeatFacts extends Omit<Seat, "silent"> {
+export interface SeatFacts extends Omit<Seat, "silent" | "isDown"> {
+  readonly outage?: Outage;
   /** The last deadline that it missed in the newest ceremonies, seconds since 1970. */
   readonly missed?: { readonly words: string; readonly time: number };
   /** Number of heads since its last transaction that it had to post, and others did. */
@@ -47,6 +49,8 @@ export interface OfficeFacts extends Omit<NonNullable<Overview["office"]>, "seat
   /** Invited validators whose seats remained empty, since they did not accept. */
   readonly absent: readonly Absent[];
   readonly silentCandidates: readonly SilentCandidate[];
+  /** Side ports that fail, and do not show a validator to be down. */
+  readonly failingPorts: readonly string[];
 }
 
 export interface Absent {
@@ -83,7 +87,7 @@ export interface Facts {
   readonly successor: string | undefined;
   /** Status of the fleets' shard maps; empty if there are none. */
   readonly shards: readonly Schedule[];
-  /** As the validators report it: the only fact that is not from the ledger. */
+  /** As the validators report it. */
   readonly issuer?: IssuerState | undefined;
 }
 
@@ -103,7 +107,8 @@ export function factsOf(context: ViewContext): Facts {
   const heads = headsOf(database);
   const headSeconds = parameter("headSeconds");
   const ceremonies = [before, ceremony].flatMap((one) => one ?? []);
-  const office = officeOf(database, parameter("epochSeconds"), { ceremonies, heads, now });
+  const reports = context.health?.reports() ?? [];
+  const office = officeOf(database, parameter("epochSeconds"), { ceremonies, heads, now, reports });
   const certification = office === undefined ? undefined : certificationOf(database, office.generation);
   const signed = database.get<TransactionRow>(NEWEST_SIGNED);
   const successor = newest(database, "SuccessorNamed");
@@ -125,7 +130,7 @@ export function factsOf(context: ViewContext): Facts {
     certifiedUntil: certification === undefined ? undefined : certificateEnd(argsOf(certification)),
     successor: successor === undefined ? undefined : textOf(successor.args, "anchor"),
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
-    issuer: context.issuer?.state(),
+    issuer: context.health?.issuer(),
   };
 }
 
@@ -162,6 +167,7 @@ function headsOf(database: Database): readonly PostedHead[] {
 interface Evidence {
   readonly missed: ReturnType<typeof missedIn>;
   readonly heads: readonly PostedHead[];
+  readonly outages: Outages["byAccount"];
 }
 
 /**
@@ -195,7 +201,7 @@ interface Place {
 function seatOf(
   database: Database,
   { account, seat, seats, since }: Place,
-  { minimum, missed, heads }: Evidence & { readonly minimum: bigint },
+  { minimum, missed, heads, outages }: Evidence & { readonly minimum: bigint },
 ): SeatFacts {
   const row = validatorNow(database, account);
   const base = { seat, account, missedTurns: 0 };
@@ -204,7 +210,7 @@ function seatOf(
   const sound = isEligible(database, row, minimum);
   const words = sound ? "in office" : state === "active" ? "not eligible any more" : state;
   const last = newestBy(database, account);
-  const duty = missed.get(account);
+  const [duty, outage] = [missed.get(account), outages.get(account)];
   // An event has a higher number than its transaction: by numbers, a member's own head would count as a later one.
   const isLater = ({ id, block }: PostedHead): boolean => id > since && block > (last?.block ?? -1);
   return {
@@ -216,6 +222,7 @@ function seatOf(
     missedTurns: heads.filter((head) => isLater(head) && placeInTurn(seat, head.number, seats) === 0).length,
     ...(last === undefined ? {} : { seen: seenIn(last) }),
     ...(duty === undefined ? {} : { missed: duty }),
+    ...(outage === undefined ? {} : { outage }),
   };
 }
 
@@ -238,12 +245,15 @@ function absentFrom(
 function silentCandidatesOf(
   database: Database,
   committee: readonly string[],
-  missed: Evidence["missed"],
+  { missed, outages }: Omit<Evidence, "heads">,
 ): readonly SilentCandidate[] {
-  return [...missed].flatMap(([account, { words, time }]) => {
+  return [...new Set([...outages.keys(), ...missed.keys()])].flatMap((account): SilentCandidate | [] => {
     const row = committee.includes(account) ? undefined : validatorNow(database, account);
-    const isSilent = row?.state === "active" && (newestBy(database, account)?.time ?? 0) < time;
-    return isSilent ? { account, endpoint: row.endpoint, silent: words } : [];
+    if (row?.state !== "active") return [];
+    const [outage, duty] = [outages.get(account), missed.get(account)];
+    if (outage !== undefined) return { account, endpoint: row.endpoint, silent: outage.words, isDown: true };
+    const isSilent = duty !== undefined && (newestBy(database, account)?.time ?? 0) < duty.time;
+    return isSilent ? { account, endpoint: row.endpoint, silent: duty.words } : [];
   });
 }
 
@@ -252,12 +262,13 @@ interface History {
   readonly ceremonies: readonly CeremonyStory[];
   readonly heads: readonly PostedHead[];
   readonly now: number;
+  readonly reports: readonly Report[];
 }
 
 function officeOf(
   database: Database,
   epochSeconds: number,
-  { ceremonies, heads, now }: History,
+  { ceremonies, heads, now, reports }: History,
 ): OfficeFacts | undefined {
   const found = newest(database, "OfficeTaken");
   if (found === undefined) return undefined;
@@ -270,19 +281,22 @@ function officeOf(
   for (const [account, duty] of missedReports(database, epoch, committee, now)) {
     if ((missed.get(account)?.time ?? 0) < duty.time) missed.set(account, duty);
   }
+  const generation = numberOf(args, "generation");
+  const { byAccount: outages, unexplained } = outagesOf(database, reports, { generation, epoch, committee });
   const seats = committee.map((account, i) =>
-    seatOf(database, { account, seat: i + 1, seats: n, since: row.id }, { missed, heads, minimum }),
+    seatOf(database, { account, seat: i + 1, seats: n, since: row.id }, { missed, heads, outages, minimum }),
   );
   const { handoverSeconds } = epochLine(database, row);
   return {
-    generation: numberOf(args, "generation"),
+    generation,
     epoch,
     absent: absentFrom(
       database,
       committee,
       ceremonies.find(({ ceremony }) => ceremony === textOf(args, "ceremony")),
     ),
-    silentCandidates: silentCandidatesOf(database, committee, missed),
+    silentCandidates: silentCandidatesOf(database, committee, { missed, outages }),
+    failingPorts: unexplained,
     n,
     t,
     f,

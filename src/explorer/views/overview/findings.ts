@@ -3,7 +3,16 @@ import type { Schedule } from "../shards/view.js";
 import type { Facts } from "./facts.js";
 import { ceremonyFinding } from "./handover.js";
 import { issuerFindings } from "./issuer.js";
-import { awayFrom, checkValidators, mayFail, membersFinding, seatsOf, silentCandidatesFinding } from "./members.js";
+import {
+  awayFrom,
+  checkValidators,
+  mayFail,
+  membersFinding,
+  portsFinding,
+  seatsOf,
+  silentCandidatesFinding,
+  tooFewUp,
+} from "./members.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
 
@@ -40,6 +49,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ceremonyFinding(facts),
     membersFinding(facts, signed?.level),
     silentCandidatesFinding(facts),
+    portsFinding(facts),
     keys(facts),
     list(facts),
     ...issuerFindings(facts),
@@ -51,11 +61,23 @@ export function findingsOf(facts: Facts): Finding[] {
   return all.flatMap((finding) => finding ?? []).toSorted((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
 }
 
-/** Judged by the newest signature on the ledger, whatever is known of the members. */
+const NO_SERVICE = "Until this is resolved, there are no certificates, revocations or handovers.";
+
+/** Judged by side ports and by the newest signature on the ledger, whatever duties members missed. */
 function signing(facts: Facts): Finding | undefined {
   const { office, signature, head, now, postedEvery, status } = facts;
   if (office === undefined) return undefined;
   const title = SIGNATURES;
+  const up = tooFewUp(facts);
+  if (up !== undefined)
+    return {
+      level: "bad",
+      title,
+      detail: `The swarm cannot sign: ${up === 0 ? "none" : `only ${up}`} of ${office.n} members ${up > 1 ? "are" : "is"} up, and ${office.t} are needed. ${NO_SERVICE}`,
+      brief: "cannot sign",
+      path: "/validators",
+      remedy: checkValidators(awayFrom(office)),
+    };
   if (signature === undefined) return { level: "note", title, detail: "The ledger has no signature of the swarm yet." };
   const { time, hash } = signature.source;
   const path = `/transactions/${hash}`;
@@ -73,7 +95,7 @@ function signing(facts: Facts): Finding | undefined {
   return {
     level: "bad",
     title,
-    detail: `No signature on the ledger for ${age}, although one is due every ${span(postedEvery)}: fewer than ${office.t} of ${office.n} members are up, or none can pay for transactions. Until this is resolved, there are no certificates, revocations or handovers.`,
+    detail: `No signature on the ledger for ${age}, although one is due every ${span(postedEvery)}: fewer than ${office.t} of ${office.n} members are up, or none can pay for transactions. ${NO_SERVICE}`,
     brief: `no signature for ${age}`,
     path,
     remedy: checkValidators(suspects(facts)),

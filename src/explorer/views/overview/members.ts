@@ -4,7 +4,7 @@
  */
 import type { Facts, OfficeFacts, SeatFacts } from "./facts.js";
 import type { Finding, Level, Seat } from "./view.js";
-import { capital, listed, membersNamed, span } from "../../wording.js";
+import { LATE_SECONDS, capital, isNobody, listed, membersNamed, span } from "../../wording.js";
 
 /** A single missed turn may only mean that another member was faster. */
 const MISSED_TURNS = 2;
@@ -16,7 +16,8 @@ function silenceOf({ seen, missed, missedTurns }: SeatFacts): string | undefined
 
 export function seatsOf({ seats }: OfficeFacts): Seat[] {
   return seats.map((one) => {
-    const { missed: _, missedTurns: __, ...seat } = one;
+    const { missed: _, missedTurns: __, outage, ...seat } = one;
+    if (outage !== undefined) return { ...seat, silent: outage.words, isDown: true };
     const silent = one.sound ? silenceOf(one) : undefined;
     return silent === undefined ? seat : { ...seat, silent };
   });
@@ -48,7 +49,7 @@ export function mayFail(spare: number): string {
 
 /** Number of seats that may still fail before the swarm cannot sign. */
 export function spareOf({ margin }: OfficeFacts, seats: readonly Seat[]): number {
-  return margin - seats.filter(({ silent }) => silent !== undefined).length;
+  return margin - seats.filter(({ sound, silent }) => sound && silent !== undefined).length;
 }
 
 /** @param signing "good" if the ledger has a recent signature, "bad" if one is overdue */
@@ -61,19 +62,25 @@ export function membersFinding({ office, now, labels }: Facts, signing: Level | 
   const isOne = silent.length === 1;
   const spare = spareOf(office, seats);
   const [it, is] = isOne ? ["it", "it is"] : ["them", "they are"];
-  let rest = `if ${is} down, ${mayFail(spare)}`;
+  const isDown = silent.every((seat) => seat.isDown);
+  let rest = isDown ? mayFail(spare) : `if ${is} down, ${mayFail(spare)}`;
   if (spare >= 0 && signing === "bad") rest = `at least ${spare + 1} more cannot sign or post`;
   if (spare < 0)
     rest =
       signing === "good" ? "some of them must be up, since the swarm signs" : `without ${it} the swarm cannot sign`;
   const newest = Math.max(0, ...silent.map(({ seen }) => seen?.source.time ?? 0));
   const last = newest === 0 ? "never seen on the ledger" : `last seen ${span(now - newest)} ago`;
-  const what = isOne ? String(first.silent) : "missed their last duties";
+  const several = isDown
+    ? "are down"
+    : silent.some((seat) => seat.isDown)
+      ? "are down or silent"
+      : "missed their last duties";
+  const what = isOne ? String(first.silent) : several;
   return {
     level: "warning",
     title: isOne ? "Member" : "Members",
-    detail: `${capital(membersNamed(silent, labels))} ${what}, ${last}: ${rest}.`,
-    brief: `${membersNamed(silent)} silent`,
+    detail: `${capital(membersNamed(silent, labels))} ${what}${isDown ? "" : `, ${last}`}: ${rest}.`,
+    brief: `${membersNamed(silent)} ${isDown ? "down" : "silent"}`,
     path: isOne ? `/validators/${first.account}` : "/validators",
     remedy: checkValidators(awayFrom(office)),
   };
@@ -91,10 +98,43 @@ export function silentCandidatesFinding({ office, labels }: Facts): Finding | un
     labels,
   );
   const isOne = silent.length === 1;
+  const isDown = silent.every((one) => one.isDown);
+  const several = isDown
+    ? "are down"
+    : silent.some((one) => one.isDown)
+      ? "are down or silent"
+      : "missed their last duties";
   return {
     level: "note",
     title: "Not in office",
-    detail: `${who} ${isOne ? first.silent : "missed their last duties"}, and may be down.`,
+    detail: `${who} ${isOne ? first.silent : several}${isDown ? "" : ", and may be down"}.`,
     path: isOne ? `/validators/${first.account}` : "/validators",
+  };
+}
+
+/**
+ * Number of members that may sign if side ports show that these are too few; otherwise undefined. A later signature on
+ * the ledger refutes ports that do not answer.
+ */
+export function tooFewUp({ office, signature }: Facts): number | undefined {
+  const signed = signature?.source.time ?? 0;
+  const up = office?.seats.filter(
+    ({ account, outage }) =>
+      !isNobody(account) && (outage === undefined || signed > (outage.since ?? Infinity) + LATE_SECONDS),
+  );
+  const hasOutage = office?.seats.some(({ outage }) => outage !== undefined) === true;
+  return hasOutage && up !== undefined && up.length < office.t ? up.length : undefined;
+}
+
+export function portsFinding({ office }: Facts): Finding | undefined {
+  const ports = office?.failingPorts ?? [];
+  if (ports.length === 0) return undefined;
+  const more = ports.length > NAMED ? [`${ports.length - NAMED} more`] : [];
+  return {
+    level: "warning",
+    title: "Metrics",
+    detail: `There is no answer from ${listed([...ports.slice(0, NAMED), ...more])}: a validator is down, or its side port cannot be reached.`,
+    brief: "metrics missing",
+    remedy: "Run `swarmkeep mesh status`, which asks each validator, and check the addresses of --metrics.",
   };
 }

@@ -21,7 +21,7 @@ import {
 } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { Table } from "../../web/table.js";
-import { Sign, Unbroken } from "./parts.js";
+import { Absence, Sign, Unbroken } from "./parts.js";
 import { isNobody } from "../../wording.js";
 import type { Overview } from "./view.js";
 
@@ -39,8 +39,11 @@ export function Page(): JSX.Element {
 }
 
 function Shown({ overview }: { overview: Overview }): JSX.Element {
-  const { health, office, deadlines, totals, recent, parameters, meshId, genesis, asOf } = overview;
-  const isStale = useHealth()?.isStale === true;
+  const { office, deadlines, totals, recent, parameters, meshId, genesis, asOf } = overview;
+  const state = useHealth();
+  const isStale = state?.isStale === true;
+  // The newest answer, as in the verdict above: a validator may fail while there are no blocks.
+  const health = state?.health ?? overview.health;
   return (
     <>
       <div class={isStale ? "tiles outdated" : "tiles"}>
@@ -100,8 +103,8 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
             <Empty>No committee is in office yet: the key ceremony has to succeed first.</Empty>
           ) : (
             <ol class={isStale ? "seats outdated" : "seats"}>
-              {office.seats.map(({ seat, account, endpoint, scope, sound, words, silent, seen }) => (
-                <li key={seat} class={sound ? "" : "unsound"}>
+              {health.seats.map(({ seat, account, endpoint, scope, sound, words, silent, isDown, seen }) => (
+                <li key={seat} class={sound && !isDown ? "" : "unsound"}>
                   <span class="seat">{seat}</span>
                   <span>
                     {isNobody(account) ? "nobody accepted this seat" : <Link kind="validator" value={account} />}
@@ -115,13 +118,11 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
                           · seen <Time at={seen.source.time} ago />
                         </>
                       )}
-                      {sound && silent !== undefined ? ` · ${silent}` : ""}
+                      {silent === undefined ? "" : ` · ${silent}`}
                     </span>
                   </span>
-                  {sound && silent !== undefined ? (
-                    <Badge tone="warning">
-                      <span title={silent}>silent</span>
-                    </Badge>
+                  {silent !== undefined ? (
+                    <Absence silent={silent} isDown={isDown} />
                   ) : (
                     <Badge tone={sound ? "good" : "bad"}>{words}</Badge>
                   )}

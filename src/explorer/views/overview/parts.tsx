@@ -72,10 +72,28 @@ export function HealthLine(): JSX.Element | null {
   );
 }
 
+/** Marks a validator that is down, or may be. */
+export function Absence({ silent, isDown }: { silent: string; isDown: true | undefined }): JSX.Element {
+  return (
+    <Badge tone={isDown ? "bad" : "warning"}>
+      <span title={silent}>{isDown ? "down" : "silent"}</span>
+    </Badge>
+  );
+}
+
+/** Returns why a validator is down, or may be; undefined if nothing shows that. */
+export function useAbsence(
+  account: string,
+): { readonly silent: string; readonly isDown: true | undefined } | undefined {
+  const { seats = [], silentCandidates = [] } = useHealth()?.health ?? {};
+  const { silent, isDown } = [...seats, ...silentCandidates].find((one) => one.account === account) ?? {};
+  return silent === undefined ? undefined : { silent, isDown };
+}
+
 /**
- * A validator's seat in office, and whether it may be down.
+ * A validator's seat in office.
  * @param seat 0 for none
- * @param isExplained shows the reason beside it
+ * @param isExplained shows beside it why the validator may be down
  */
 export function SeatBadge({
   account,
@@ -86,17 +104,20 @@ export function SeatBadge({
   seat: number;
   isExplained?: boolean;
 }): JSX.Element {
-  const { seats = [], silentCandidates = [] } = useHealth()?.health ?? {};
-  const silent = [...seats, ...silentCandidates].find((one) => one.account === account)?.silent;
+  const absence = useAbsence(account);
   return (
     <>
-      {seat > 0 ? <Badge tone="good">seat {seat}</Badge> : isExplained ? "not in office" : null}{" "}
-      {silent === undefined ? null : (
-        <Badge tone="warning">
-          <span title={silent}>silent</span>
-        </Badge>
-      )}
-      {isExplained && silent !== undefined ? <span class="quiet"> {silent}, and may be down</span> : null}
+      {seat > 0 ? (
+        <Badge tone={absence === undefined ? "good" : "note"}>seat {seat}</Badge>
+      ) : isExplained ? (
+        "not in office"
+      ) : null}{" "}
+      {absence !== undefined && isExplained ? (
+        <span class="quiet">
+          {absence.silent}
+          {absence.isDown ? "" : ", and may be down"}
+        </span>
+      ) : null}
     </>
   );
 }

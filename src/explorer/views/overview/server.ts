@@ -4,6 +4,7 @@ import { ONE_OFF } from "../../purposes.js";
 import { type EventRow, eventLine, field, newest, numberOf, sourceOf, textOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { ceremonyLine } from "../ceremonies/server.js";
+import { fleetTotals } from "../fleets/table.js";
 import { countsNow } from "../revocation/table.js";
 import { factsOf } from "./facts.js";
 import { deadlinesOf, healthOf } from "./health.js";
@@ -21,6 +22,7 @@ function overviewOf(context: ViewContext): Overview {
   const beacon = newest(database, "BeaconPosted");
   const count = (sql: string, ...values: number[]): number =>
     database.get<{ count: number | null }>(sql, ...values)?.count ?? 0;
+  const { fleets, devices } = fleetTotals(database);
   const today = Math.floor(now / DAY);
   const cost = costOf(database, today);
   // Steps of single seats are summarised by their ceremony, and would displace its result.
@@ -49,8 +51,8 @@ function overviewOf(context: ViewContext): Overview {
     deadlines: deadlinesOf(facts),
     totals: {
       validators: count("SELECT count(*) AS count FROM validators WHERE until IS NULL"),
-      fleets: count("SELECT count(*) AS count FROM fleets"),
-      devices: count("SELECT sum(count) AS count FROM batches"),
+      fleets,
+      devices,
       ...countsNow(database),
       gasToday: cost.gas,
       feesToday: cost.wei.toString(),

@@ -1,10 +1,10 @@
-/** Summary of the mesh: its health by the evidence on the ledger, and any problems. */
+/** Summary of the mesh: its health by the evidence of the ledger and of side ports, and any problems. */
 import type { EventLine, Seen, Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 import type { CeremonyLine } from "../ceremonies/view.js";
 import type { HeadLine } from "../revocation/view.js";
 
-export const manifest: Manifest = { name: "overview", title: "Overview", order: 0, paths: ["/"] };
+export const manifest: Manifest = { name: "overview", title: "Overview", group: "Health", order: 0, paths: ["/"] };
 
 export type Level = "good" | "note" | "warning" | "bad";
 
@@ -29,18 +29,21 @@ export interface Seat {
   /** Whether it is still eligible: active, with enough stake. */
   readonly sound: boolean;
   readonly words: string;
-  /** Why it may be down: what it missed since its last transaction; undefined if nothing. */
+  /** Why it may be down: what its side port shows, or what it missed since its last transaction; undefined if nothing. */
   readonly silent?: string;
+  /** Set if its side port shows that it does not sign. */
+  readonly isDown?: true;
   /** Its newest transaction. */
   readonly seen?: Seen;
 }
 
-/** A candidate without a seat that missed a deadline of the newest ceremonies, and has sent nothing since. */
+/** A candidate without a seat that is down, or missed a deadline of the newest ceremonies and has sent nothing since. */
 export interface SilentCandidate {
   readonly account: string;
   readonly endpoint: string;
   /** What it missed. */
   readonly silent: string;
+  readonly isDown?: true;
 }
 
 export interface Deadline {

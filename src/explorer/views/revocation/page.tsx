@@ -22,6 +22,7 @@ import { ProofBox } from "../../web/proof.js";
 import { now } from "../../web/settings.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
+import { Orderer } from "./parts.js";
 import type { ChangeLine, ChangedDevices, HeadLine, RevocationSummary } from "./view.js";
 
 const TONES = { revoked: "bad", held: "warning", released: "good" } as const;
@@ -32,7 +33,7 @@ const CHANGES: readonly Column<ChangeLine>[] = [
   {
     title: "Devices",
     sort: "devices",
-    width: 3.5,
+    width: 2.6,
     cell: ({ id, devices, count: many }) => (
       <>
         <Words parts={devices} /> {many === 1 ? null : <a href={`/revocation/changes/${id}`}>(all {count(many)})</a>}
@@ -46,8 +47,8 @@ const CHANGES: readonly Column<ChangeLine>[] = [
   },
   {
     title: "Ordered by",
-    width: 1.2,
-    cell: ({ by }) => (by === undefined ? null : <Link kind="address" value={by} />),
+    width: 2,
+    cell: (change) => <Orderer change={change} />,
   },
   { title: "Transaction", width: 1.2, cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
 ];
@@ -107,7 +108,8 @@ function Change({ id }: { id: string }): JSX.Element {
               <Facts
                 list={[
                   ["State", <Badge tone={TONES[change.kind]}>{change.kind}</Badge>],
-                  ["Ordered by", change.by === undefined ? "unknown" : <Link kind="address" value={change.by} />],
+                  ["Ordered by", <Orderer change={change} />],
+                  ["Submitted by", change.by === undefined ? "unknown" : <Link kind="address" value={change.by} />],
                   ["Reason", <Reason change={change} />],
                   [
                     "Time",
@@ -185,10 +187,7 @@ function Summary({
   return (
     <Facts
       list={[
-        [
-          "Refused devices",
-          `${plural(revoked, "revoked", "revoked")} permanently, ${plural(held, "held by a registrar", "held by their registrars")}`,
-        ],
+        ["Refused devices", `${plural(revoked, "revoked", "revoked")} permanently, ${count(held)} on hold`],
         head === undefined
           ? ["Newest head", <Empty>There is none on the ledger yet.</Empty>]
           : [

@@ -28,6 +28,7 @@ import {
   forgetListAbove,
   isChangeOfDevice,
   isChangeOfFleet,
+  orderOf,
   wordsAt,
 } from "./table.js";
 import {
@@ -121,9 +122,9 @@ const CHANGE = wholeNumber("`id` of the change", {
 });
 
 function changeLine(database: Database, row: ChangeRow): ChangeLine {
-  const { id, kind, reason, devices: count } = row;
-  const devices = devicesIn(entriesOfChange(database, id, RANGES), { count, most: RANGES });
-  return { id, kind, devices, count, reason, ...senderOf(database, row), source: sourceOf(row) };
+  const { id, kind, ...order } = orderOf(database, row);
+  const devices = devicesIn(entriesOfChange(database, id, RANGES), { count: order.count, most: RANGES });
+  return { id, kind, devices, ...order };
 }
 
 /** Devices of a change in one word of the list, and so of one batch. */
@@ -174,7 +175,7 @@ export const view: ViewServer = {
           key: "id",
           counts: "rows",
           item: (row) => changeLine(database, row),
-          isOfAccount: (_, { by }, account) => by === account,
+          isOfAccount: (_, { by, registrar }, account) => by === account || registrar === account,
           isOfFleet: ({ id }, _, fleetId) => isChangeOfFleet(database, id, fleetId),
           isOfDevice: ({ id }, index) => isChangeOfDevice(database, id, index),
         }),

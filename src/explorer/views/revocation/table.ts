@@ -4,16 +4,16 @@ import type { Database } from "../../database.js";
 import { type Entry, bitsOf, entriesOf, isIn } from "../../entries.js";
 import type { Source } from "../../lines.js";
 import { senderOf, sourceOf } from "../../records.js";
-import { reasonName } from "../../words.js";
+import { isCopy, reasonName } from "../../words.js";
 import type { IndexedEvent } from "../../view.js";
-import { batchOfDevice } from "../fleets/table.js";
+import { batchOfDevice, registrarOfDevice } from "../fleets/table.js";
 import type { DeviceDetail } from "../fleets/view.js";
 import type { ChangeLine } from "./view.js";
 
 export const TABLES = `
 CREATE TABLE IF NOT EXISTS drlChanges (
   id INTEGER PRIMARY KEY, kind TEXT NOT NULL, reason TEXT NOT NULL, devices INTEGER NOT NULL,
-  block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL
+  block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL, isCopy INTEGER NOT NULL, newlyRevoked INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS drlChangesByDevices ON drlChanges (devices, id);
 CREATE TABLE IF NOT EXISTS drlMasks (
@@ -44,6 +44,8 @@ export interface ChangeRow extends Source {
   readonly reason: string;
   /** Number of its devices. */
   readonly devices: number;
+  /** 1 if contracts copied it from their predecessor. */
+  readonly isCopy: number;
 }
 
 interface WordRow {
@@ -61,7 +63,8 @@ export function applyToList(database: Database, event: IndexedEvent): void {
   const reason = kind === "revoked" ? reasonName(args["reason"]) : isOfAttestation ? ATTESTATION_REASONS[kind] : "";
   const entries = [...entriesOf(rawEntries(event))];
   const devices = entries.reduce((sum, { mask }) => sum + bitsOf(mask), 0);
-  database.run("INSERT INTO drlChanges VALUES (?, ?, ?, ?, ?, ?, ?)", id, kind, reason, devices, block, time, hash);
+  // A device may be revoked again, and a move of the mesh repeats all revocations.
+  let newlyRevoked = 0;
   for (const { word, mask } of entries) {
     database.run("INSERT INTO drlMasks VALUES (?, ?, ?)", id, word, mask);
     const before = database.get<WordRow>(
@@ -76,6 +79,7 @@ export function applyToList(database: Database, event: IndexedEvent): void {
       return combine(bytes, (old, byte) => (kind === "released" ? old & ~byte : old | byte));
     };
     const [revoked, held, unattested] = [after("revoked"), after("held"), after("unattested")];
+    newlyRevoked += bitsOf(revoked) - bitsOf(before?.revoked ?? EMPTY);
     const heldOnly = held.map((byte, i) => (byte | (unattested[i] ?? 0)) & ~(revoked[i] ?? 0));
     database.run("UPDATE drlWords SET until = ? WHERE word = ? AND until IS NULL", block, word);
     database.run(
@@ -90,6 +94,8 @@ export function applyToList(database: Database, event: IndexedEvent): void {
       unattested,
     );
   }
+  const row = [id, kind, reason, devices, block, time, hash, isCopy(args) ? 1 : 0, newlyRevoked];
+  database.run("INSERT INTO drlChanges VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", ...row);
 }
 
 /** Entries from the log itself, since long bytes in decoded arguments are truncated. ABI: offset, length, bytes. */
@@ -133,23 +139,49 @@ export function changesOfDevice(database: Database, index: number): DeviceDetail
     "SELECT c.*, m.word, m.mask FROM drlMasks m JOIN drlChanges c ON c.id = m.id WHERE m.word = ? ORDER BY m.id",
     drlPosition(index).position,
   );
-  return rows
-    .filter((row) => isIn(row, index))
-    .map((row) => {
-      const { id, kind, reason, devices: count } = row;
-      return { id, kind, reason, count, ...senderOf(database, row), source: sourceOf(row) };
-    });
+  return rows.filter((row) => isIn(row, index)).map((row) => orderOf(database, row));
 }
 
-/** Whether a device is revoked or held, at the end of `block` or now. */
-export function isListed(database: Database, index: number, block: number = Number.MAX_SAFE_INTEGER): boolean {
+/** A change with its origin, without its devices. */
+export function orderOf(database: Database, row: ChangeRow): Omit<ChangeLine, "devices"> {
+  const { id, kind, reason, devices: count } = row;
+  const sender = senderOf(database, row);
+  return { id, kind, reason, count, ...originOf(database, row, sender.by), ...sender, source: sourceOf(row) };
+}
+
+function originOf(database: Database, row: ChangeRow, by = ""): Pick<ChangeLine, "origin" | "registrar"> {
+  if (row.isCopy === 1) return { origin: "move" };
+  // Only holds because of attestation have a reason.
+  if (row.kind !== "revoked" && row.reason !== "") return { origin: "attestation" };
+  const [first] = entriesOfChange(database, row.id, 1);
+  const registrar = registrarOfDevice(database, WORD_BITS * (first?.word ?? 0));
+  // A device asks only for itself.
+  const isOrdered = row.kind !== "revoked" || row.devices > 1 || by === registrar;
+  if (isOrdered) return { origin: "registrar", ...(registrar === undefined ? {} : { registrar }) };
+  const isValidator = database.get("SELECT 1 FROM validators WHERE account = ? LIMIT 1", by) !== undefined;
+  return { origin: isValidator ? "device" : "either" };
+}
+
+/** Whether a device is revoked, and whether it is on hold, at the end of `block` or now. */
+export function listingOf(
+  database: Database,
+  index: number,
+  block: number = Number.MAX_SAFE_INTEGER,
+): { readonly revoked: boolean; readonly held: boolean } {
   const word = drlPosition(index).position;
   const row = database.get<WordRow>(
     "SELECT revoked, held, unattested FROM drlWords WHERE word = ? AND block <= ? ORDER BY id DESC LIMIT 1",
     word,
     block,
   );
-  return row !== undefined && [row.revoked, row.held, row.unattested].some((mask) => isIn({ word, mask }, index));
+  const has = (mask: Uint8Array = EMPTY): boolean => isIn({ word, mask }, index);
+  return { revoked: has(row?.revoked), held: has(row?.held) || has(row?.unattested) };
+}
+
+/** Whether a device is revoked or held, at the end of `block` or now. */
+export function isListed(database: Database, index: number, block?: number): boolean {
+  const { revoked, held } = listingOf(database, index, block);
+  return revoked || held;
 }
 
 /** Effective words (revoked or held) at the end of `block`; all others are zero. */

@@ -6,7 +6,8 @@ import type { Sentence } from "../../sentence.js";
 export const manifest: Manifest = {
   name: "revocation",
   title: "Revocation",
-  order: 40,
+  group: "Devices",
+  order: 34,
   paths: ["/revocation", "/revocation/changes/:id"],
 };
 
@@ -23,13 +24,22 @@ export interface HeadLine {
   readonly source: Source;
 }
 
+/**
+ * Who asked for a change. The swarm revokes only for a device's registrar, which sends the transaction itself, or for
+ * the device, which hands it to a validator: `either` if another account sent it. `move`: copied from earlier contracts.
+ */
+export type Origin = "registrar" | "device" | "either" | "attestation" | "move";
+
 export interface ChangeLine {
   readonly id: number;
   readonly kind: "revoked" | "held" | "released";
   readonly devices: Sentence;
   readonly count: number;
   readonly reason: string;
-  /** Account that sent the transaction. */
+  readonly origin: Origin;
+  /** The registrar of its devices, if that ordered it. */
+  readonly registrar?: string;
+  /** Account that sent the transaction, which need not be the one that ordered it. */
   readonly by?: string;
   readonly source: Source;
 }

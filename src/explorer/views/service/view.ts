@@ -2,7 +2,13 @@
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
-export const manifest: Manifest = { name: "service", title: "Service", order: 16, paths: ["/service"] };
+export const manifest: Manifest = {
+  name: "service",
+  title: "Service",
+  group: "Committees",
+  order: 54,
+  paths: ["/service"],
+};
 
 /** Current state of the reward pool; amounts are wei. */
 export interface Pool {

@@ -7,7 +7,8 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "shards",
   title: "Shards",
-  order: 35,
+  group: "Secrets",
+  order: 40,
   paths: ["/shards", "/shards/ids/:id", "/shards/:fleet/:subject", "/shards/:fleet/:subject/:version"],
 };
 

@@ -6,6 +6,7 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "transactions",
   title: "Transactions",
+  group: "Ledger",
   order: 80,
   paths: ["/transactions", "/transactions/:hash"],
 };

@@ -67,6 +67,8 @@ const CHARTS: readonly Chart[] = [
   },
 ];
 
+const NO_REQUESTS = "Validators have answered no certificate requests while the explorer read their metrics.";
+
 /** Only if the explorer reads the metrics of validators. */
 const REQUEST_CHARTS: readonly Chart[] = [
   {
@@ -75,14 +77,14 @@ const REQUEST_CHARTS: readonly Chart[] = [
     value: ({ requests }) => requests,
     format: thousands,
     isWhole: true,
-    empty: "Validators have answered no certificate requests.",
+    empty: NO_REQUESTS,
   },
   {
     title: "Time to answer a certificate request",
     label: "Average time to answer a certificate request in milliseconds",
     value: ({ requestSeconds }) => requestSeconds && 1_000 * requestSeconds,
     format: (value) => `${Number(value.toPrecision(3))} ms`,
-    empty: "Validators have answered no certificate requests.",
+    empty: NO_REQUESTS,
   },
 ];
 

@@ -30,6 +30,11 @@ const PARAMETERS: Parameters = {
   format: oneOf("returns the entries as a file", ["csv", "json"]),
 };
 
+/** The newest block counts, also if the chain's clock is ahead of the explorer's. */
+function presentOf({ now, status }: ViewContext): number {
+  return Math.max(Math.floor(now()), status().blockTime);
+}
+
 /** Start of the first interval; intervals begin at full hours or days (UTC). */
 function startOf(period: Period, now: number): number {
   const { step, count } = PERIODS[period];
@@ -85,9 +90,9 @@ export const view: ViewServer = {
       about: "Costs, ceremonies, missed duties, revocations and the age of revocation heads by intervals, oldest first",
       parameters: PARAMETERS,
       answer(context, query): Trends {
-        const { database, now } = context;
+        const { database } = context;
         const office = newest(database, "OfficeTaken");
-        const [period, time] = [query.required("period") as Period, Math.floor(now())];
+        const [period, time] = [query.required("period") as Period, presentOf(context)];
         const start = startOf(period, time);
         const { step, count } = PERIODS[period];
         return {
@@ -104,8 +109,9 @@ export const view: ViewServer = {
       path: "/missed-duties",
       about: "Missed duties in key ceremonies by validator: their number, and the newest one",
       parameters: PARAMETERS,
-      answer({ database, now }, query): Page<MissedLine> {
-        const start = startOf(query.required("period") as Period, now());
+      answer(context, query): Page<MissedLine> {
+        const { database } = context;
+        const start = startOf(query.required("period") as Period, presentOf(context));
         const [first] = rowsOfBlocks(blockSince(database, start), 0);
         // SQLite takes the other columns from the row with the maximum.
         const items = database.all<MissedLine>(
@@ -122,7 +128,7 @@ export const view: ViewServer = {
       about: "The same sums for an epoch, from the time at which its committee took office",
       missing: "no committee took office for the epoch",
       parameters: { epoch: EPOCH },
-      answer: ({ database, now }, query): EpochTrend => epochOf(database, query.number("epoch"), Math.floor(now())),
+      answer: (context, query): EpochTrend => epochOf(context.database, query.number("epoch"), presentOf(context)),
     },
   ],
 };

@@ -19,7 +19,7 @@ export interface Intervals {
 const DAY = 86_400;
 
 interface CostRow {
-  readonly place: number;
+  readonly interval: number;
   readonly oneOff: number;
   readonly transactions: number;
   readonly gas: number;
@@ -49,40 +49,29 @@ export function activityIn(database: Database, intervals: Intervals): Activity[]
     stop,
     rows: [first, end],
   } = intervals;
-  const place = `(time - ${start}) / ${step} AS place`;
+  // No table may have a column of this name: GROUP BY would take that one.
+  const interval = `(time - ${start}) / ${step} AS interval`;
   const isOneOff = `purpose IN (${ONE_OFF.map((purpose) => `'${purpose}'`).join(", ")})`;
   const costs = database.all<CostRow>(
-    `SELECT ${place}, ${isOneOff} AS oneOff, count(*) AS transactions, sum(gasUsed) AS gas, ${FEES}
-     FROM transactions WHERE day >= ? AND day <= ? AND time >= ? AND time < ? GROUP BY place, oneOff`,
+    `SELECT ${interval}, ${isOneOff} AS oneOff, count(*) AS transactions, sum(gasUsed) AS gas, ${FEES}
+     FROM transactions WHERE day >= ? AND day <= ? AND id >= ? AND id < ? GROUP BY interval, oneOff`,
     Math.floor(start / DAY),
     Math.floor(stop / DAY),
-    start,
-    stop,
+    first,
+    end,
   );
-  const within = <R extends { readonly place: number }>(
-    what: string,
-    table: string,
-    condition = "TRUE",
-  ): ReadonlyMap<number, R> => {
-    const sql = `SELECT ${place}, ${what} FROM ${table} WHERE ${condition} AND id >= ? AND id < ? GROUP BY place`;
-    return new Map(database.all<R>(sql, first, end).map((row) => [row.place, row]));
+  const within = <R extends { readonly interval: number }>(what: string, table: string): ReadonlyMap<number, R> => {
+    const sql = `SELECT ${interval}, ${what} FROM ${table} WHERE id >= ? AND id < ? GROUP BY interval`;
+    return new Map(database.all<R>(sql, first, end).map((row) => [row.interval, row]));
   };
-  const ceremonies = within<{ place: number; count: number; seconds: number }>(
+  const ceremonies = within<{ interval: number; count: number; seconds: number }>(
     "count(*) AS count, avg(seconds) AS seconds",
     "handovers",
   );
-  const missed = within<{ place: number; count: number }>("count(*) AS count", "missedDuties");
-  const registered = within<{ place: number; devices: number }>(
-    "sum(json_extract(args, '$.count')) AS devices",
-    "events INDEXED BY eventsByName",
-    "name = 'BatchAppended'",
-  );
-  const revoked = within<{ place: number; devices: number }>(
-    "sum(devices) AS devices",
-    "drlChanges",
-    "kind = 'revoked'",
-  );
-  const heads = within<{ place: number; first: number; last: number; gap: number | null }>(
+  const missed = within<{ interval: number; count: number }>("count(*) AS count", "missedDuties");
+  const registered = within<{ interval: number; devices: number }>("sum(count) AS devices", "batches");
+  const revoked = within<{ interval: number; devices: number }>("sum(newlyRevoked) AS devices", "drlChanges");
+  const heads = within<{ interval: number; first: number; last: number; gap: number | null }>(
     "min(time) AS first, max(time) AS last, max(gap) AS gap",
     `(SELECT id, time, time - lag(time) OVER (ORDER BY id) AS gap
       FROM events INDEXED BY eventsByName WHERE name = 'HeadPosted' AND id >= ${first} AND id < ${end})`,
@@ -98,7 +87,7 @@ export function activityIn(database: Database, intervals: Intervals): Activity[]
     newest = head?.last ?? newest;
     if (newest !== undefined) ages.push(until - newest);
     return {
-      ...costsOf(costs.filter((row) => row.place === i)),
+      ...costsOf(costs.filter((row) => row.interval === i)),
       ceremonies: done?.count ?? 0,
       ...(done === undefined ? {} : { ceremonySeconds: Math.round(done.seconds) }),
       missedDuties: missed.get(i)?.count ?? 0,

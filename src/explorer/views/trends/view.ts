@@ -2,7 +2,7 @@
 import type { Page } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
-export const manifest: Manifest = { name: "trends", title: "Trends", order: 55, paths: ["/trends"] };
+export const manifest: Manifest = { name: "trends", title: "Trends", group: "Health", order: 15, paths: ["/trends"] };
 
 /** Periods by name: the length of an interval in seconds, and the number of intervals. */
 export const PERIODS = {

@@ -8,7 +8,7 @@ import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Name, Time, Title, Words } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import type { DrawsOf, Explanation } from "../draws/view.js";
-import { HealthLine, SeatBadge } from "../overview/parts.js";
+import { Absence, HealthLine, SeatBadge, useAbsence } from "../overview/parts.js";
 import { Class, Service } from "../service/parts.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import type { CeremonyPart, Slash, ValidatorCounts, ValidatorDetail, ValidatorLine, ValidatorState } from "./view.js";
@@ -25,6 +25,12 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/validators" ? <All /> : <One account={parameters["account"] ?? ""} />;
 }
 
+/** The state of its registration, unless it may be down. */
+function State({ account, state }: Pick<ValidatorLine, "account" | "state">): JSX.Element {
+  const absence = useAbsence(account);
+  return absence === undefined ? <Badge tone={TONES[state]}>{state}</Badge> : <Absence {...absence} />;
+}
+
 const NOT_RATED = <span class="quiet">not rated yet</span>;
 
 const COLUMNS: readonly Column<ValidatorLine>[] = [
@@ -33,7 +39,7 @@ const COLUMNS: readonly Column<ValidatorLine>[] = [
     title: "State",
     cell: ({ account, state, seat }) => (
       <>
-        <Badge tone={TONES[state]}>{state}</Badge> <SeatBadge account={account} seat={seat} />
+        <State account={account} state={state} /> <SeatBadge account={account} seat={seat} />
       </>
     ),
     width: 1.4,
@@ -108,7 +114,7 @@ function All(): JSX.Element {
         >
           {STATES.map((name) => (
             <option key={name} value={name}>
-              {name === "office" ? "in office" : name}{" "}
+              {name === "office" ? "in office" : name === "active" ? "registered" : name}{" "}
               {counts.value === undefined ? "" : `(${count(counts.value[name])})`}
             </option>
           ))}
@@ -202,8 +208,7 @@ function One({ account }: { account: string }): JSX.Element {
                   [
                     "State",
                     <>
-                      <Badge tone={TONES[one.state]}>{one.state}</Badge>{" "}
-                      <span class="quiet">{MEANINGS[one.state]}</span>
+                      <State account={one.account} state={one.state} /> <span class="quiet">{MEANINGS[one.state]}</span>
                     </>,
                   ],
                   ["Committee", <SeatBadge account={one.account} seat={one.seat} isExplained />],

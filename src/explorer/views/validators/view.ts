@@ -5,6 +5,7 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "validators",
   title: "Validators",
+  group: "Health",
   order: 10,
   paths: ["/validators", "/validators/:account"],
 };
