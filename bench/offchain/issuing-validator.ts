@@ -24,6 +24,7 @@ import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { openJournal } from "../../src/base/runtime/journal.js";
 import { COSE_ALG, JOIN_METHOD } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
+import { IssuanceQueue } from "../../src/ca/node/issuing/queue.js";
 import { IssuedBook } from "../../src/ca/node/issuing/issued-book.js";
 import { type IssuingOptions, issue } from "../../src/ca/node/issuing/issuing.js";
 import { meshContext } from "../../src/committee/node/mesh-context.js";
@@ -115,6 +116,7 @@ export async function openIssuingValidator(requests: number, x509Names?: readonl
     checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),
     devices: new TokenBuckets({ perSecond: 1, burst: 16 }),
+    queue: new IssuanceQueue({ fleetOf: () => 1n }),
     nowSeconds: () => NOW,
   };
   return {

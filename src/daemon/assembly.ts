@@ -19,6 +19,7 @@ import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
 import { type IssuerModule, openIssuer } from "../ca/node/issuer/index.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
+import { IssuanceQueue } from "../ca/node/issuing/queue.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
 import { routesWithCaller } from "../ca/node/callers.js";
@@ -143,6 +144,11 @@ async function openCore(
   atEnd(() => inheritance.close());
   const prover = new WordProver(new MeshReader(source, context.places), signingStatus, nowSeconds);
   const [nodes, devices] = [new ManifestNodes(), new TokenBuckets(DEVICE_RATE)];
+  const putOff = metrics.counter("swarmkeep_certificates_put_off_total", "Requests that found the queue full");
+  const queue = new IssuanceQueue({
+    fleetOf: (index) => projection.batchOf(BigInt(index))?.fleetId,
+    onRefusal: () => putOff.inc(),
+  });
   const calling = { context, ledger: signingStatus, signatures: checks.device, nowSeconds };
   const calls = metrics.counter("swarmkeep_calls_total", "Requests, by the caller's credentials", ["by"]);
   const reach = new ReachWatch({ projection, account, clock, log });
@@ -158,7 +164,7 @@ async function openCore(
     metrics,
     calling,
     nowSeconds,
-    issuing: { context, signingStatus, issued, inheritance, prover, checks, nodes, devices, nowSeconds },
+    issuing: { context, signingStatus, issued, inheritance, prover, checks, nodes, devices, queue, nowSeconds },
     term: () => committee.term,
     limited: ({ peer }) => expectToken(costly.take(addressKey(peer.address)), "of this kind from this address"),
     withCaller: (routes) =>

@@ -13,7 +13,6 @@ import type { Server, ServerOptions as TlsOptions } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type SecureContext, type TLSSocket, createSecureContext } from "node:tls";
 
-import rateLimit from "@fastify/rate-limit";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 
@@ -22,18 +21,16 @@ import { failpoint } from "../runtime/failpoint.js";
 import type { Logger } from "../runtime/log.js";
 import type { Metrics } from "../runtime/metrics.js";
 import type { SwarmkeepError } from "../statements/errors.js";
-import { addressKey } from "./addresses.js";
 import { channelBinding } from "./channel-binding.js";
 import { formatEndpoint } from "./endpoint.js";
 import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
 import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
-import { LoopDelay } from "./loop-delay.js";
+import { type LoadLimits, shedLoad } from "./load-shedding.js";
 import { readProxyHeaders } from "./proxy-protocol.js";
-import { RequestSlots, type Slot } from "./request-slots.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
-import { answerBadRequest, listenError, overloaded, tooManyRequests, typed } from "./server-errors.js";
-import { type Measures, measuresOf } from "./server-measures.js";
+import { answerBadRequest, listenError, typed } from "./server-errors.js";
+import { measuresOf } from "./server-measures.js";
 import { peerCertificate } from "./peer-certificate.js";
 import type { TlsIdentity } from "./tls-identity.js";
 import { MINIMUM_PSK_LENGTH, TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
@@ -97,6 +94,8 @@ export interface Route {
   readonly consumes?: string;
   /** Overrides `ServerLimits.bodyBytes`. */
   readonly bodyBytes?: number;
+  /** Served also while the event loop is delayed. The handler has to limit its clients itself. */
+  readonly isUrgent?: boolean;
   /** Throws for a client whose body is not to be read, so that strangers cannot use a large limit to fill the memory. */
   readonly admit?: (peer: Peer) => void;
   /**
@@ -107,24 +106,11 @@ export interface Route {
   readonly answerError?: (error: SwarmkeepError) => Answer;
 }
 
-export interface ServerLimits {
+export interface ServerLimits extends LoadLimits {
   readonly bodyBytes: number;
   /** Open connections in total, and of one address (IPv6: of one /64). */
   readonly connections: number;
   readonly connectionsPerAddress: number;
-  /** Requests of one address in each time window. */
-  readonly requestsPerAddress: number;
-  readonly windowMilliseconds: number;
-  /**
-   * Concurrent requests. On a full server the new request, or a client that the server is waiting for, is answered with
-   * 503 (`request-slots.ts`).
-   */
-  readonly inFlight: number;
-  /** Additional capacity reserved for each member of the mesh (`ServerOptions.memberOf`). */
-  readonly inFlightPerMember: number;
-  /** Mean delay of the event loop above which requests are answered with 503. */
-  readonly eventLoopDelayMilliseconds: number;
-  readonly retryAfterSeconds: number;
   readonly handshakeMilliseconds: number;
   readonly headerMilliseconds: number;
   /** From the first byte of a request to the last byte of its body. */
@@ -137,9 +123,10 @@ export const DEFAULT_SERVER_LIMITS: ServerLimits = {
   connections: 4_096,
   connectionsPerAddress: 64,
   requestsPerAddress: 600,
+  requestsPerMember: 10_000,
   windowMilliseconds: 10_000,
   inFlight: 256,
-  inFlightPerMember: 8,
+  inFlightPerMember: 24,
   eventLoopDelayMilliseconds: 500,
   retryAfterSeconds: 2,
   handshakeMilliseconds: 5_000,
@@ -160,7 +147,7 @@ export interface ServerOptions {
    */
   readonly preSharedKey?: (identity: string) => Uint8Array | null;
   readonly routes: readonly Route[];
-  /** Returns the name of the member that a client is, if any. Members have reserved capacity on a full server. */
+  /** Returns the name of the member that a client is, if any. Members come first on a busy server. */
   readonly memberOf?: ((peer: Peer) => string | undefined) | undefined;
   readonly log: Logger;
   readonly metrics?: Metrics;
@@ -248,17 +235,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     certificate: peerCertificate(socket),
     ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
   });
-  giveSlots(app, limits, measures, (socket) => options.memberOf?.(peerOf(socket)));
-  refuseWhileDelayed(app, limits, measures);
-  await app.register(rateLimit, {
-    max: limits.requestsPerAddress,
-    timeWindow: limits.windowMilliseconds,
-    keyGenerator: (request) => addressKey(request.ip),
-    errorResponseBuilder: (_request, context) => {
-      measures.shed("address");
-      return tooManyRequests(Math.max(1, Math.ceil(context.ttl / 1000)));
-    },
-  });
+  const urgent = new Set(options.routes.filter(({ isUrgent }) => isUrgent).map(({ path }) => path));
+  await shedLoad(app, { limits, measures, urgent, memberOf: (socket) => options.memberOf?.(peerOf(socket)) });
 
   app.setNotFoundHandler({ preHandler: app.rateLimit() }, (request) => {
     throw new HttpError(`there is no ${request.method} ${request.url.slice(0, 100)}`, {
@@ -412,68 +390,4 @@ function expectMediaType({ method, consumes = CBOR }: Route, header: string | un
 function send(reply: FastifyReply, body: Uint8Array, type = CBOR): FastifyReply {
   failpoint("server.before-send");
   return reply.header("x-request-id", reply.request.id).type(type).send(body);
-}
-
-/** Milliseconds for which a client may block a slot on a full server. */
-const PATIENCE_MILLISECONDS = 1_000;
-
-function giveSlots(
-  app: FastifyInstance<Server>,
-  { inFlight, inFlightPerMember, retryAfterSeconds }: ServerLimits,
-  measures: Measures,
-  memberOf: (socket: TLSSocket) => string | undefined,
-): void {
-  const slots = new RequestSlots({
-    shared: inFlight,
-    ownOfEach: inFlightPerMember,
-    patienceMilliseconds: PATIENCE_MILLISECONDS,
-  });
-  const taken = new WeakMap<FastifyRequest, Slot>();
-  const refusal = (): HttpError => {
-    measures.shed("in-flight");
-    return overloaded(retryAfterSeconds);
-  };
-  app.addHook("onRequest", (request, reply, done) => {
-    const { raw } = request;
-    const slot = slots.take({
-      address: addressKey(request.ip),
-      member: () => memberOf(raw.socket as TLSSocket),
-      drop() {
-        const error = refusal();
-        // The framework treats the event as a failed read of the body, and answers with the error. An answer that has
-        // begun is aborted.
-        if (reply.sent || raw.listenerCount("error") === 0) raw.socket.destroy();
-        else {
-          reply.header("connection", "close");
-          raw.emit("error", error);
-        }
-      },
-    });
-    if (slot === undefined) return done(refusal());
-    taken.set(request, slot);
-    reply.raw.once("close", () => slot.leave());
-    done();
-  });
-  app.addHook("preHandler", (request, _reply, done) => {
-    taken.get(request)?.work();
-    done();
-  });
-  app.addHook("onSend", (request, _reply, payload, done) => {
-    taken.get(request)?.await();
-    done(null, payload);
-  });
-}
-
-/** Answers requests with 503 while the event loop is delayed. */
-function refuseWhileDelayed(
-  app: FastifyInstance<Server>,
-  { eventLoopDelayMilliseconds, retryAfterSeconds }: ServerLimits,
-  measures: Measures,
-): void {
-  const delay = new LoopDelay();
-  app.addHook("onRequest", (_request, _reply, done) => {
-    if (delay.atRequest() <= eventLoopDelayMilliseconds) return done();
-    measures.shed("event-loop");
-    done(overloaded(retryAfterSeconds));
-  });
 }

@@ -47,43 +47,68 @@ export class KeyedQueues {
 }
 
 interface Waiting {
+  readonly stays: boolean;
   begin(): Promise<void>;
   refuse(error: Error): void;
 }
 
 /**
- * Lets keys, such as tenants, take turns. When 4,096 pieces of work wait, the key with the most loses its newest, so one
+ * Lets keys, such as tenants, take turns. In a full queue the key with the most waiting work loses its newest, so one
  * key can use the whole queue but cannot keep another out.
  */
 export class FairQueue {
   /** Has one call of `#next` for each piece of work. */
   readonly #places: WorkQueue;
-  readonly #whenFull: () => Error;
+  readonly #whenFull: (key: string) => Error;
+  readonly #room: () => number;
   /** In the order of their turns; no list is empty. */
   readonly #waiting = new Map<string, Waiting[]>();
   #count = 0;
 
-  constructor(atOnce: number, whenFull: () => Error) {
+  /**
+   * @param whenFull returns the error for refused work of a key
+   * @param room returns how many pieces of work may wait now; by default 4,096
+   */
+  constructor(atOnce: number, whenFull: (key: string) => Error, room: () => number = () => MAXIMUM_WAITING) {
     this.#places = new WorkQueue(atOnce);
     this.#whenFull = whenFull;
+    this.#room = room;
   }
 
-  /** @throws the errors of `whenFull`, also after a wait, and of `work` */
-  run<T>(key: string, work: () => Promise<T>): Promise<T> {
+  /** Whether further work would have to wait. */
+  get isBusy(): boolean {
+    return this.#places.isBusy;
+  }
+
+  /** Number of keys with waiting work. */
+  get waitingKeys(): number {
+    return this.#waiting.size;
+  }
+
+  /**
+   * @param stays never refuses this work; the caller has to limit it
+   * @throws the errors of `whenFull`, also after a wait, and of `work`
+   */
+  run<T>(key: string, work: () => Promise<T>, stays = false): Promise<T> {
     return new Promise((resolve, refuse) => {
       const own = this.#waiting.get(key) ?? [];
-      if (this.#count < MAXIMUM_WAITING) {
+      if (stays || this.#count < this.#room()) {
         this.#count++;
         void this.#places.run(() => this.#next());
-      } else {
-        let longest = own;
-        for (const other of this.#waiting.values()) if (other.length > longest.length) longest = other;
-        if (longest.length <= own.length + 1) return refuse(this.#whenFull());
-        longest.pop()?.refuse(this.#whenFull());
-      }
-      own.push({ begin: () => Promise.resolve().then(work).then(resolve, refuse), refuse });
+      } else if (!this.#refuseOneOfMore(own.length + 1)) return refuse(this.#whenFull(key));
+      own.push({ stays, begin: () => Promise.resolve().then(work).then(resolve, refuse), refuse });
       this.#waiting.set(key, own);
     });
+  }
+
+  /** Refuses the newest work of the key with the most, if that has more than `count`. Returns whether it did. */
+  #refuseOneOfMore(count: number): boolean {
+    let [key, longest]: [string, Waiting[]] = ["", []];
+    for (const entry of this.#waiting) if (entry[1].length > longest.length) [key, longest] = entry;
+    const newest = longest.findLastIndex(({ stays }) => !stays);
+    if (longest.length <= count || newest < 0) return false;
+    longest.splice(newest, 1)[0]?.refuse(this.#whenFull(key));
+    return true;
   }
 
   #next(): Promise<void> {

@@ -1,9 +1,7 @@
 /** Routes of a validator for certificates and revocations (docs/protocol.md, section 9). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { encodeSignedDrlHead } from "../core/drl.js";
-import { addressKey } from "../../base/net/addresses.js";
 import { indexParameter } from "../../base/net/parameters.js";
-import type { Peer } from "../../base/net/server.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
 import { type CommitmentAnswer, PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
@@ -65,7 +63,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
     {
       method: "GET",
       path: CA_PATH.bundle,
-      handle: async ({ query, peer }) => {
+      handle: async ({ query }) => {
         const bundle = (): Promise<Uint8Array> => currentBundle(signingStatus.projection, rootCertificate, listPath);
         const ahead = query.get(AHEAD);
         if (ahead === undefined) return { body: await bundle(), maximumAge: 1 };
@@ -73,7 +71,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
           body: encodeIntroduction({
             bundle: query.get("bundle") === "none" ? undefined : await bundle(),
             authority: files.get("authority")?.content,
-            ahead: commitmentsFor(signingStatus, peer, messagesAhead(ahead)),
+            ahead: commitmentsFor(signingStatus, messagesAhead(ahead)),
           }),
         };
       },
@@ -106,7 +104,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
       path: CA_PATH.issue,
       handle: async ({ body, peer, query, signal }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        const issued = () => issue(named, body, { binding: peer.channelBinding, device }, query.get(AHEAD));
+        const issued = () => issue(named, body, { binding: peer.channelBinding, device }, query.get(AHEAD), signal);
         const answer = await issued().catch(async (error: unknown) => {
           // A member that took office later may lack the fleet's patterns.
           const isNamed = isRefusal(error, "name-not-allowed");
@@ -119,6 +117,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
     {
       method: "POST",
       path: CA_PATH.revoke,
+      isUrgent: true,
       bodyBytes: MAXIMUM_ACME_REQUEST + 32,
       handle: (exchange) => {
         limited(exchange);
@@ -128,6 +127,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
     {
       method: "POST",
       path: CA_PATH.revocations,
+      isUrgent: true,
       bodyBytes: LIST_BODY_BYTES,
       handle: async (exchange) => {
         limited(exchange);
@@ -218,10 +218,10 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
 }
 
 /** Returns commitments for a device that is about to enrol; none from a validator that cannot sign now. */
-function commitmentsFor(signingStatus: SigningStatus, { address }: Peer, count: number): readonly CommitmentAnswer[] {
+function commitmentsFor(signingStatus: SigningStatus, count: number): readonly CommitmentAnswer[] {
   try {
     const { signer } = signingStatus.inOffice();
-    return Array.from({ length: count }, () => signer.commitAhead("stranger", addressKey(address)));
+    return Array.from({ length: count }, () => signer.commitAhead("stranger"));
   } catch (error) {
     if (error instanceof SwarmkeepError) return [];
     throw error;

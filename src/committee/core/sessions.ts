@@ -7,6 +7,8 @@ export interface Session<Nonces> {
   /** The bytes to sign, built by this member in the first round. */
   readonly message: Uint8Array;
   readonly nonces: Nonces;
+  /** Stores the record that must be on disk before the share is sent, if the first round has not. */
+  readonly claim?: (() => Promise<void>) | undefined;
 }
 
 export interface SessionBookOptions<Nonces> {
@@ -31,6 +33,8 @@ export class SessionBook<Nonces> {
   readonly #sessions = new Map<string, Session<Nonces> & { readonly until: number; readonly asker: string }>();
   /** Ids of open sessions by owner, the oldest first. */
   readonly #askers = new Map<string, Set<string>>();
+  /** Owners by their number of open sessions, from 1. */
+  readonly #byCount: Set<string>[] = [];
 
   constructor(options: SessionBookOptions<Nonces>) {
     this.#options = options;
@@ -49,16 +53,21 @@ export class SessionBook<Nonces> {
     const until =
       this.#options.nowMilliseconds() + (this.#options.lifetimeMilliseconds ?? DEFAULT_LIFETIME_MILLISECONDS);
     this.#sessions.set(key(id), { ...session, until, asker });
-    this.#askers.set(asker, (this.#askers.get(asker) ?? new Set()).add(key(id)));
+    const own = (this.#askers.get(asker) ?? new Set<string>()).add(key(id));
+    this.#askers.set(asker, own);
+    this.#recount(asker, own.size - 1, own.size);
     return id;
   }
 
-  /** The owner with most sessions; of several, the one with the oldest. */
+  /** The owner with most sessions; of several, the one that has had this many for longest. */
   #busiest(): string | undefined {
-    let busiest: string | undefined;
-    let most = 0;
-    for (const [asker, { size }] of this.#askers) if (size > most) [busiest, most] = [asker, size];
+    const [busiest] = this.#byCount.findLast((askers) => askers.size > 0) ?? [];
     return busiest;
+  }
+
+  #recount(asker: string, before: number, after: number): void {
+    this.#byCount[before - 1]?.delete(asker);
+    if (after > 0) (this.#byCount[after - 1] ??= new Set()).add(asker);
   }
 
   #dropOldest(asker: string | undefined): void {
@@ -90,9 +99,10 @@ export class SessionBook<Nonces> {
     const session = this.#sessions.get(id);
     if (session === undefined) return undefined;
     this.#sessions.delete(id);
-    const own = this.#askers.get(session.asker);
-    own?.delete(id);
-    if (own?.size === 0) this.#askers.delete(session.asker);
+    const own = this.#askers.get(session.asker) as Set<string>;
+    own.delete(id);
+    this.#recount(session.asker, own.size + 1, own.size);
+    if (own.size === 0) this.#askers.delete(session.asker);
     return session;
   }
 }

@@ -10,7 +10,7 @@ import { MAXIMUM_MEMBER_MESSAGE, decodeFrostCommitRequest } from "../core/member
 import { MAXIMUM_REPAIR_BYTES } from "../core/repair.js";
 import type { MemberHost } from "./module.js";
 import { type CalledRoute, expectMember } from "./network/caller.js";
-import { type FrostTopics, topicOf } from "./signing/frost-signing.js";
+import { type FrostTopics, commitTo } from "./signing/frost-signing.js";
 import type { InstanceLease } from "./signing/instance-lease.js";
 import { coSignStatement } from "./signing/proposals.js";
 import { voteRoutes } from "./signing/vote-routes.js";
@@ -52,19 +52,16 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
         const { signer } = signingStatus.inOffice();
         const request = decodeFrostCommitRequest(body);
         const { tlsKey } = expectMember(caller, signingStatus, request.seat);
-        const { message, asker, claim } = await topicOf(topics(), request.kind)({ ...request, tlsKey });
-        await claim?.();
-        const { session, commitment } = signer.commit(message, `seat ${request.seat} ${asker ?? ""}`);
-        return { body: encodeCommitmentAnswer({ ...commitment, session }) };
+        return { body: encodeCommitmentAnswer(await commitTo(signer, topics(), { ...request, tlsKey })) };
       },
     },
     {
       method: "POST",
       path: PATH.frostSign,
-      handle: ({ body }) => {
+      handle: async ({ body }) => {
         const { signer } = signingStatus.inOffice();
         const { session, commitments } = decodeFrostSignRequest(body);
-        return { body: encodeShareAnswer(signer.share(session, commitments)) };
+        return { body: encodeShareAnswer(await signer.share(session, commitments)) };
       },
     },
     {

@@ -30,6 +30,7 @@ export {
   type FrostTopic,
   type FrostTopicAnswer,
   type FrostTopics,
+  type SigningOrder,
   signByCommittee,
   topicOf,
 } from "./signing/frost-signing.js";

@@ -20,8 +20,8 @@ import {
   type FrostTopics,
   type Peers,
   signByCommittee,
-  topicOf,
 } from "../../../src/committee/node/published.js";
+import { commitTo } from "../../../src/committee/node/signing/frost-signing.js";
 import { Signer } from "../../../src/committee/node/signing/signer.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
 import { type EstWorld, context } from "./est/est-world.js";
@@ -43,13 +43,11 @@ export function fourMembers(world: EstWorld): TestMember[] {
     if (isAway) throw failure("network", "connection-refused");
     if (target === PATH.frostCommit) {
       const order = decodeFrostCommitRequest(body);
-      const { message } = await topicOf(topics, order.kind)({ ...order, tlsKey: signer.tlsKey });
-      const { session, commitment } = signer.commit(message, `seat ${order.seat}`);
-      return encodeCommitmentAnswer({ ...commitment, session });
+      return encodeCommitmentAnswer(await commitTo(signer, topics, { ...order, tlsKey: signer.tlsKey }));
     }
     if (target === PATH.frostSign) {
       const { session, commitments } = decodeFrostSignRequest(body);
-      return encodeShareAnswer(signer.share(session, commitments));
+      return encodeShareAnswer(await signer.share(session, commitments));
     }
     const { pathname, searchParams } = new URL(target, "https://member");
     for (const route of routes.filter((one) => one.method === method)) {

@@ -7,7 +7,7 @@ import { CA_PATH } from "../../core/paths.js";
 import { type FleetPolicy, checkPolicy, expectDevice } from "../../core/issuance-rules.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import type { Clock } from "../../../base/runtime/clock.js";
-import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import { FairQueue, WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { InOfficeParts } from "../../../committee/node/published.js";
 import { type Ability, abilitiesFor, abilitiesForNames, expectAble } from "../issuing/abilities.js";
@@ -33,7 +33,7 @@ const AT_ONCE = { challenges: 8, signatures: 3 } as const;
 /** For clients whose order finds a queue full. */
 const RETRY_SECONDS = 60;
 
-export interface OrderingOptions extends Pick<IssuingOptions, "signingStatus" | "issued" | "nowSeconds"> {
+export interface OrderingOptions extends Pick<IssuingOptions, "signingStatus" | "issued" | "queue" | "nowSeconds"> {
   readonly proofs: Proofs;
   readonly office: () => InOfficeParts;
   readonly clock: Clock;
@@ -53,7 +53,8 @@ interface Terms {
 export class Ordering {
   readonly #options: OrderingOptions;
   readonly #challenges = new WorkQueue(AT_ONCE.challenges, () => overloaded(RETRY_SECONDS));
-  readonly #signatures = new WorkQueue(AT_ONCE.signatures, () => overloaded(RETRY_SECONDS));
+  /** Orders wait here, without a connection, and only a few of them in the queue of all certificates. */
+  readonly #signatures = new FairQueue(AT_ONCE.signatures, () => overloaded(RETRY_SECONDS));
 
   constructor(options: OrderingOptions) {
     this.#options = options;
@@ -196,11 +197,13 @@ export class Ordering {
     }
     const needs = [...abilitiesFor(csr), ...abilitiesForNames(names)];
     if (order.notAfter !== undefined) needs.push("not-after");
+    const [{ queue }, { index }] = [this.#options, subscriber];
     let isAwaited = !this.#signatures.isBusy;
     order.isWorking = true;
     const work = this.#signatures
-      .run(async () => {
-        order.certificate = await this.#sign(order, subscriber, request, needs, signal);
+      .run(queue.laneOf(index), async () => {
+        const sign = (): Promise<Uint8Array> => this.#sign(order, subscriber, request, needs, signal);
+        order.certificate = await queue.run({ index, signal, stays: true }, sign);
         onIssued(order.certificate);
       })
       .catch((error: unknown) => {

@@ -21,7 +21,7 @@ import { MAXIMUM_SERVER_LENGTH } from "../../../base/statements/x509.js";
 import { nameRightsOf, neededAuthority } from "../issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
-import { claimCertificate } from "../issuing/issued-book.js";
+import { FORM, claimCertificate } from "../issuing/issued-book.js";
 import type { ChallengeVerifier } from "./challenges.js";
 import { namesInRequest } from "./identifiers.js";
 import { accountIn, badRequest, canonicalKeyOf, isSignedBy, parseJson, parseJws } from "./jws.js";
@@ -108,9 +108,11 @@ export class Proofs {
       expectToken(devices.take(String(index)), `for device ${index}`);
       inheritance.expectKnown(order.period);
       await prover.prove(index, signingStatus.inOffice().finalised);
+      issued.expectFree(serial, message, FORM.x509);
       return {
         message,
         asker: `device ${index}`,
+        claimsLate: true,
         claim: async () => {
           await claimCertificate(issued, serial, message)();
           // Prevents: another member that repeats the request until the quota is used up.

@@ -32,7 +32,8 @@ export async function collectCertificate(
   await expectAble(signing, needs, signal);
   for (let k = first, attempt = 1; ; attempt++) {
     try {
-      const { message, signature } = await signByCommittee(signing, { kind, number: 0, request: encode(k) }, signal);
+      const order = { kind, number: 0, request: encode(k), inTurns: true };
+      const { message, signature } = await signByCommittee(signing, order, signal);
       return signedBySwarm(message, signature);
     } catch (error) {
       const refusals = refusalsIn(error);

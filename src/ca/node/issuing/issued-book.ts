@@ -125,6 +125,13 @@ export class IssuedBook {
     await this.#take(serial, digest, false);
   }
 
+  /** Checks that `claim` would succeed now, and records nothing. @throws SwarmkeepError `serial-taken` with the next free k */
+  expectFree(serial: DeviceSerial, message: Uint8Array, form: Form = FORM.compact): void {
+    const serials = this.#periods.get(serial.period)?.get(serial.index);
+    const taken = serials?.get(serial.k + form * X509_BIT);
+    if (serials && taken && !equalBytes(taken.digest, digestOf(message))) throw serialTaken(serial, nextOf(serials));
+  }
+
   /** Takes over records of the previous committee, durably. Serials that are already claimed do not change. */
   async inherit(records: readonly IssuedRecord[]): Promise<void> {
     const added = records.filter((record) => !this.#serials(record).has(record.k));

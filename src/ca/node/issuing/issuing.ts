@@ -26,6 +26,7 @@ import {
   formerKeys,
   notInOffice,
 } from "../../../committee/node/published.js";
+import type { IssuanceQueue } from "./queue.js";
 import type { WordProver } from "./word-prover.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -89,6 +90,7 @@ export interface IssuingOptions {
   readonly nodes: ManifestNodes;
   /** Rate limit for each device, applied once the request is verified as the device's own. */
   readonly devices: TokenBuckets;
+  readonly queue: IssuanceQueue;
   readonly nowSeconds: () => number;
 }
 
@@ -104,15 +106,17 @@ export interface IssuingHost extends MemberHost {
  * sent.
  * @param ahead the parameter of this name in the request's query (`src/ca/core/ahead.ts`), if present; empty from a
  * device without commitments
+ * @param signal aborted if the device no longer waits
  */
 export async function issue(
   options: IssuingOptions & Pick<IssuanceTrust, "namingOf">,
   request: Uint8Array,
   channel: RequestChannel,
   ahead?: string,
+  signal?: AbortSignal,
 ): Promise<Uint8Array> {
   const sessions = ahead === undefined ? undefined : ahead === "" ? [] : decodeAhead(ahead);
-  const { context, signingStatus, issued, inheritance, prover, checks, nodes, devices } = options;
+  const { context, signingStatus, issued, checks, nodes, devices, queue } = options;
   const device = new PooledSignatures();
   const { signer, committee, projection, finalised } = signingStatus.inOffice();
   const trust = {
@@ -136,8 +140,19 @@ export async function issue(
     );
   const order = await signedByDevice(device, judge);
   expectToken(devices.take(String(order.serial.index)), `for device ${order.serial.index}`);
+  return queue.run({ index: order.serial.index, signal }, () => sign(options, signer, order, sessions));
+}
+
+/** Records and signs a certificate that was judged in the term of `signer`. */
+async function sign(
+  { signingStatus, issued, inheritance, prover }: IssuingOptions,
+  signer: Signer,
+  order: IssuanceOrder,
+  sessions: readonly FrostSignRequest[] | undefined,
+): Promise<Uint8Array> {
   inheritance.expectKnown(order.serial.period);
-  await prover.prove(order.serial.index, finalised);
+  // At the newest block: the device may have been revoked while it waited.
+  await prover.prove(order.serial.index, signingStatus.inOffice().finalised);
   await Promise.all([
     issued.claim(order.serial, order.message),
     order.x509 === undefined ? undefined : issued.claim(order.serial, order.x509, FORM.x509),
@@ -161,7 +176,7 @@ export async function issue(
     answer,
     shares:
       sessions.length === messages.length ? messages.map((message, i) => shareAhead(signer, message, sessions[i])) : [],
-    next: messages.map(() => signer.commitAhead("device", asker)),
+    next: messages.map(() => signer.commitAhead("device")),
   });
 }
 

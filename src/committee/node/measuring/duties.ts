@@ -27,9 +27,15 @@ export function countedPeers(peers: Peers, participation: Participation): Peers 
   };
 }
 
-/** Excludes members whose response was no longer needed, and members that are a block behind and are asked again. */
+/**
+ * Answers after which a member is asked again: it is a block behind, or has signed a certificate in which the asking
+ * member took no part.
+ */
+const ASKED_AGAIN: readonly string[] = ["statement-unknown", "serial-taken", "request-used", "code-used"];
+
+/** Excludes members whose response was no longer needed, and members that are asked again. */
 function isOwed(error: unknown, signal: AbortSignal | undefined): boolean {
-  if (error instanceof SwarmkeepError && error.code === "statement-unknown") return false;
+  if (error instanceof SwarmkeepError && ASKED_AGAIN.includes(error.code)) return false;
   const reason: unknown = signal?.aborted === true ? signal.reason : undefined;
   return reason === undefined || (reason instanceof DOMException && reason.name === "TimeoutError");
 }

@@ -46,10 +46,11 @@ const TIMEOUT_MILLISECONDS = 5_000;
 
 /**
  * Returns an empty store of connections to members. They are kept for less than the 30 s of a server. A member sends
- * another one three requests at once after a tick, and twice as many when a term begins.
+ * another one three requests at once after a tick, and twice as many when a term begins. Eight certificates
+ * can be in progress besides.
  */
 export function memberConnections(): IdleConnections {
-  return new IdleConnections({ milliseconds: 25_000, perServer: 6, inTurn: 3 });
+  return new IdleConnections({ milliseconds: 25_000, perServer: 10, inTurn: 3 });
 }
 
 /**

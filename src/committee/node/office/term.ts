@@ -16,6 +16,7 @@ import { type MemberChannel, registeredPeers } from "../network/peers.js";
 import type { InstanceLease } from "../signing/instance-lease.js";
 import type { RepairHelper } from "./repair-helper.js";
 import type { OwnRepair } from "./repair.js";
+import { Rota } from "../signing/rota.js";
 import type { Signer } from "../signing/signer.js";
 import { type SigningStatus, notInOffice } from "../signing-status.js";
 import { type VoteRecord, Voting } from "../signing/voting.js";
@@ -116,7 +117,7 @@ export class CommitteeTerm {
     const voting = new Voting({ ...members, record, bls, clock, log });
     const topics: FrostTopics = {};
     for (const part of hooks()) Object.assign(topics, part.serve?.({ committee, signer, peers, voting, start }));
-    const signing = { committee, signer, peers, topics, clock, log };
+    const signing = { committee, signer, peers, topics, rota: new Rota(others, signer.seat), clock, log };
     this.#office = { peers, voting, participation, signing };
   }
 }

@@ -12,6 +12,7 @@ import { type FrostCommitRequest, type FrostKind, encodeFrostCommitRequest } fro
 import type { Clock } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Combining, combineShares, postForCommitment } from "./frost-session.js";
+import type { Signer } from "./signer.js";
 
 /** A request for a topic, with its sender. */
 export interface FrostOrder extends FrostCommitRequest {
@@ -29,6 +30,11 @@ export interface FrostTopicAnswer {
   readonly asker?: string;
   /** Stores the record that must be on disk before this member sends a part. */
   readonly claim?: () => Promise<void>;
+  /**
+   * Defers the claim from the first round to the second. A member that has only committed has signed nothing, so a
+   * request that too few members accept leaves no record.
+   */
+  readonly claimsLate?: boolean;
 }
 
 /**
@@ -49,6 +55,14 @@ export function topicOf(topics: FrostTopics, kind: FrostKind): FrostTopic {
   });
 }
 
+/** Answers the first round of another member. @throws the errors of the topic */
+export async function commitTo(signer: Signer, topics: FrostTopics, order: FrostOrder): Promise<CommitmentAnswer> {
+  const { message, asker = "", claim, claimsLate = false } = await topicOf(topics, order.kind)(order);
+  if (!claimsLate) await claim?.();
+  const { session, commitment } = signer.commit(message, `seat ${order.seat} ${asker}`, claimsLate ? claim : undefined);
+  return { ...commitment, session };
+}
+
 export interface FrostSigning extends Combining {
   readonly topics: FrostTopics;
   readonly clock: Clock;
@@ -61,6 +75,13 @@ export interface SignedByCommittee {
   readonly signature: Uint8Array;
 }
 
+export interface SigningOrder extends Pick<FrostOrder, "kind" | "number" | "request"> {
+  /** Asks no more members than needed, by the rota. For messages that are many, and can wait for a member that fails. */
+  readonly inTurns?: boolean;
+  /** Returns the message if t others may sign it although this member's topic has refused it with this error. */
+  readonly despite?: (error: unknown) => Uint8Array | undefined;
+}
+
 /** Milliseconds until a member that does not know the message yet is asked again. */
 const BEHIND_MILLISECONDS = 200;
 
@@ -70,19 +91,34 @@ const BEHIND_MILLISECONDS = 200;
  */
 export async function signByCommittee(
   signing: FrostSigning,
-  given: Pick<FrostOrder, "kind" | "number" | "request">,
+  { inTurns = false, despite, ...given }: SigningOrder,
   signal: AbortSignal,
 ): Promise<SignedByCommittee> {
   const { signer, peers, topics, clock } = signing;
   const { kind, number } = given;
-  const { message, claim } = await topicOf(topics, kind)({ ...given, seat: signer.seat, tlsKey: signer.tlsKey });
-  await claim?.();
+  let own: FrostTopicAnswer;
+  let abstains = false;
+  try {
+    own = await topicOf(topics, kind)({ ...given, seat: signer.seat, tlsKey: signer.tlsKey });
+  } catch (error) {
+    const message = despite?.(error);
+    if (message === undefined) throw error;
+    [own, abstains] = [{ message }, true];
+  }
+  const { message, claim, claimsLate = false } = own;
+  if (!claimsLate) await claim?.();
   const body = encodeFrostCommitRequest({ ...given, seat: signer.seat });
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && error.code === "statement-unknown" ? BEHIND_MILLISECONDS : undefined;
   // Requests that are no longer needed are still awaited, since aborting one would close the connection.
   const ask = (seat: number, abort: AbortSignal): Promise<CommitmentAnswer> =>
     retry(() => postForCommitment(peers, seat, PATH.frostCommit, body, signal), { signal: abort, clock, delayAfter });
-  const signature = await combineShares(signing, { message, what: `kind ${kind}, number ${number}`, ask }, signal);
+  const what = `kind ${kind}, number ${number}`;
+  const signature = await combineShares(signing, { message, what, ask, inTurns, abstains }, signal);
+  if (claimsLate) {
+    // This member's share leaves the process only as a part of the signature.
+    await claim?.();
+    signer.expectInOffice();
+  }
   return { message, signature };
 }

@@ -13,8 +13,10 @@ import type { SharePair } from "../../../base/crypto/sealing.js";
 import { type TlsIdentity, signWithTlsKey, signWithTlsKeyInPool } from "../../../base/net/tls-identity.js";
 import type { CommitmentAnswer, FrostSignRequest, PartialAnswer, ShareAnswer } from "../../core/api.js";
 import { coseStatementDigest, evidenceDigest, frostDigest } from "../../core/evidence.js";
-import { type SessionBookOptions, SessionBook } from "../../core/sessions.js";
+import { SessionBook } from "../../core/sessions.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { notInOffice } from "../signing-status.js";
+import { NonceSeries } from "./nonce-series.js";
 
 /**
  * Returns the identifier of a signed message in evidence: an EIP-712 digest itself, or SHA-256 of a Sig_structure or
@@ -48,8 +50,9 @@ export interface SignerOptions {
  * known.
  */
 const AHEAD = {
-  device: { capacity: 32_768, capacityOfEach: 4, lifetimeMilliseconds: 36 * 3_600_000 },
-  stranger: { capacity: 4_096, capacityOfEach: 64, lifetimeMilliseconds: 30_000 },
+  // 8 MB. A million devices that renew every 8 hours take 9 million in this time.
+  device: { capacity: 2 ** 26, lifetimeSeconds: 36 * 3_600 },
+  stranger: { capacity: 2 ** 20, lifetimeSeconds: 30 },
 } as const;
 
 /**
@@ -67,25 +70,22 @@ export class Signer {
   readonly seat: number;
   readonly #options: SignerOptions;
   readonly #sessions: SessionBook<FrostNonces>;
-  #ahead: Readonly<Record<keyof typeof AHEAD, SessionBook<FrostNonces>>>;
+  readonly #ahead: Readonly<Record<keyof typeof AHEAD, NonceSeries>>;
   #offset = clockOffset();
+  #isWiped = false;
 
   constructor(options: SignerOptions) {
-    this.seat = options.seat;
+    const { seat, nowMilliseconds } = options;
+    this.seat = seat;
     this.#options = options;
-    this.#sessions = new SessionBook(this.#bookOptions());
-    this.#ahead = this.#booksAhead();
-  }
-
-  #bookOptions(): SessionBookOptions<FrostNonces> {
-    const { nowMilliseconds } = this.#options;
-    return { randomId: () => randomBytes(16), nowMilliseconds, wipe: (nonces) => nonces.discard() };
-  }
-
-  #booksAhead(): Readonly<Record<keyof typeof AHEAD, SessionBook<FrostNonces>>> {
-    return {
-      device: new SessionBook({ ...this.#bookOptions(), ...AHEAD.device }),
-      stranger: new SessionBook({ ...this.#bookOptions(), ...AHEAD.stranger }),
+    this.#sessions = new SessionBook({
+      randomId: () => randomBytes(16),
+      nowMilliseconds,
+      wipe: (nonces) => nonces.discard(),
+    });
+    this.#ahead = {
+      device: new NonceSeries({ ...AHEAD.device, nowMilliseconds }),
+      stranger: new NonceSeries({ ...AHEAD.stranger, nowMilliseconds }),
     };
   }
 
@@ -113,19 +113,25 @@ export class Signer {
   /**
    * Round one of FROST over `message`: opens a session that signs only this message, once. `asker` identifies its
    * owner.
+   * @param claim awaited before the share is made
    */
-  commit(message: Uint8Array, asker: string): { readonly session: Uint8Array; readonly commitment: NonceCommitment } {
+  commit(
+    message: Uint8Array,
+    asker: string,
+    claim?: () => Promise<void>,
+  ): { readonly session: Uint8Array; readonly commitment: NonceCommitment } {
     this.#options.expectSpeaking();
     expectSignable(message);
-    const nonces = this.#draw();
-    return { session: this.#sessions.open({ message, nonces }, asker), commitment: nonces.commitment };
+    const nonces = this.#draw(randomBytes);
+    return { session: this.#sessions.open({ message, nonces, claim }, asker), commitment: nonces.commitment };
   }
 
   /** Round one without a message, for a device for which this member has signed or an anonymous client. */
-  commitAhead(kind: keyof typeof AHEAD, asker: string): CommitmentAnswer {
+  commitAhead(kind: keyof typeof AHEAD): CommitmentAnswer {
     this.#options.expectSpeaking();
-    const nonces = this.#draw();
-    const session = this.#ahead[kind].open({ message: new Uint8Array(), nonces }, asker);
+    const { session, random } = this.#ahead[kind].open();
+    const nonces = this.#draw(random);
+    nonces.discard();
     return { ...nonces.commitment, session };
   }
 
@@ -137,14 +143,18 @@ export class Signer {
     this.#options.expectSpeaking();
     expectSignable(message);
     const offset = clockOffset();
-    if (Math.abs(offset - this.#offset) > CLOCK_STEP) this.#ahead = this.#booksAhead();
+    if (Math.abs(offset - this.#offset) > CLOCK_STEP) this.#dropAhead();
     this.#offset = offset;
-    const found = this.#ahead.device.take(session) ?? this.#ahead.stranger.take(session);
-    return found === undefined ? null : this.#share(message, found.nonces, commitments);
+    const random = this.#ahead.device.take(session) ?? this.#ahead.stranger.take(session);
+    return random === undefined ? null : this.#share(message, this.#draw(random), commitments);
   }
 
-  /** Round two. @throws SwarmkeepError `session-unknown`; CryptoError for commitments that do not fit. */
-  share(session: Uint8Array, commitments: readonly NonceCommitment[]): ShareAnswer {
+  #dropAhead(): void {
+    for (const series of Object.values(this.#ahead)) series.renew();
+  }
+
+  /** Round two. @throws SwarmkeepError `session-unknown`; CryptoError for commitments that do not fit; errors of the claim */
+  async share(session: Uint8Array, commitments: readonly NonceCommitment[]): Promise<ShareAnswer> {
     this.#options.expectSpeaking();
     const found = this.#sessions.take(session);
     if (found === undefined) {
@@ -154,11 +164,26 @@ export class Signer {
         advice: "Start again with the first round: a session signs once, and is lost on a restart.",
       });
     }
-    return this.#share(found.message, found.nonces, commitments);
+    try {
+      await found.claim?.();
+      this.expectInOffice();
+      return this.#share(found.message, found.nonces, commitments);
+    } finally {
+      found.nonces.discard();
+    }
   }
 
-  #draw(): FrostNonces {
-    return FrostNonces.draw(this.seat, this.#options.shares.ed25519, (length) => randomBytes(length));
+  /**
+   * To be called after a claim: a member that left office meanwhile has reported its records to the next committee, and
+   * signs nothing more. @throws SwarmkeepError `not-in-office`, and those of `expectSpeaking`
+   */
+  expectInOffice(): void {
+    if (this.#isWiped) throw notInOffice();
+    this.#options.expectSpeaking();
+  }
+
+  #draw(random: Randomness): FrostNonces {
+    return FrostNonces.draw(this.seat, this.#options.shares.ed25519, random);
   }
 
   #share(message: Uint8Array, nonces: FrostNonces, commitments: readonly NonceCommitment[]): ShareAnswer {
@@ -180,6 +205,8 @@ export class Signer {
   wipe(): void {
     this.#options.shares.g1.fill(0);
     this.#options.shares.ed25519.fill(0);
+    this.#dropAhead();
+    this.#isWiped = true;
   }
 
   #evidence(named: Uint8Array, partial: Uint8Array): Uint8Array {

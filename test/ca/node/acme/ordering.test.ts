@@ -11,6 +11,7 @@ import { refused } from "../../../../src/base/statements/errors.js";
 import { Ordering, type OrderingOptions } from "../../../../src/ca/node/acme/ordering.js";
 import { type Authorization, type Order, Orders, statusOfOrder } from "../../../../src/ca/node/acme/orders.js";
 import type { Subscriber } from "../../../../src/ca/node/acme/subscriber.js";
+import { IssuanceQueue } from "../../../../src/ca/node/issuing/queue.js";
 import { p256Holder } from "../../core/fixtures.js";
 import { codeOf } from "../../../errors.js";
 
@@ -34,6 +35,7 @@ describe("ACME orders at a busy committee", () => {
     const parts = {
       signingStatus: { inOffice: () => ({ projection: {}, finalised: { timestamp: 0 } }) },
       issued: { nextSerial: () => serial++ },
+      queue: new IssuanceQueue({ fleetOf: () => 1n }),
       proofs: { prove: () => answer(1), requestOf: () => csr },
       office: () => ({ signing, peers: { seats: [2, 3, 4], post: (seat: number) => answer(seat) } }),
     } as unknown as OrderingOptions;
@@ -91,6 +93,7 @@ describe("ACME orders at a busy committee", () => {
     collect = () => (open++, clock.sleep(1_000).then(() => CERTIFICATE));
     const orders = Array.from({ length: 10 }, () => newOrder("valid").order);
     await Promise.all(orders.map(finalize).slice(3));
+    await nextTurn();
     expect([open, ...new Set(orders.map(statusOfOrder))]).to.deep.equal([3, "processing"]);
     await pass(4);
     expect([...new Set(orders.map(statusOfOrder))]).to.deep.equal(["valid"]);

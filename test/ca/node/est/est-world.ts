@@ -39,6 +39,7 @@ import { abilitiesRoute } from "../../../../src/ca/node/issuing/abilities.js";
 import { EstService } from "../../../../src/ca/node/est/service.js";
 import type { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../../../src/ca/node/issuing/issuing.js";
+import { IssuanceQueue } from "../../../../src/ca/node/issuing/queue.js";
 import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
 import { meshContext } from "../../../../src/committee/node/mesh-context.js";
 import type { InOfficeParts } from "../../../../src/committee/node/office/office.js";
@@ -218,6 +219,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
     checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),
     devices: new TokenBuckets({ perSecond: 1, burst: 16, now: () => 0 }),
+    queue: new IssuanceQueue({ fleetOf: () => 1n }),
     nowSeconds: () => state.now,
   };
   const service = await EstService.open({

@@ -40,7 +40,7 @@ describe("collecting Ed25519 signatures", () => {
       seats: [2, 3],
       async post(seat: number, _: string, body: Uint8Array) {
         const { session, commitments } = decodeFrostSignRequest(body);
-        return encodeShareAnswer(at(seat).share(session, commitments));
+        return encodeShareAnswer(await at(seat).share(session, commitments));
       },
     } as unknown as Peers;
     const combining = { committee: { edKey: keys.ed25519 } as Committee, signer: at(1), peers, log: silentLogger };

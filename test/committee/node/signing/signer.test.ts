@@ -7,6 +7,7 @@ import { aggregateShares } from "../../../../src/base/crypto/frost.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import type { CommitmentAnswer, ShareAnswer } from "../../../../src/committee/core/api.js";
 import { Signer } from "../../../../src/committee/node/signing/signer.js";
+import { codeOf } from "../../../errors.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
 import { context } from "../../../ca/node/est/est-world.js";
 
@@ -40,7 +41,7 @@ describe("a member's commitments in advance", () => {
     given.map(({ seat, hiding, binding }) => ({ seat, hiding, binding }));
 
   it("sign immediately when the message arrives, once each", () => {
-    const given = signers.map((signer, i) => signer.commitAhead(i === 0 ? "stranger" : "device", "device 7"));
+    const given = signers.map((signer, i) => signer.commitAhead(i === 0 ? "stranger" : "device"));
     const commitments = commitmentsOf(given);
     const ask = (i: number): ShareAnswer | null => {
       const { session } = given[i] as CommitmentAnswer;
@@ -53,7 +54,7 @@ describe("a member's commitments in advance", () => {
 
   it("are used up even if the others do not fit, and sign no other kind of bytes", () => {
     const [signer] = signers as [Signer];
-    const given = signer.commitAhead("device", "device 7");
+    const given = signer.commitAhead("device");
     const session = { session: given.session, commitments: commitmentsOf([{ ...given, hiding: given.binding }]) };
     expect(() => signer.shareAhead(new Uint8Array(32), session)).to.throw(RangeError);
     expect(() => signer.shareAhead(MESSAGE, session)).to.throw(CryptoError);
@@ -62,7 +63,7 @@ describe("a member's commitments in advance", () => {
 
   it("are dropped when the clock has jumped, as after a machine resumes from a snapshot of its memory", () => {
     const [signer] = signers as [Signer];
-    const given = signer.commitAhead("device", "device 7");
+    const given = signer.commitAhead("device");
     const { now: realNow } = Date;
     try {
       Date.now = () => realNow() + 3_600_000;
@@ -74,12 +75,10 @@ describe("a member's commitments in advance", () => {
     }
   });
 
-  it("are dropped early for anonymous clients, and kept for a device until its certificate expires; neither signs in the usual second round", () => {
+  it("are dropped early for anonymous clients, and kept for a device until its certificate expires; neither signs in the usual second round", async () => {
     const [signer] = signers as [Signer];
-    const [stranger, device] = [signer.commitAhead("stranger", "a"), signer.commitAhead("device", "a")];
-    expect(() => signer.share(device.session, commitmentsOf([device])))
-      .to.throw()
-      .with.property("code", "session-unknown");
+    const [stranger, device] = [signer.commitAhead("stranger"), signer.commitAhead("device")];
+    expect(await codeOf(signer.share(device.session, commitmentsOf([device])))).to.equal("session-unknown");
     now += 60_000;
     expect(signer.shareAhead(MESSAGE, { session: stranger.session, commitments: [] })).to.equal(null);
     expect(() => signer.shareAhead(MESSAGE, { session: device.session, commitments: [] })).to.throw(CryptoError);

@@ -1,0 +1,71 @@
+/**
+ * Order in which a member asks the others to sign certificates. It asks only as many as it needs, and others each time,
+ * so that members beyond the threshold add capacity. Members that failed or were slow are asked last for a while.
+ */
+import { backoff } from "../../../base/runtime/retry.js";
+
+/** Time for which a member is asked last; it doubles with each failure in a row. */
+const REST = { firstMilliseconds: 5_000, longestMilliseconds: 120_000 } as const;
+/** A response is slow after this time, plus a multiple of the usual one. */
+const SLOW = { milliseconds: 500, times: 4 } as const;
+
+interface Standing {
+  failures: number;
+  restsUntil: number;
+  /** Of its last response. */
+  milliseconds: number | undefined;
+}
+
+export class Rota {
+  readonly #members: ReadonlyMap<number, Standing>;
+  readonly #now: () => number;
+  #turn: number;
+
+  /**
+   * @param seats of the other members
+   * @param own this member's seat, so that members begin at different places
+   * @param now milliseconds, from any monotonic clock
+   */
+  constructor(seats: readonly number[], own: number, now: () => number = () => performance.now()) {
+    this.#members = new Map(seats.map((seat) => [seat, { failures: 0, restsUntil: 0, milliseconds: undefined }]));
+    this.#now = now;
+    this.#turn = own - 1;
+  }
+
+  /** Returns all seats in the order for one signature, which takes the turns of the first `needed`. */
+  next(needed: number): number[] {
+    const now = this.#now();
+    const all = [...this.#members];
+    const ready = all.filter(([, { restsUntil }]) => restsUntil <= now).map(([seat]) => seat);
+    const resting = all.filter(([seat]) => !ready.includes(seat)).sort(([, a], [, b]) => a.failures - b.failures);
+    const first = this.#turn % Math.max(1, ready.length);
+    this.#turn += needed;
+    return [...ready.slice(first), ...ready.slice(0, first), ...resting.map(([seat]) => seat)];
+  }
+
+  /** Awaits a request to a member, and notes a slow response. */
+  async timed<T>(seat: number, request: Promise<T>): Promise<T> {
+    const begun = this.#now();
+    const answer = await request;
+    const own = this.#members.get(seat) as Standing;
+    own.milliseconds = this.#now() - begun;
+    const known = [...this.#members.values()].flatMap(({ milliseconds }) => milliseconds ?? []).sort((a, b) => a - b);
+    const usual = known[(known.length - 1) >> 1] as number;
+    if (own.milliseconds > SLOW.milliseconds + SLOW.times * usual) this.failed(seat);
+    return answer;
+  }
+
+  /** Notes that a member did not respond, or sent an invalid part. */
+  failed(seat: number): void {
+    const own = this.#members.get(seat);
+    const now = this.#now();
+    // Concurrent requests fail together, and count once.
+    if (own !== undefined && own.restsUntil <= now) own.restsUntil = now + backoff(own.failures++, REST, 1);
+  }
+
+  /** Notes that a member's share is part of a valid signature. A slow member goes on resting. */
+  signed(seat: number): void {
+    const own = this.#members.get(seat);
+    if (own !== undefined && own.restsUntil <= this.#now()) own.failures = 0;
+  }
+}
