@@ -93,6 +93,7 @@ describe("docs/protocol.md", () => {
       claimCommitments: "commitments to measurements",
       issuerRecord: "issuer record",
       revokedCertificate: "record of a revoked certificate",
+      message: "signed message",
     } satisfies Record<keyof typeof COSE_TYP, string>;
     for (const [name, row] of Object.entries(types)) {
       expect(rowOf(row)[2], row).to.equal(String(COSE_TYP[name as keyof typeof COSE_TYP]));

@@ -4,6 +4,7 @@
  *
  * In the examples, `trust` is a result of `verifyBundle`, `checks` is `{ bls: nobleBls, device: nobleSignatures }`, `device`
  * has a device's `key` and its `sign`, `signByGroup` and `signByBls` are the swarm's signatures, and `now` is in seconds.
+ * `signedMessage` is a result of `signMessage` for the audience `telemetry`.
  */
 export * from "../base/encoding/refusal.js";
 export * from "../base/encoding/cbor.js";
@@ -18,6 +19,8 @@ export * from "../ca/core/drl.js";
 export * from "../ca/core/head-memory.js";
 export * from "../ca/core/presentation.js";
 export * from "../ca/core/verify.js";
+export * from "../ca/core/signed-message.js";
+export * from "../ca/core/verify-message.js";
 export * from "../ca/core/committee-list.js";
 export * from "../ca/core/manifest.js";
 export * from "../ca/core/manifest-nodes.js";

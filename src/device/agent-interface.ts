@@ -74,6 +74,14 @@ export interface ProveOptions {
   readonly signal?: AbortSignal;
 }
 
+export interface MessageOptions {
+  /** Receiver and purpose, which the verifier requires too: 1 to 255 bytes. */
+  readonly audience: string;
+  /** Makes no connection. If the stored revocation proof has expired, the message has none, and the verifier needs its own. */
+  readonly offline?: boolean;
+  readonly signal?: AbortSignal;
+}
+
 export interface Agent {
   readonly provisioning: Provisioning;
   /** Undefined before the first bundle. */
@@ -118,6 +126,11 @@ export interface Agent {
   drlProof(options?: { index?: number; algorithm?: GroupAlgorithm; signal?: AbortSignal }): Promise<Uint8Array>;
   /** Answers a verifier's challenge (16 to 64 bytes) with an encoded presentation. */
   prove(challenge: Uint8Array, options?: ProveOptions): Promise<Uint8Array>;
+  /**
+   * Signs content of at most 1 MiB for `verifyMessage`, or for a contract; text is encoded as UTF-8. Fetches a revocation
+   * proof only if the stored one is in the last quarter of its lifetime.
+   */
+  signMessage(content: Uint8Array | string, options: MessageOptions): Promise<Uint8Array>;
   /** How this machine shows what it runs. @throws SwarmkeepError `no-evidence` */
   evidence(): Promise<MachineEvidence>;
   /**

@@ -2,10 +2,21 @@
  * The device's agent: requests a certificate from the swarm, renews it, proves possession of it, and revokes it. It
  * needs no account, no gas and no ledger; it finds validators in the committee list of its trust bundle.
  */
-import { type Certificate, checkValidity, decodeCertificate, verifyCertificate } from "../ca/core/certificate.js";
+import { randomBytes } from "@noble/hashes/utils.js";
+
+import type { MeshTrust } from "../ca/core/bundle.js";
+import {
+  type Certificate,
+  checkCertificateSignature,
+  checkValidity,
+  decodeCertificate,
+} from "../ca/core/certificate.js";
 import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../ca/core/drl.js";
 import { verifyCertificateRequest } from "../ca/core/x509/pkcs10.js";
 import { makePresentation } from "../ca/core/presentation.js";
+import { MESSAGE_ID_LENGTH, signMessage } from "../ca/core/signed-message.js";
+import { keysOf } from "../committee/core/succession.js";
+import { equalBytes } from "../base/crypto/bytes.js";
 import { Refusal } from "../base/encoding/refusal.js";
 import { isSameKey } from "../base/encoding/same-key.js";
 import { CA_PATH } from "../ca/core/paths.js";
@@ -13,7 +24,7 @@ import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { COSE_ALG, type KeyType } from "../base/statements/cose.js";
+import { COSE_ALG, type GroupAlgorithm, type KeyType } from "../base/statements/cose.js";
 import type { AnonymousCredentials } from "../attestation/client/anonymous/anonymous.js";
 import { renewalTime } from "../ca/client/device/backoff.js";
 import { obtainAdmission } from "../ca/client/device/candidacy.js";
@@ -47,7 +58,8 @@ const RETRY_SECONDS = 60;
  * left.
  */
 const PROOF_MARGIN_SECONDS = 30;
-const proofMargin = ({ issued, expires }: DrlHead): number => Math.min(PROOF_MARGIN_SECONDS, (expires - issued) / 4);
+const quarterOfLifetime = ({ issued, expires }: DrlHead): number => (expires - issued) / 4;
+const proofMargin = (head: DrlHead): number => Math.min(PROOF_MARGIN_SECONDS, quarterOfLifetime(head));
 
 /**
  * @throws errors of reading the store
@@ -97,6 +109,37 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       code: "no-certificate",
       advice: "Run `swarmkeep device enroll` first.",
     });
+  };
+  /** The certificate that was verified last, so that a message costs no pairing. */
+  let intact: { readonly encoded: Uint8Array; readonly trust: MeshTrust } | undefined;
+  const validCertificate = async (): Promise<Certificate & { readonly encoded: Uint8Array }> => {
+    const encoded = await needCertificate();
+    const decoded = decodeCertificate(encoded);
+    checkValidity(decoded, seconds(clock));
+    const { trust } = mesh;
+    const keys = keysOf(decoded.generation, trust, seconds(clock));
+    if (intact?.trust !== trust || !equalBytes(intact.encoded, encoded)) {
+      // A certificate damaged on disk would be refused by every verifier.
+      try {
+        checkCertificateSignature(decoded, { ...trust, keys }, checks);
+      } catch (error) {
+        throw error instanceof Refusal ? damagedFile(store.certificatePath, error) : error;
+      }
+      intact = { encoded, trust };
+    }
+    return { ...decoded, encoded };
+  };
+  /** Returns the stored revocation proof if it is valid for more than `margin` seconds. */
+  const storedProof = async (
+    algorithm: GroupAlgorithm,
+    margin: (head: DrlHead) => number,
+  ): Promise<Uint8Array | undefined> => {
+    const stored = await store.proof();
+    if (stored === undefined) return undefined;
+    const proof = decodeDrlProof(stored);
+    return proof.algorithm === algorithm && proof.head.expires > seconds(clock) + margin(proof.head)
+      ? stored
+      : undefined;
   };
   /** Returns the key of an unfinished request of this kind, so that a restart continues with it. */
   const newKeyFor = async (
@@ -281,25 +324,10 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async prove(challenge, { audience, fresh = true, signal } = {}) {
-      const encoded = await needCertificate();
-      const { key, algorithm, ...fields } = decodeCertificate(encoded);
-      checkValidity(fields, seconds(clock));
-      // A certificate damaged on disk would be refused by every verifier.
-      try {
-        verifyCertificate(encoded, mesh.trust, seconds(clock), checks);
-      } catch (error) {
-        if (error instanceof Refusal && error.code === "bad-signature") throw damagedFile(store.certificatePath, error);
-        throw error;
-      }
-      const stored = await store.proof();
-      const lasts =
-        stored !== undefined &&
-        decodeDrlProof(stored).algorithm === algorithm &&
-        decodeDrlProof(stored).head.expires > seconds(clock) + proofMargin(decodeDrlProof(stored).head);
+      const { encoded, key, algorithm } = await validCertificate();
       const drlProof =
-        stored !== undefined && lasts && !fresh
-          ? stored
-          : await agent.drlProof({ algorithm, ...(signal && { signal }) });
+        (fresh ? undefined : await storedProof(algorithm, proofMargin)) ??
+        (await agent.drlProof({ algorithm, ...(signal && { signal }) }));
       const holder = await keystore.find(key);
       return makePresentation({
         certificate: encoded,
@@ -307,6 +335,25 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
         challenge,
         audience: audience ?? "",
         key,
+        externalAad: mesh.trust.externalAad,
+        sign: (message) => holder.sign(message),
+      });
+    },
+
+    async signMessage(content, { audience, offline = false, signal }) {
+      const { encoded, key, algorithm } = await validCertificate();
+      const drlProof = offline
+        ? await storedProof(algorithm, () => 0)
+        : ((await storedProof(algorithm, quarterOfLifetime)) ??
+          (await agent.drlProof({ algorithm, ...(signal && { signal }) })));
+      const holder = await keystore.find(key);
+      return signMessage({
+        content,
+        audience,
+        signedAt: seconds(clock),
+        id: randomBytes(MESSAGE_ID_LENGTH),
+        certificate: encoded,
+        drlProof,
         externalAad: mesh.trust.externalAad,
         sign: (message) => holder.sign(message),
       });

@@ -9,6 +9,7 @@ import * as contracts from "../../src/api/contracts.js";
 import * as keys from "../../src/api/keys.js";
 import * as sealing from "../../src/api/sealing.js";
 import * as shards from "../../src/api/shards.js";
+import { issue, p256Holder, signedMessage } from "../ca/core/fixtures.js";
 import { connection } from "../contracts/mesh.js";
 import { withFleet } from "../contracts/shard-map-fixture.js";
 import { DIGEST, postSigningDevice } from "../shards/client/signing-device.js";
@@ -24,7 +25,11 @@ async function contractsValues(): Promise<Record<string, unknown>> {
   const { anchor, meshId } = mesh;
   const signature = await postSigningDevice(mesh, { version: 1 });
   const [address, { provider }] = [await anchor.getAddress(), connection.ethers];
+  const { key, sign } = p256Holder();
+  const certificate = issue({ key });
   return {
+    certificate,
+    signedMessage: await signedMessage({ certificate, sign }),
     signature,
     digest: DIGEST,
     address,

@@ -106,6 +106,7 @@ export async function verifyValues(): Promise<Record<string, unknown>> {
     message: seed("message"),
     head: verify.decodeDrlProof(drlProof).head,
     presentation: await verify.makePresentation({ ...shown, ...device }),
+    signedMessage: await fixtures.signedMessage(),
     gateway: fixtures.issue({ deviceClass: 2 }, eddsa),
     csr: await verify.makeCertificateRequest(
       { commonName: "lamp", key: device.key, names: ["lamp.example"] },

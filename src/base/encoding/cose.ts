@@ -3,6 +3,8 @@
  * it is the format of Swarmkeep's signed objects: tag 18, protected header `{1: alg, 16: typ}`, no unprotected header,
  * deterministic CBOR (docs/protocol.md, section 2.2).
  */
+import { concatBytes } from "@noble/hashes/utils.js";
+
 import { type CborKey, type CborLimits, type CborValue, DEFAULT_LIMITS, decodeCbor, encodeCbor } from "./cbor.js";
 import { COSE_HEADER } from "../statements/cose.js";
 import { Refusal, malformed } from "./refusal.js";
@@ -57,7 +59,7 @@ export function encodeCoseSign1(message: CoseSign1, { tagged = true } = {}): Uin
     message.payload,
     message.signature,
   ]);
-  return tagged ? Uint8Array.of(SIGN1_TAG, ...body) : body;
+  return tagged ? concatBytes(Uint8Array.of(SIGN1_TAG), body) : body;
 }
 
 const readSign1 = tuple({

@@ -13,6 +13,9 @@ import { SwarmkeepError } from "../statements/errors.js";
  * - `head-stale`: the head of the revocation list has expired.
  * - `head-future`: the head of the revocation list is from the future.
  * - `head-rollback`: the head of the revocation list is older than one seen before.
+ * - `message-stale`: a signed message was received too long after its signing.
+ * - `message-future`: a signed message names a time after its receipt.
+ * - `proof-missing`: neither a signed message nor its verifier has a revocation proof.
  * - `revoked`: the revocation list contains the device.
  * - `not-listed`: a proof of the revocation list or the manifest does not cover this device.
  * - `wrong-challenge`: the answer belongs to another challenge.
@@ -34,6 +37,9 @@ export type RefusalCode =
   | "head-stale"
   | "head-future"
   | "head-rollback"
+  | "message-stale"
+  | "message-future"
+  | "proof-missing"
   | "revoked"
   | "not-listed"
   | "wrong-challenge"
@@ -56,6 +62,10 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   "head-stale": "The presenter has to fetch a newer revocation proof.",
   "head-future": "Correct the clock of this machine.",
   "head-rollback": "The presenter has to fetch a newer revocation proof.",
+  "message-stale": "Check the signer's clock, or allow older messages (maximumAgeSeconds, --max-age).",
+  "message-future": "Check the clocks of the signer and of the receiver.",
+  "proof-missing":
+    "Give the verifier a proof (drlProof, --proof or --validator): the device signed without a connection.",
   revoked: "Do not admit the device. Its registrar knows the reason of the revocation.",
   "not-listed": "The sender has to fetch a proof for its own index.",
   "wrong-challenge": "Answer the challenge of the current connection.",

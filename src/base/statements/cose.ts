@@ -10,8 +10,8 @@ export const COSE_ALG = {
 export type GroupAlgorithm = typeof COSE_ALG.bls | typeof COSE_ALG.eddsa;
 export type DeviceAlgorithm = typeof COSE_ALG.es256 | typeof COSE_ALG.eddsa;
 
-/** Header parameters (RFC 9052, section 3.1; `typ` is RFC 9596). */
-export const COSE_HEADER = { alg: 1, typ: 16 } as const;
+/** Header parameters (RFC 9052, section 3.1; `claims` is RFC 9597, `typ` RFC 9596), and two private ones of messages. */
+export const COSE_HEADER = { alg: 1, kid: 4, claims: 15, typ: 16, certificate: -65537, drlProof: -65538 } as const;
 
 /** `typ` of each signed object, from the experimental range of CoAP content formats (RFC 7252, section 12.3). */
 export const COSE_TYP = {
@@ -34,6 +34,7 @@ export const COSE_TYP = {
   claimCommitments: 65027,
   issuerRecord: 65040,
   revokedCertificate: 65050,
+  message: 65070,
 } as const;
 
 /**
@@ -41,6 +42,7 @@ export const COSE_TYP = {
  * class] of a certificate, and the verdict of an attestation.
  */
 export const CLAIM = {
+  aud: 3,
   exp: 4,
   nbf: 5,
   iat: 6,

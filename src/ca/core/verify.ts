@@ -1,10 +1,8 @@
 /** Verifies a presentation: whether it proves the identity of a device of this mesh, here and now. */
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { scopesOverlap } from "../../base/statements/scope.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import {
-  type Certificate,
   type CertificateFields,
   type CertificateTrust,
   checkCertificateSignature,
@@ -14,11 +12,12 @@ import {
 import { type DrlHead, type HeadTrust, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "./drl.js";
 import type { HeadMemory } from "./head-memory.js";
 import { type Answer, checkAnswerSignature, decodeAnswer, decodePresentation } from "./presentation.js";
+import { type ScopeRequirement, checkScope } from "./required-scope.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
 
-export interface VerificationRequest {
+export interface VerificationRequest extends ScopeRequirement {
   /** A verified trust bundle (`verifyBundle`), or the same data from another source. */
   readonly trust: CertificateTrust & HeadTrust;
   readonly presentation: Uint8Array;
@@ -26,10 +25,6 @@ export interface VerificationRequest {
   readonly challenge: Uint8Array;
   /** Expected audience of the answer. Default: the empty text. */
   readonly audience?: string;
-  /** The required scope. */
-  readonly scope: string;
-  /** `overlap` (default): one scope contains the other. `equal`: both are the same. */
-  readonly scopeRule?: "overlap" | "equal";
   /**
    * Seconds since 1970; undefined on a device without a clock, which then uses the time of the newest revocation head.
    */
@@ -79,7 +74,7 @@ function judge(request: VerificationRequest): Accepted {
   checkAddressee(answer, request, presentation.certificate);
   const keys = keysOf(certificate.generation, trust, now ?? proof.head.issued);
   if (now !== undefined) checkValidity(certificate, now);
-  checkScope(certificate, request);
+  checkScope(certificate.scope, request);
   checkNotRevoked(proof, certificate.index);
 
   checkAnswerSignature(answer, certificate.key, trust.externalAad, checks.device);
@@ -107,9 +102,4 @@ function checkAddressee(answer: Answer, request: VerificationRequest, certificat
     const [found, wanted] = [JSON.stringify(answer.audience), JSON.stringify(audience)];
     throw new Refusal("wrong-audience", `the presentation is intended for ${found}, not for ${wanted}`);
   }
-}
-
-function checkScope({ scope }: Certificate, request: VerificationRequest): void {
-  const counts = request.scopeRule === "equal" ? scope === request.scope : scopesOverlap(scope, request.scope);
-  if (!counts) throw new Refusal("out-of-scope", `the certificate is valid in ${scope}, not in ${request.scope}`);
 }

@@ -15,6 +15,7 @@ import {
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { type DrlHead, drlHeadToSign, drlPosition, encodeDrlProof } from "../../../src/ca/core/drl.js";
 import { DrlTree } from "../../../src/ca/core/drl-tree.js";
+import { type MessageRequest, signMessage } from "../../../src/ca/core/signed-message.js";
 import { Refusal, type RefusalCode } from "../../../src/base/encoding/refusal.js";
 import { type SignatureChecks, nobleSignatures } from "../../../src/base/encoding/signatures.js";
 import { signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
@@ -156,6 +157,21 @@ export function listProof({
   };
   const signature = groupSign(algorithm, drlHeadToSign(algorithm, head, { revocations, externalAad }));
   return encodeDrlProof({ head, algorithm, signature, ...tree.prove(drlPosition(index).position) });
+}
+
+/** A message of the device of `issue`, with its revocation proof. */
+export function signedMessage(changes: Partial<MessageRequest> = {}): Promise<Uint8Array> {
+  return signMessage({
+    content: "23.5",
+    audience: "telemetry",
+    signedAt: NOW,
+    id: seed("id").slice(16),
+    certificate: issue({}, COSE_ALG.eddsa),
+    drlProof: listProof({ algorithm: COSE_ALG.eddsa }),
+    externalAad,
+    sign: ed25519Holder().sign,
+    ...changes,
+  });
 }
 
 export function drlTree(devices: number, listed: readonly number[]): DrlTree {

@@ -45,6 +45,7 @@ import {
   encodePresentation,
   makePresentation,
 } from "../../../src/ca/core/presentation.js";
+import { decodeSignedMessage, encodeSignedMessage } from "../../../src/ca/core/signed-message.js";
 import { REQUEST_KIND, decodeRequest, encodeRequestPayload, signRequest } from "../../../src/ca/core/request.js";
 import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
@@ -74,6 +75,7 @@ import {
   p256Holder,
   seed,
   trust,
+  signedMessage,
 } from "./fixtures.js";
 
 /** Decoders of certificates, their requests and encodings, with valid inputs. */
@@ -233,6 +235,7 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
       encodeSignedDrlHead,
     ),
     fuzzTarget("decodePresentation", [presentation], decodePresentation, encodePresentation),
+    fuzzTarget("decodeSignedMessage", [await signedMessage()], decodeSignedMessage, encodeSignedMessage),
     fuzzTarget("decodeAnswer", [decodePresentation(presentation).answer], decodeAnswer, encodeSignedObject),
     fuzzTarget("decodeCommitteeList", [list], decodeCommitteeList, (found) =>
       encodeCommitteeList(committeeListPayload(found), found.signature),

@@ -1,0 +1,16 @@
+/** The scope that a verifier requires of a certificate. */
+import { Refusal } from "../../base/encoding/refusal.js";
+import { scopesOverlap } from "../../base/statements/scope.js";
+
+export interface ScopeRequirement {
+  /** The required scope. */
+  readonly scope: string;
+  /** `overlap` (default): one scope contains the other. `equal`: both are the same. */
+  readonly scopeRule?: "overlap" | "equal";
+}
+
+/** @throws Refusal `out-of-scope` */
+export function checkScope(found: string, { scope, scopeRule }: ScopeRequirement): void {
+  const counts = scopeRule === "equal" ? found === scope : scopesOverlap(found, scope);
+  if (!counts) throw new Refusal("out-of-scope", `the certificate is valid in ${found}, not in ${scope}`);
+}
