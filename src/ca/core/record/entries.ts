@@ -39,7 +39,8 @@ export type Way = (typeof WAYS)[number];
 export const digits = (value: number, bytes: number): string => value.toString(16).padStart(2 * bytes, "0");
 const numberAt = (entry: Entry, offset: number, bytes: number): number =>
   Number.parseInt(entry.slice(2 * offset, 2 * (offset + bytes)), 16);
-const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
+export const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
+export const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
 const wayAt = (entry: Entry, offset: number): Way => WAYS[numberAt(entry, offset, 1)] ?? "unknown";
 
 export const deviceOf = (entry: Entry): number => numberAt(entry, 0, 6);
@@ -66,7 +67,7 @@ export function claimEntry({ index, period, k, digest }: IssuedRecord): Entry {
 }
 
 export function claimOf(entry: Entry): IssuedRecord {
-  const digest = Uint8Array.from(Buffer.from(entry.slice(32), "hex"));
+  const digest = bytesOf(entry.slice(32));
   return { index: deviceOf(entry), period: numberAt(entry, 6, 6), k: numberAt(entry, 12, 4), digest };
 }
 

@@ -2,7 +2,7 @@
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, nullable, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { malformed } from "../../../base/encoding/refusal.js";
-import { END_OF_INDEXES, ENTRY_BYTES, type Entry, TABLES, type Table, deviceOf, entriesIn } from "./entries.js";
+import { END_OF_INDEXES, ENTRY_BYTES, type Entry, TABLES, type Table, bytesOf, deviceOf, entriesIn, hexOf } from "./entries.js";
 
 /** Bytes of entries that a member reads for one page. It then completes the last device. */
 export const PAGE_BYTES = 128 << 10;
@@ -110,7 +110,7 @@ export function decodeRecordQuery(encoded: Uint8Array): RecordAccess & RecordQue
 }
 
 export function encodeRecordPage({ entries, end, known, begins }: RecordPage): Uint8Array {
-  return encodeCbor([new Uint8Array(Buffer.from(entries.join(""), "hex")), end, known, begins]);
+  return encodeCbor([bytesOf(entries.join("")), end, known, begins]);
 }
 
 /**
@@ -121,7 +121,7 @@ export function decodeRecordPage(encoded: Uint8Array, table: Table, { from, to }
   const { entries: packed, ...page } = readPage(decodeCbor(encoded, "page", PAGE), "page");
   if (page.end <= from || page.end > to) throw malformed("page.end", `is ${page.end}, outside ${from + 1} to ${to}`);
   if (packed.length % ENTRY_BYTES[table] !== 0) throw malformed("page.entries", `have ${packed.length} bytes`);
-  const entries = entriesIn(Buffer.from(packed.buffer, packed.byteOffset, packed.length).toString("hex"), table);
+  const entries = entriesIn(hexOf(packed), table);
   const [first, last] = [entries[0], entries.at(-1)];
   if (entries.some((entry, i) => i > 0 && entry <= (entries[i - 1] as Entry))) {
     throw malformed("page.entries", "are not strictly ascending");

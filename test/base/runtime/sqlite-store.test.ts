@@ -1,0 +1,73 @@
+import { copyFile, readFile, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
+import { openSqlite, openWebAssembly } from "../../../src/base/runtime/sqlite.js";
+import { refused } from "../../../src/base/statements/errors.js";
+import { codeOf } from "../../errors.js";
+import { removeScratchFolders, scratchFolder } from "./scratch.js";
+
+const SCHEMA = "CREATE TABLE IF NOT EXISTS rows (n INTEGER PRIMARY KEY, content BLOB)";
+const ENGINES = { "this Node's": openSqlite, WebAssembly: async (path: string) => openWebAssembly(path) };
+
+const add = (store: SqliteStore, n: number, bytes = 1): unknown =>
+  store.statement("INSERT INTO rows VALUES (?, zeroblob(?))").run(n, bytes);
+const numbers = (store: SqliteStore): number[] =>
+  (store.statement("SELECT n FROM rows").all() as { n: number }[]).map(({ n }) => n);
+
+for (const [name, engine] of Object.entries(ENGINES)) {
+  describe(`a daemon's database, with ${name} SQLite`, () => {
+    after(removeScratchFolders);
+    const fresh = async () => {
+      const path = join(await scratchFolder(), "test.sqlite");
+      return { path, store: await SqliteStore.open(path, SCHEMA, engine) };
+    };
+
+    it("has each resolved write in its files as a killed process leaves them, also across checkpoints", async () => {
+      const { path, store } = await fresh();
+      for (let n = 1; n <= 7; n++) await store.write(() => add(store, n, 1 << 20));
+      await store.write(() => add(store, 8));
+      const copy = join(await scratchFolder(), "copy.sqlite");
+      for (const suffix of ["", "-wal"]) await copyFile(path + suffix, copy + suffix);
+      expect((await stat(`${path}-wal`)).size, "the log was emptied").to.be.below(4 << 20);
+      expect([(await stat(path)).mode & 0o077, (await stat(`${path}-wal`)).mode & 0o077]).to.deep.equal([0, 0]);
+      await store.close();
+      const again = await SqliteStore.open(copy, SCHEMA, engine);
+      expect(numbers(again)).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 8]);
+      await again.close();
+    });
+
+    it("passes on a refusal to its writer alone, and undoes a write that fails", async () => {
+      const { store } = await fresh();
+      const refuse = (): never => {
+        throw refused("no", "no", "Do not.");
+      };
+      const outcomes = [() => add(store, 1), refuse, () => add(store, 2)].map((work) => codeOf(store.write(work)));
+      expect(await Promise.all(outcomes)).to.deep.equal(["done", "no", "done"]);
+      expect(await codeOf(store.write(() => [add(store, 3), add(store, 1)]))).to.equal("database-failed");
+      await store.write(() => add(store, 4));
+      expect(numbers(store)).to.deep.equal([1, 2, 4]);
+      await store.close();
+      expect(await codeOf(store.write(() => add(store, 5)))).to.equal("database-closed");
+    });
+
+    it("reports a full disk, and continues when there is room", async () => {
+      const { store } = await fresh();
+      store.statement("PRAGMA max_page_count = 16").all();
+      expect(await codeOf(store.write(() => add(store, 1, 1 << 20)))).to.equal("disk-full");
+      await store.write(() => add(store, 2));
+      expect(numbers(store)).to.deep.equal([2]);
+      await store.close();
+    });
+
+    it("refuses a file that is not a database, and leaves it as it is", async () => {
+      const path = join(await scratchFolder(), "test.sqlite");
+      const content = "not a database ".repeat(100);
+      await writeFile(path, content);
+      expect(await codeOf(SqliteStore.open(path, SCHEMA, engine))).to.equal("database-failed");
+      expect(await readFile(path, "utf8")).to.equal(content);
+    });
+  });
+}
