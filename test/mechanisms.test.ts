@@ -84,6 +84,7 @@ const RULES: readonly Rule[] = [
       "base/encoding/hex.ts": "the mechanism",
       "attestation/node/pending-records.ts": FLAT,
       "attestation/node/record-summary.ts": FLAT,
+      "ca/record/entries.ts": FLAT,
       "explorer/abi.ts": FLAT,
       "shards/store/pack-store.ts": FLAT,
     },

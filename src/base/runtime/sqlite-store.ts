@@ -68,8 +68,16 @@ export class SqliteStore {
   /** Returns a prepared statement. Those that change rows may run only within `write`. */
   statement(sql: string): SqliteStatement {
     if (this.#closing !== undefined && this.#writing === undefined) throw this.#failure;
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) this.#statements.set(sql, (statement = this.#sqlite.prepare(sql)));
+    const known = this.#statements.get(sql);
+    if (known !== undefined) return known;
+    const prepared = this.#sqlite.prepare(sql);
+    const statement: SqliteStatement = {
+      run: (...values) => prepared.run(...values),
+      all: (...values) => prepared.all(...values),
+      // In WebAssembly, `get` leaves the statement open, which would block checkpoints.
+      get: (...values) => prepared.all(...values)[0],
+    };
+    this.#statements.set(sql, statement);
     return statement;
   }
 
@@ -116,7 +124,8 @@ export class SqliteStore {
         if (fstatSync(this.#log.fd).size >= CHECKPOINT_BYTES) await this.#checkpoint();
       } catch (error) {
         for (const { reject } of batch) reject(storeError(this.#path, error));
-        if (this.#failure?.code === "database-failed") for (const one of this.#queue.splice(0)) one.reject(this.#failure);
+        if (this.#failure?.code === "database-failed")
+          for (const one of this.#queue.splice(0)) one.reject(this.#failure);
         await nextTurn();
       }
     }
@@ -178,7 +187,8 @@ function failed(path: string, cause: unknown): SwarmkeepError {
   return new SwarmkeepError(`the database ${path} cannot be used: ${cause instanceof Error ? cause.message : cause}`, {
     kind: "environment",
     code: "database-failed",
-    advice: "Check the disk and that no other process has the file open, then restart this process. Restore a damaged file from a backup.",
+    advice:
+      "Check the disk and that no other process has the file open, then restart this process. Restore a damaged file from a backup.",
     details: { path },
     cause,
   });

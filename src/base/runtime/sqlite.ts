@@ -44,16 +44,37 @@ export function openWebAssembly(path: string): Sqlite {
   const database = new Database(path);
   // It has no shared memory, and SQLite needs that for a write-ahead log unless the lock is exclusive.
   database.exec("PRAGMA locking_mode = EXCLUSIVE");
-  const statements: ReturnType<WebAssemblyDatabase["prepare"]>[] = [];
+  type Prepared = ReturnType<WebAssemblyDatabase["prepare"]>;
+  const statements = new Set<Prepared>();
   return {
     exec: (sql) => database.exec(sql),
     prepare(sql) {
-      const statement = database.prepare(sql);
-      statements.push(statement);
+      let statement: Prepared | undefined;
+      const prepared = (): Prepared => {
+        statements.add((statement ??= database.prepare(sql)));
+        return statement;
+      };
+      /** After a failure the package can neither reset a statement nor finalise it without repeating the error. */
+      function use<T>(work: (one: Prepared) => T): T {
+        const one = prepared();
+        try {
+          return work(one);
+        } catch (error) {
+          statements.delete(one);
+          statement = undefined;
+          try {
+            one.finalize();
+          } catch {
+            // The same error.
+          }
+          throw error;
+        }
+      }
+      prepared();
       return {
-        run: (...values) => statement.run(values),
-        all: (...values) => statement.all(values),
-        get: (...values) => statement.get(values) ?? undefined,
+        run: (...values) => use((one) => one.run(values)),
+        all: (...values) => use((one) => one.all(values)),
+        get: (...values) => use((one) => one.get(values)) ?? undefined,
       };
     },
     close() {

@@ -14,7 +14,7 @@ export const CA_PATH = {
   names: "/v1/names",
   log: "/v1/log",
   logEntries: "/v1/log/entries",
-  /** `record/pages.ts`: for registrars, and for members after a handover. */
+  /** src/ca/record/pages.ts: for registrars, and for members after a handover. */
   issued: "/v1/issued",
   records: "/v1/records",
   /** Between members (`issued-serials.ts`, src/committee/core/member-messages.ts). */

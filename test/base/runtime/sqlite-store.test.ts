@@ -42,7 +42,7 @@ for (const [name, engine] of Object.entries(ENGINES)) {
     it("passes on a refusal to its writer alone, and undoes a write that fails", async () => {
       const { store } = await fresh();
       const refuse = (): never => {
-        throw refused("no", "no", "Do not.");
+        throw refused("no", "the row is not wanted", "Write another row instead.");
       };
       const outcomes = [() => add(store, 1), refuse, () => add(store, 2)].map((work) => codeOf(store.write(work)));
       expect(await Promise.all(outcomes)).to.deep.equal(["done", "no", "done"]);

@@ -15,8 +15,8 @@ import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { type Validators, askPatiently, openValidators } from "../../../committee/client/swarm-signature.js";
 import type { CommitteeMember } from "../../core/committee-list.js";
 import { CA_PATH } from "../../core/paths.js";
-import { END_OF_INDEXES, byDevice, deviceOf, isMark, timeOf } from "../../core/record/entries.js";
-import { RecordReader, type RecordSource, type Round, beginningOf } from "../../core/record/merging.js";
+import { END_OF_INDEXES, byDevice, deviceOf, isMark, timeOf } from "../../record/entries.js";
+import { RecordReader, type RecordSource, type Round, beginningOf } from "../../record/merging.js";
 import {
   ACCESS_SECONDS,
   type DeviceRange,
@@ -27,7 +27,7 @@ import {
   decodeRecordPage,
   encodeRecordQuery,
   tableOf,
-} from "../../core/record/pages.js";
+} from "../../record/pages.js";
 import { type DeviceRefusal, type IssuedCertificate, certificatesIn, refusalsIn } from "./record-merging.js";
 import { signByAccount } from "./registrar.js";
 

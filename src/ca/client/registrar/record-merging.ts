@@ -1,14 +1,6 @@
 /** Turns the members' entries into the certificates and refusals that a registrar sees. */
-import {
-  type Entry,
-  type Way,
-  certificateOf,
-  isMark,
-  refusalOf,
-  serialOf,
-  withoutWay,
-} from "../../core/record/entries.js";
-import { type Report, confirmedCertificates, countsOf } from "../../core/record/merging.js";
+import { type Entry, type Way, certificateOf, isMark, refusalOf, serialOf, withoutWay } from "../../record/entries.js";
+import { type Report, confirmedCertificates, countsOf } from "../../record/merging.js";
 
 export interface IssuedCertificate {
   /** The device. A server's certificate by ACME has that of its credential. */

@@ -3,8 +3,8 @@
  * with the device's index, so that they sort by device, and two members agree if their bytes are equal. They are held
  * as hexadecimal text, which compares and counts faster than arrays of bytes.
  */
-import type { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { IssuedRecord } from "../issued-serials.js";
+import type { SwarmkeepError } from "../../base/statements/errors.js";
+import type { IssuedRecord } from "../core/issued-serials.js";
 
 /** Bytes of an entry in each table. */
 export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512 } as const;
@@ -40,7 +40,8 @@ export const digits = (value: number, bytes: number): string => value.toString(1
 const numberAt = (entry: Entry, offset: number, bytes: number): number =>
   Number.parseInt(entry.slice(2 * offset, 2 * (offset + bytes)), 16);
 export const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
-export const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
+export const hexOf = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
 const wayAt = (entry: Entry, offset: number): Way => WAYS[numberAt(entry, offset, 1)] ?? "unknown";
 
 export const deviceOf = (entry: Entry): number => numberAt(entry, 0, 6);

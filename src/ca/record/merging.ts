@@ -3,7 +3,7 @@
  * 13.6). Of the t signers of a certificate more than f are neither corrupt nor unavailable, so the entries that more than
  * f report include all certificates, and none that only dishonest members name.
  */
-import { type Clock, pause } from "../../../base/runtime/clock.js";
+import { type Clock, pause } from "../../base/runtime/clock.js";
 import { type Entry, digits, isMark, withoutWay } from "./entries.js";
 import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
 

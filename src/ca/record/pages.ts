@@ -1,8 +1,18 @@
 /** Requests for a range of a member's records, and the pages that answer them (docs/protocol.md, section 13.6). */
-import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import { bytes, nullable, text, tuple, uint } from "../../../base/encoding/reader.js";
-import { malformed } from "../../../base/encoding/refusal.js";
-import { END_OF_INDEXES, ENTRY_BYTES, type Entry, TABLES, type Table, bytesOf, deviceOf, entriesIn, hexOf } from "./entries.js";
+import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import {
+  END_OF_INDEXES,
+  ENTRY_BYTES,
+  type Entry,
+  TABLES,
+  type Table,
+  bytesOf,
+  deviceOf,
+  entriesIn,
+  hexOf,
+} from "./entries.js";
 
 /** Bytes of entries that a member reads for one page. It then completes the last device. */
 export const PAGE_BYTES = 128 << 10;
