@@ -27,6 +27,7 @@ const ROLES = {
   device: "On devices and gateways:",
   custody: "For keys in custody:",
   verifier: "For verifiers and auditors:",
+  shell: "For your shell:",
 } as const;
 
 /** In the order of the help. */
@@ -140,7 +141,15 @@ const GROUPS: readonly GroupEntry[] = [
     summary: "verify the mesh's random values",
     load: () => import("../committee/cli/beacon.js"),
   },
+  { name: "completion", role: "shell", summary: "print completion for bash, zsh or fish", load: () => describing("registerCompletion") },
+  { name: "man", role: "shell", summary: "write the manual pages", load: () => describing("registerMan") },
 ];
+
+/** Loads a command that describes the whole program. */
+async function describing(name: "registerCompletion" | "registerMan"): Promise<CommandGroup> {
+  const commands = await import("./help/commands.js");
+  return { register: (group) => commands[name](group, wholeProgram) };
+}
 
 const USAGE_ERROR = 2;
 

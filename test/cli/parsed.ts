@@ -11,9 +11,9 @@ export interface Parsed {
   readonly options: OptionValues;
 }
 
-/** Splits a line like a shell, for words that are plain or quoted as a whole. */
+/** Splits a line like a shell, for words that are plain or quoted as a whole. A redirection is left out. */
 export function shellWords(line: string): string[] {
-  return [...line.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)].map(
+  return [...line.replace(/ > \S+$/, "").matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)].map(
     ([, double, single, plain]) => double ?? single ?? plain ?? "",
   );
 }

@@ -2,6 +2,7 @@
 import type { Argument, Command, Option } from "commander";
 
 import { examplesOf } from "../../src/cli/help/help.js";
+import { EXIT_CODES } from "../../src/cli/help/man-pages.js";
 import { wholeProgram } from "../../src/cli/program.js";
 
 const HEAD = `# Commands
@@ -22,12 +23,7 @@ command then prints its result to the standard error.
 
 | exit code | |
 |---|---|
-| 0 | success |
-| 1 | a fault in the program |
-| 2 | invalid usage |
-| 3 | a problem of this machine: a file, a disk, a port, a passphrase |
-| 4 | refused by another party, or a failed check |
-| 5 | a network problem: waiting may help |
+${EXIT_CODES.map((text, code) => `| ${code} | ${text} |`).join("\n")}
 `;
 
 function cell(text: string): string {

@@ -158,4 +158,9 @@ export const EXAMPLES: readonly string[] = [
 
   'drl show --root "$ROOT" --validator north.example.com:7400',
   "drl proof --index 7 --out proof.bin",
+
+  "completion bash > ~/.local/share/bash-completion/completions/swarmkeep",
+  'completion zsh > "${fpath[1]}/_swarmkeep"',
+  "completion fish > ~/.config/fish/completions/swarmkeep.fish",
+  "man --out ~/.local/share/man/man1",
 ];
