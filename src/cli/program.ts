@@ -141,7 +141,12 @@ const GROUPS: readonly GroupEntry[] = [
     summary: "verify the mesh's random values",
     load: () => import("../committee/cli/beacon.js"),
   },
-  { name: "completion", role: "shell", summary: "print completion for bash, zsh or fish", load: () => describing("registerCompletion") },
+  {
+    name: "completion",
+    role: "shell",
+    summary: "print completion for bash, zsh or fish",
+    load: () => describing("registerCompletion"),
+  },
   { name: "man", role: "shell", summary: "write the manual pages", load: () => describing("registerMan") },
 ];
 

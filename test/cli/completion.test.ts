@@ -61,7 +61,12 @@ describe("completion and manual pages", () => {
   after(removeScratchFolders);
 
   const inFolder = (...words: string[]) =>
-    run("env", ["-i", "-C", folder, `HOME=${folder}`, `PATH=${process.env["PATH"]}`, "TERM=vt100", ...words], "", SECONDS);
+    run(
+      "env",
+      ["-i", "-C", folder, `HOME=${folder}`, `PATH=${process.env["PATH"]}`, "TERM=vt100", ...words],
+      "",
+      SECONDS,
+    );
   const expected = COMPLETED.map(([, completed]) => completed);
 
   withTool("zsh", "completion in bash and zsh", () => {
@@ -72,7 +77,14 @@ describe("completion and manual pages", () => {
     };
     for (const [name, words] of Object.entries(shells)) {
       it(`completes in ${name}`, async () => {
-        const { stdout } = await inFolder("zsh", "-fc", TYPIST, "typist", ...words, ...COMPLETED.map(([typed]) => typed));
+        const { stdout } = await inFolder(
+          "zsh",
+          "-fc",
+          TYPIST,
+          "typist",
+          ...words,
+          ...COMPLETED.map(([typed]) => typed),
+        );
         expect([...stdout.matchAll(/<got (.*?)[=/]?>/g)].map(([, line]) => line)).to.deep.equal(expected);
       });
     }

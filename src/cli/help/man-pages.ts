@@ -28,7 +28,8 @@ function roff(text: string): string {
 
 const nameOf = (command: Command): string => ["swarmkeep", ...wordsOf(command)].join("-");
 const item = (term: string, text: string): string[] => [".TP", `\\fB${roff(term)}\\fR`, roff(text)];
-const section = (title: string, lines: readonly string[]): string[] => (lines.length === 0 ? [] : [`.SH ${title}`, ...lines]);
+const section = (title: string, lines: readonly string[]): string[] =>
+  lines.length === 0 ? [] : [`.SH ${title}`, ...lines];
 
 function pageOf(command: Command, program: Command, date: string): string {
   const help = command.createHelp();
@@ -45,10 +46,15 @@ function pageOf(command: Command, program: Command, date: string): string {
     // Left-aligned and without hyphenation, which would break flags.
     ".nh",
     ".ad l",
-    ...section("NAME", [`${roff(nameOf(command))} \\- ${roff(help.subcommandDescription(command).split("; ")[0] ?? "")}`]),
+    ...section("NAME", [
+      `${roff(nameOf(command))} \\- ${roff(help.subcommandDescription(command).split("; ")[0] ?? "")}`,
+    ]),
     ...section("SYNOPSIS", [`\\fB${roff(["swarmkeep", ...wordsOf(command)].join(" "))}\\fR ${roff(command.usage())}`]),
     ...section("DESCRIPTION", [roff(`${description.charAt(0).toUpperCase()}${description.slice(1)}.`)]),
-    ...section("ARGUMENTS", operands.flatMap((operand) => item(operand.name(), help.argumentDescription(operand)))),
+    ...section(
+      "ARGUMENTS",
+      operands.flatMap((operand) => item(operand.name(), help.argumentDescription(operand))),
+    ),
     ...section("COMMANDS", commands),
     ...section("OPTIONS", [...new Set([command, program])].flatMap(optionsOf).flatMap(option)),
     ...section("EXIT STATUS", command === program ? EXIT_CODES.flatMap((text, code) => item(String(code), text)) : []),
