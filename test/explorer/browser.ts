@@ -8,6 +8,8 @@ import { type Browser, type BrowserContext, type Page, chromium } from "playwrig
 import { eventually } from "../e2e/waiting.js";
 
 const CHROMIUM = "/usr/bin/chromium";
+/** Limit of each wait for a page. On a busy machine, a page can take longer than the 30 s of Playwright. */
+const PATIENCE_SECONDS = 180;
 
 /** Returns the reason why pages cannot be tested on this machine, if any. */
 export function noBrowser(): string | undefined {
@@ -47,6 +49,7 @@ export interface Watched {
 
 export async function openPage(context: BrowserContext, url: string): Promise<Watched> {
   const page = await context.newPage();
+  page.setDefaultTimeout(1_000 * PATIENCE_SECONDS);
   const complaints: string[] = [];
   const strays: string[] = [];
   page.on("pageerror", (error) => complaints.push(error.message));
@@ -69,7 +72,7 @@ export const EPOCH_SHOWN = "Number(document.querySelector('.tile .big')?.innerTe
  * permits no evaluation of text.
  */
 export async function until(page: Page, expression: string): Promise<void> {
-  await eventually(expression, async () => ((await page.evaluate(expression)) === true ? true : undefined), 60);
+  await eventually(expression, async () => ((await page.evaluate(expression)) === true ? true : undefined), PATIENCE_SECONDS);
 }
 
 /** Waits until the page has loaded its data. */

@@ -3,7 +3,7 @@
  * markup.
  */
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import type { Json } from "../json.js";
 import type { Source } from "../lines.js";
@@ -253,7 +253,8 @@ export function Loaded<T>({
 export function Title({ children, kind }: { children: ComponentChildren; kind?: string }): JSX.Element {
   const heading = useRef<HTMLHeadingElement>(null);
   const state = useHealth();
-  useEffect(() => {
+  // With the page itself: other effects wait for the next frame, and the title would contradict the page until then.
+  useLayoutEffect(() => {
     document.title = `${warningIn(state)}${heading.current?.textContent ?? ""} · Swarmkeep explorer`;
   });
   return (
