@@ -1,4 +1,6 @@
 /** Signals when an endpoint may have a new block: by subscription if it has a WebSocket, otherwise by polling. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
 import { pause } from "../runtime/clock.js";
 import { backoff } from "../runtime/retry.js";
 import type { Endpoint } from "./endpoint.js";
@@ -121,6 +123,8 @@ export class HeadSignal {
       if (head <= Math.max(newest, heads.newest)) continue;
       // The announcement may still be on its way.
       await pause(this.#pollMs, ended);
+      // After a stall of this process, timers run before an announcement that has arrived meanwhile is read.
+      await nextTurn();
       if (heads.newest < head) return;
       newest = head;
     }
