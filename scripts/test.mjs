@@ -35,7 +35,7 @@ const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
  */
 const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
 const MAXIMUM_SHARDS = 64;
-const HOOKS = ["test/run-report.ts", "test/exit-check.ts"];
+const HOOKS = ["test/property-seed.ts", "test/run-report.ts", "test/exit-check.ts"];
 const DURATIONS = "test/durations.json";
 const ALLOWED_SKIPS = "test/allowed-skips.json";
 /** Files and results of the last run. */

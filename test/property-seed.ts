@@ -1,0 +1,7 @@
+/**
+ * Gives each property of fast-check the same inputs in every run, so that a result depends on the code alone.
+ * SWARMKEEP_SEED chooses others. scripts/test.mjs adds this file to each run.
+ */
+import fc from "fast-check";
+
+fc.configureGlobal({ seed: Number(process.env["SWARMKEEP_SEED"] ?? 1) });
