@@ -182,6 +182,11 @@ export class LogWorld {
   /** @param clock of members' patience with each other */
   static async open(clock = hastyClock): Promise<LogWorld> {
     const made = await withLog(await network.create());
+    // Intervals, and the member whose turn is first, follow from the chain's time, which begins at the wall clock. The
+    // turns of `interval` must not reach into the next one.
+    const { time } = made.mesh.on.networkHelpers;
+    const cycle = SEATS.length * PARAMETERS.headSeconds;
+    await time.increaseTo((Math.floor((await time.latest()) / cycle) + 1) * cycle);
     const served = await serve(made.mesh.on.provider);
     const world = new LogWorld(made, await made.log.getAddress(), served);
     world.clock = clock;

@@ -8,6 +8,7 @@ import { expect } from "chai";
 import { sendAll } from "../../../src/base/ledger/batch.js";
 import { Endpoint, isSameServer } from "../../../src/base/ledger/endpoint.js";
 import type { LedgerError, LedgerErrorCode } from "../../../src/base/ledger/errors.js";
+import { afterTimeout } from "../../after-timeout.js";
 import { endpointOf, startChain, type TestChain } from "./support/chain.js";
 import { Proxy } from "./support/proxy.js";
 import { failure } from "./support/failure.js";
@@ -33,7 +34,7 @@ describe("ledger endpoint", () => {
     proxy.lie = (_call, result) => result;
   });
 
-  async function refusal(timeoutMs = 5000): Promise<LedgerError> {
+  async function refusal(timeoutMs = 60_000): Promise<LedgerError> {
     const endpoint = endpointOf(proxy.url, { timeoutMs });
     try {
       return await failure(endpoint.send("eth_blockNumber"));
@@ -136,7 +137,7 @@ describe("ledger endpoint", () => {
 
     beforeEach(async () => {
       node = await new TwoWays().start();
-      endpoint = endpointOf(`http://${node.host}`, { webSocketUrl: `ws://${node.host}`, timeoutMs: 1_500 });
+      endpoint = endpointOf(`http://${node.host}`, { webSocketUrl: `ws://${node.host}`, timeoutMs: 60_000 });
     });
     afterEach(async () => {
       endpoint.close();
@@ -160,7 +161,7 @@ describe("ledger endpoint", () => {
       const second = await endpoint.subscribeHeads(() => undefined);
       expect(await newest()).to.equal("0x2");
       node.isSilent = true;
-      expect(await newest()).to.equal("0x1");
+      expect(await afterTimeout(60_000, newest)).to.equal("0x1");
       await second?.closed;
       node.isSilent = false;
       await endpoint.subscribeHeads(() => undefined);
@@ -171,7 +172,7 @@ describe("ledger endpoint", () => {
       await endpoint.subscribeHeads(() => undefined);
       mock.timers.enable({ apis: ["setTimeout"] });
       try {
-        node.onAnswered = () => void setImmediate(() => mock.timers.tick(1_500));
+        node.onAnswered = () => void setImmediate(() => mock.timers.tick(60_000));
         expect(await newest()).to.equal("0x2");
       } finally {
         mock.timers.reset();

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 
 import { HeadSignal } from "../../../src/base/ledger/heads.js";
+import { afterTimeout } from "../../after-timeout.js";
 import { endpointOf, startChain, type TestChain } from "./support/chain.js";
 import { failure } from "./support/failure.js";
 import { Link } from "./support/link.js";
@@ -19,10 +20,10 @@ describe("WebSockets that fail without an error", () => {
   });
 
   it("are replaced after a request without a response", async () => {
-    const endpoint = endpointOf(`ws://127.0.0.1:${link.port}`, { timeoutMs: 300 });
+    const endpoint = endpointOf(`ws://127.0.0.1:${link.port}`, { timeoutMs: 60_000 });
     await endpoint.send("eth_blockNumber");
     link.sever();
-    expect((await failure(endpoint.send("eth_blockNumber"))).code).to.equal("timeout");
+    expect((await afterTimeout(60_000, () => failure(endpoint.send("eth_blockNumber")))).code).to.equal("timeout");
     expect(await endpoint.send("eth_blockNumber")).to.match(/^0x/);
     expect(link.opened).to.equal(2);
     endpoint.close();

@@ -256,7 +256,8 @@ describe("ledger layer on a mesh", () => {
     before(async () => {
       wallet = new Wallet(keccak256("0x05"));
       await mesh.stranger.sendTransaction({ to: wallet.address, value: 10n ** 18n });
-      sender = new TransactionSender({ endpoint, wallet, replaceAfterMs: 100, pollMs: 20 });
+      // Without replacements, each broadcast is that of a new call.
+      sender = new TransactionSender({ endpoint, wallet, replaceAfterMs: 3_600_000, pollMs: 20 });
     });
 
     after(() => sender.close());
@@ -293,7 +294,8 @@ describe("ledger layer on a mesh", () => {
         };
       });
       const before = await mesh.on.ethers.provider.getBalance(mesh.members[7]?.address ?? "");
-      const sent = sender.send({ to: mesh.members[7]?.address ?? "", data: "0x", value: 5n, action: "pay" });
+      const hasty = new TransactionSender({ endpoint, wallet, replaceAfterMs: 100, pollMs: 20 });
+      const sent = hasty.send({ to: mesh.members[7]?.address ?? "", data: "0x", value: 5n, action: "pay" }).finally(() => hasty.close());
       await raised;
       await mesh.on.provider.request({ method: "evm_setAutomine", params: [true] });
       await mesh.on.networkHelpers.mine();

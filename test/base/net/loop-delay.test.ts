@@ -13,7 +13,8 @@ describe("the measured delay of the event loop", () => {
       for (const end = performance.now() + 300; performance.now() < end;);
       await setImmediate();
     }
-    await setTimeout(1_000);
+    // Timers count whole milliseconds, and may end up to one early.
+    await setTimeout(1_010);
     expect(delay.atRequest()).to.equal(0);
   });
 });

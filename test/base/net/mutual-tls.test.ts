@@ -53,9 +53,9 @@ describe("mutual TLS", () => {
       return (decodeCbor(body, "shown") as unknown[])[0];
     };
     const credentials = () => ({ key: own.key, chain: [own.certificate] });
-    expect(await shown(pin, 5_000, credentials)).to.deep.equal(own.certificate);
+    expect(await shown(pin, 60_000, credentials)).to.deep.equal(own.certificate);
     expect(await shown(pin)).to.equal(null);
-    expect(await shown({ kind: "psk", identity: PSK_IDENTITY, key: PSK }, 5_000, credentials)).to.equal(null);
+    expect(await shown({ kind: "psk", identity: PSK_IDENTITY, key: PSK }, 60_000, credentials)).to.equal(null);
   });
 
   it("uses a renewed certificate from the next request on, also with an open connection", async () => {
@@ -63,7 +63,7 @@ describe("mutual TLS", () => {
     const pkcs8 = await generateTlsKey();
     const [first, second] = [await tlsIdentity(pkcs8), await tlsIdentity(pkcs8)];
     let shown = { key: first.key, chain: [first.certificate] };
-    const client = clientOf(server, { kind: "pin", pin: identity.pin }, 5_000, () => shown);
+    const client = clientOf(server, { kind: "pin", pin: identity.pin }, 60_000, () => shown);
     const ask = async () => {
       const { body, channelBinding } = await client.request({ method: "GET", path: "/v1/shown" });
       return { certificate: (decodeCbor(body, "shown") as unknown[])[0], channelBinding };

@@ -72,11 +72,6 @@ const routes: readonly Route[] = [
       throw new Error("an inner secret");
     },
   },
-  {
-    method: "GET",
-    path: "/v1/never",
-    handle: ({ signal }) => new Promise((_, no) => signal.addEventListener("abort", no)),
-  },
 ];
 
 const closers: (() => Promise<void> | void)[] = [];
@@ -85,27 +80,34 @@ export interface Fixture {
   readonly server: RunningServer;
   readonly identity: TlsIdentity;
   client(trust?: Trust): Client;
+  /** Returns how many requests for `/v1/never` have reached their handler. */
+  running(): number;
 }
 
 export async function serve(options: Partial<ServerOptions> = {}): Promise<Fixture> {
   const identity = await tlsIdentity(await generateTlsKey());
+  let running = 0;
+  const never: Route["handle"] = ({ signal }) => {
+    running++;
+    return new Promise((_, no) => signal.addEventListener("abort", no));
+  };
   const server = await startServer({
     port: 0,
     identity,
     preSharedKey: (name) => (name === PSK_IDENTITY ? PSK : null),
-    routes,
+    routes: [...routes, { method: "GET", path: "/v1/never", handle: never }],
     log: silentLogger,
     ...options,
     limits: { ...UNHURRIED, ...options.limits },
   });
   closers.push(() => server.close(0));
-  return { server, identity, client: (trust) => clientOf(server, trust ?? { kind: "pin", pin: identity.pin }) };
+  return { server, identity, running: () => running, client: (trust) => clientOf(server, trust ?? { kind: "pin", pin: identity.pin }) };
 }
 
 export function clientOf(
   server: { host: string; port: number },
   trust: Trust,
-  timeoutMilliseconds = 5_000,
+  timeoutMilliseconds = 60_000,
   credentials?: () => ClientCredentials | undefined,
 ): Client {
   const { host, port } = server;

@@ -16,7 +16,8 @@ import { startSideServer } from "../../../src/base/net/side-server.js";
 import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { createMetrics } from "../../../src/base/runtime/metrics.js";
-import { closeAll, onClose, raw, serve, untilClosed } from "./server-fixture.js";
+import { type Fixture, closeAll, onClose, raw, serve, untilClosed } from "./server-fixture.js";
+import { eventually } from "../../e2e/waiting.js";
 import { errorOf } from "../../errors.js";
 
 /** Sends one request from a given loopback address. */
@@ -172,16 +173,20 @@ describe("a validator's server", () => {
     expect(await raw(server, smuggled)).to.match(/^HTTP\/1\.1 400 /);
   });
 
-  it("limits the time for handshake, header and body", async () => {
-    const limits = { handshakeMilliseconds: 150, headerMilliseconds: 150, requestMilliseconds: 300 };
-    const { server } = await serve({ limits });
-    const silent = connectTcp(server.port, server.host);
+  it("limits the time for a handshake", async () => {
+    const { server } = await serve({ limits: { handshakeMilliseconds: 150, headerMilliseconds: 3_600_000, requestMilliseconds: 3_600_000 } });
+    expect(await untilClosed(connectTcp(server.port, server.host))).to.equal("");
+  });
+
+  it("limits the time for header and body", async () => {
+    const { server } = await serve({ limits: { headerMilliseconds: 150, requestMilliseconds: 300 } });
     const dripping = connect({ host: server.host, port: server.port, rejectUnauthorized: false });
-    const timer = setInterval(() => dripping.write("x"), 20);
+    // Writes after what has arrived was read: a write to a closed connection would discard the answer.
+    const timer = setInterval(() => setImmediate(() => dripping.write("x")), 20);
     dripping.once("close", () => clearInterval(timer));
     dripping.write("GET / HTTP/1.1\r\nx: ");
     const body = "POST /v1/seen HTTP/1.1\r\nhost: x\r\ncontent-type: application/cbor\r\ncontent-length: 9\r\n\r\n123";
-    const [, header, posted] = await Promise.all([untilClosed(silent), untilClosed(dripping), raw(server, body)]);
+    const [header, posted] = await Promise.all([untilClosed(dripping), raw(server, body)]);
     expect(header).to.match(/^HTTP\/1\.1 408 /);
     expect(posted).to.match(/^HTTP\/1\.1 408 /);
   });
@@ -190,14 +195,16 @@ describe("a validator's server", () => {
     const length = 1 << 25;
     const large = { method: "GET", path: "/v1/large", handle: () => ({ body: new Uint8Array(length) }) } as const;
     const limits = { headerMilliseconds: 100, requestMilliseconds: 100, idleMilliseconds: 100 };
-    const { server } = await serve({ routes: [large], limits });
+    const metrics = createMetrics(false);
+    const { server } = await serve({ routes: [large], limits, metrics });
     const lazy = connect({ host: server.host, port: server.port, rejectUnauthorized: false });
     let read = 0;
     lazy.on("data", (bytes: Buffer) => (read += bytes.length)).pause();
     lazy.write("GET /v1/large HTTP/1.1\r\nhost: x\r\n\r\n");
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
-    // Reads the remaining data up to the end of the connection.
     const closed = new Promise((resolve) => lazy.once("close", resolve).on("error", () => undefined));
+    await once(lazy, "secureConnect");
+    await eventually("the server has closed the connection", async () => /_connections_count 0$/m.test(await metrics.text()) || undefined);
+    // Reads the remaining data up to the end of the connection.
     lazy.resume();
     await closed;
     expect(read).to.be.below(length);
@@ -242,19 +249,24 @@ describe("a validator's server", () => {
     }
   });
 
-  it("responds with 503 and Retry-After if too many requests are in progress", async () => {
-    const { client } = await serve({ limits: { inFlight: 2, retryAfterSeconds: 7 } });
-    const controller = new AbortController();
-    const waiting = [1, 2].map(() =>
+  /** Starts two requests that never end. Resolves, with their outcomes to come, once their handlers run. */
+  async function occupy({ client, running }: Fixture, signal: AbortSignal): Promise<Promise<unknown>[]> {
+    const outcomes = [1, 2].map(() =>
       client()
-        .request({ method: "GET", path: "/v1/never", signal: controller.signal })
+        .request({ method: "GET", path: "/v1/never", signal })
         .catch((error: unknown) => error),
     );
-    const other = client();
-    let error: unknown;
-    while (!(error instanceof RemoteError)) {
-      error = await other.request({ method: "GET", path: "/v1/seen" }).catch((error: unknown) => error);
-    }
+    await eventually("both requests are in progress", async () => running() === 2 || undefined);
+    return outcomes;
+  }
+
+  it("responds with 503 and Retry-After if too many requests are in progress", async () => {
+    const fixture = await serve({ limits: { inFlight: 2, retryAfterSeconds: 7 } });
+    const controller = new AbortController();
+    const waiting = await occupy(fixture, controller.signal);
+    const other = fixture.client();
+    const error = await errorOf(other.request({ method: "GET", path: "/v1/seen" }));
+    expect(error).to.be.instanceOf(RemoteError);
     expect(error).to.include({ status: 503, code: "overloaded", retryAfter: 7, kind: "network" });
     controller.abort(new Error("enough"));
     for (const outcome of await Promise.all(waiting)) expect(String(outcome)).to.equal("Error: enough");
@@ -319,17 +331,14 @@ describe("a validator's server", () => {
   });
 
   it("reserves capacity for members, however many other requests are in progress", async () => {
-    const { server, client } = await serve({
+    const fixture = await serve({
       limits: { inFlight: 2, inFlightPerMember: 1 },
       memberOf: ({ address }) => (address === "127.0.0.9" ? "a member" : undefined),
     });
+    const { server } = fixture;
     const controller = new AbortController();
-    const waiting = [1, 2].map(() =>
-      client()
-        .request({ method: "GET", path: "/v1/never", signal: controller.signal })
-        .catch(() => undefined),
-    );
-    for (let status = 200; status !== 503;) ({ status } = await statusFrom(server.port, "127.0.0.1"));
+    const waiting = await occupy(fixture, controller.signal);
+    expect((await statusFrom(server.port, "127.0.0.1")).status).to.equal(503);
     expect((await statusFrom(server.port, "127.0.0.9")).status).to.equal(200);
     controller.abort(new Error("enough"));
     await Promise.all(waiting);

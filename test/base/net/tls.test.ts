@@ -203,7 +203,9 @@ describe("TLS", () => {
     closed.close();
     await once(closed, "close");
     expect((await errorOf(seen(clientOf({ host: "127.0.0.1", port }, pin)))).code).to.equal("connection-refused");
-    expect((await errorOf(seen(clientOf({ host: "name.invalid", port }, pin)))).code).to.equal("host-unknown");
+    // A label of this length fails without a question to a name server, which might be slow or absent.
+    const host = `${"n".repeat(64)}.invalid`;
+    expect((await errorOf(seen(clientOf({ host, port }, pin)))).code).to.equal("host-unknown");
 
     for (const [code, behave] of [
       ["timeout", () => undefined],
@@ -218,7 +220,7 @@ describe("TLS", () => {
       await once(other, "listening");
       onClose(() => void other.close());
       const place = { host: "127.0.0.1", port: (other.address() as { port: number }).port };
-      const error = await errorOf(seen(clientOf(place, pin, 300)));
+      const error = await errorOf(seen(clientOf(place, pin, code === "timeout" ? 300 : undefined)));
       expect(error.code).to.equal(code);
       expect(error.kind).to.equal("network");
     }

@@ -52,10 +52,8 @@ describe("a process that is killed", () => {
     const socket = connect(Number(port), hostname).resume();
     await once(socket, "connect");
     starter.kill("SIGKILL");
-    await once(
-      socket.on("error", () => undefined),
-      "close",
-    );
+    // `once` would reject if the connection is reset.
+    await new Promise((closed) => socket.on("error", () => undefined).once("close", closed));
   });
 });
 

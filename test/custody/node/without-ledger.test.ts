@@ -24,6 +24,7 @@ import { initialiseHolder, openHolder } from "../../../src/daemon/holder-folder.
 import { withLog } from "../../contracts/attestation-log-fixture.js";
 import { Proxy } from "../../base/ledger/support/proxy.js";
 import { serve } from "../../base/ledger/support/serve.js";
+import { eventually } from "../../e2e/waiting.js";
 import { deleteApproved } from "../client/approving.js";
 import { PASSPHRASE, codeOf, keysClient } from "../client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -101,7 +102,12 @@ describe("custodians that start while the chain cannot be reached", () => {
     const { pin, endpoint } = targets[0] as Target;
     const device = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin } });
     stops.push(() => device.close());
-    expect(await codeOf(device.request({ method: "GET", path: PATH.status }))).to.equal("ledger-away");
+    // The three share one thread, so that the rotation may have made the server shed load.
+    const refusal = await eventually("it sheds no load", async () => {
+      const code = await codeOf(device.request({ method: "GET", path: PATH.status }));
+      return code === "overloaded" ? undefined : code;
+    });
+    expect(refusal).to.equal("ledger-away");
 
     const gone = await createKey(client, "gone", { ...key, policy: { ...key.policy, deletionDelay: 3_600 } });
     await deleteApproved(client, "gone");

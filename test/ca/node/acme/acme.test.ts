@@ -45,6 +45,7 @@ import { NOW, meshId, p256Holder, seed } from "../../core/fixtures.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
 import { type NameServer, startNameServer } from "../../../e2e/name-server.js";
 import { codeOf } from "../../../errors.js";
+import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld, registrar } from "../est/est-world.js";
 import { AcmeClient, signerOf } from "./acme-client.js";
@@ -193,6 +194,7 @@ describe("ACME", () => {
       log: silentLogger,
       metrics: createMetrics(false),
       explain: () => undefined,
+      limits: UNHURRIED,
       routes: service.routes(() => `https://127.0.0.1:${server.port}`),
     });
     server = world.service.server as RunningServer;
