@@ -251,7 +251,9 @@ describe("the ledger's directory of custody keys", () => {
     servers[1]?.lie();
     const isReported = async (): Promise<boolean> =>
       (await readdir(join((servers[0] as CustodianServer).folder, "custody", "lies"))).length > 0;
+    const accused = new Promise<void>((resolve) => ((servers[0] as CustodianServer).onAccused = resolve));
     for (let i = 0; i < 10 && !(await isReported()); i++) await client.custodians.sign(first, new Uint8Array(1));
+    await accused;
     await servers[0]?.caretaker?.look();
 
     const honest = first.plan.custodians[0] as Target;

@@ -47,8 +47,11 @@ describe("custodians of a key with a mandate", () => {
   /** Has custodian 1 lie until it is accused, and custodian 0 replace it. */
   async function replaceLiar(): Promise<void> {
     server(1).lie();
+    // Reports are sent in the background, and each custodian stores its own.
+    const reported = Promise.all([0, 2].map((i) => new Promise<void>((done) => (server(i).onAccused = done))));
     // Enough for the liar to be among those that sign.
     for (let i = 0; i < 6 && (await accused()).length === 0; i++) expect(await signs(current)).to.equal(true);
+    await reported;
     expect(await accused()).to.include(0);
     await look(0);
     await returned();
