@@ -54,8 +54,12 @@ describe("swarmkeep up", () => {
     const first = await up(["--data", folder, "--validators", "4", "--port", String(port)]);
     expect(first.printed).to.contain(`http://127.0.0.1:${port},`);
     const explorer = /^explorer +(http:\S+)$/m.exec(first.printed)?.[1];
-    const health = (await (await fetch(`${explorer}/api/health`)).json()) as { readonly level: string };
-    expect(health.level).to.be.oneOf(["good", "note"]);
+    // The explorer reads the chain and the validators at intervals, and may still show the time of the founding.
+    await eventually("the explorer finds the mesh healthy", async () => {
+      const health = (await (await fetch(`${explorer}/api/health`)).json()) as { level: string; words: string };
+      expect(health.level, health.words).to.be.oneOf(["good", "note"]);
+      return true;
+    });
     const steps = first.printed.split("\n").filter((line) => /^ {2}node /.test(line));
     expect(steps).to.have.length(6);
     const said: string[] = [];
