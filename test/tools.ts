@@ -14,7 +14,12 @@ export interface Ran {
 }
 
 /** Runs a program to its end, without blocking the servers of this process. It is killed after `seconds`. */
-export function run(command: string, args: readonly string[], input?: string | Uint8Array, seconds = 120): Promise<Ran> {
+export function run(
+  command: string,
+  args: readonly string[],
+  input?: string | Uint8Array,
+  seconds = 120,
+): Promise<Ran> {
   return new Promise((resolve) => {
     const child = execFile(command, args, { encoding: "utf8", timeout: 1000 * seconds }, (error, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === "number" ? error.code : 1;

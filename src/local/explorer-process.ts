@@ -1,5 +1,5 @@
 /** Runs the explorer of the demonstration's mesh: `swarmkeep explorer` as a separate process. */
-import { portOrFree } from "../base/net/free-ports.js";
+import { portsOrFree } from "../base/net/free-ports.js";
 import { httpRequest } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { Progress } from "../cli/shared/progress.js";
@@ -18,7 +18,7 @@ export async function startExplorerProcess(
 ): Promise<ExplorerProcess> {
   const { folder } = workspace;
   return progress.step("explorer", async () => {
-    const port = await portOrFree(PREFERRED_PORT);
+    const [port] = await portsOrFree([PREFERRED_PORT]);
     const words = ["explorer", "--mesh", folder.file("operator", "mesh.json"), "--listen", `127.0.0.1:${port}`];
     // Validators of a mesh that an earlier version created have no side port.
     const sides = running.validators.flatMap(({ ready }) => ready["side"] ?? []);

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { parseListen } from "../base/net/endpoint.js";
-import { areFree, freePorts } from "../base/net/free-ports.js";
+import { portsOrFree } from "../base/net/free-ports.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { openDataFolder } from "../base/runtime/data-folder.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
@@ -62,9 +62,9 @@ export async function initialiseAll(
 }
 
 /** Two for each validator, for EST and ACME: those after the validators' own ports if they are free. */
-async function sparePorts({ validatorPorts }: Workspace): Promise<number[]> {
+function sparePorts({ validatorPorts }: Workspace): Promise<readonly number[]> {
   const following = Array.from({ length: 2 * validatorPorts.length }, (_, i) => Math.max(...validatorPorts) + 1 + i);
-  return (await areFree(following)) ? following : freePorts(following.length);
+  return portsOrFree(following);
 }
 
 function settingsOf(

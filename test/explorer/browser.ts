@@ -72,7 +72,11 @@ export const EPOCH_SHOWN = "Number(document.querySelector('.tile .big')?.innerTe
  * permits no evaluation of text.
  */
 export async function until(page: Page, expression: string): Promise<void> {
-  await eventually(expression, async () => ((await page.evaluate(expression)) === true ? true : undefined), PATIENCE_SECONDS);
+  await eventually(
+    expression,
+    async () => ((await page.evaluate(expression)) === true ? true : undefined),
+    PATIENCE_SECONDS,
+  );
 }
 
 /** Waits until the page has loaded its data. */

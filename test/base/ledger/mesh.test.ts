@@ -295,7 +295,9 @@ describe("ledger layer on a mesh", () => {
       });
       const before = await mesh.on.ethers.provider.getBalance(mesh.members[7]?.address ?? "");
       const hasty = new TransactionSender({ endpoint, wallet, replaceAfterMs: 100, pollMs: 20 });
-      const sent = hasty.send({ to: mesh.members[7]?.address ?? "", data: "0x", value: 5n, action: "pay" }).finally(() => hasty.close());
+      const sent = hasty
+        .send({ to: mesh.members[7]?.address ?? "", data: "0x", value: 5n, action: "pay" })
+        .finally(() => hasty.close());
       await raised;
       await mesh.on.provider.request({ method: "evm_setAutomine", params: [true] });
       await mesh.on.networkHelpers.mine();

@@ -1,9 +1,11 @@
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type Server, createServer } from "node:net";
 
 import { expect } from "chai";
 
-import { freePorts, portOrFree } from "../../../src/base/net/free-ports.js";
+import { freePorts, portsOrFree } from "../../../src/base/net/free-ports.js";
+import { TYPESCRIPT } from "../../tools.js";
 
 describe("ports for servers that start later", () => {
   const taken: Server[] = [];
@@ -45,8 +47,28 @@ describe("ports for servers that start later", () => {
 
   it("are the preferred one if it is free", async () => {
     const [port = 0] = await freePorts(1);
-    expect(await portOrFree(port)).to.equal(port);
+    expect(await portsOrFree([port])).to.deep.equal([port]);
     await take(port);
-    expect(await portOrFree(port)).to.not.equal(port);
+    expect(await portsOrFree([port]))
+      .to.have.length(1)
+      .and.not.include(port);
+  });
+
+  (process.platform === "linux" ? it : it.skip)("are not those that another running process has chosen", async () => {
+    const module = new URL("../../../src/base/net/free-ports.ts", import.meta.url).href;
+    const script = `
+      const { freePorts } = await import(${JSON.stringify(module)});
+      process.send(await freePorts(1));
+      process.stdin.resume();
+    `;
+    const child = spawn(process.execPath, [...TYPESCRIPT, "--no-warnings", "--input-type=module", "-e", script], {
+      stdio: ["pipe", "ignore", "inherit", "ipc"],
+    });
+    try {
+      const [chosen] = (await once(child, "message")) as [number[]];
+      expect(await portsOrFree(chosen)).to.not.deep.equal(chosen);
+    } finally {
+      child.kill();
+    }
   });
 });

@@ -101,7 +101,12 @@ export async function serve(options: Partial<ServerOptions> = {}): Promise<Fixtu
     limits: { ...UNHURRIED, ...options.limits },
   });
   closers.push(() => server.close(0));
-  return { server, identity, running: () => running, client: (trust) => clientOf(server, trust ?? { kind: "pin", pin: identity.pin }) };
+  return {
+    server,
+    identity,
+    running: () => running,
+    client: (trust) => clientOf(server, trust ?? { kind: "pin", pin: identity.pin }),
+  };
 }
 
 export function clientOf(

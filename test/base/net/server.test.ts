@@ -174,7 +174,9 @@ describe("a validator's server", () => {
   });
 
   it("limits the time for a handshake", async () => {
-    const { server } = await serve({ limits: { handshakeMilliseconds: 150, headerMilliseconds: 3_600_000, requestMilliseconds: 3_600_000 } });
+    const { server } = await serve({
+      limits: { handshakeMilliseconds: 150, headerMilliseconds: 3_600_000, requestMilliseconds: 3_600_000 },
+    });
     expect(await untilClosed(connectTcp(server.port, server.host))).to.equal("");
   });
 
@@ -203,7 +205,10 @@ describe("a validator's server", () => {
     lazy.write("GET /v1/large HTTP/1.1\r\nhost: x\r\n\r\n");
     const closed = new Promise((resolve) => lazy.once("close", resolve).on("error", () => undefined));
     await once(lazy, "secureConnect");
-    await eventually("the server has closed the connection", async () => /_connections_count 0$/m.test(await metrics.text()) || undefined);
+    await eventually(
+      "the server has closed the connection",
+      async () => /_connections_count 0$/m.test(await metrics.text()) || undefined,
+    );
     // Reads the remaining data up to the end of the connection.
     lazy.resume();
     await closed;
