@@ -7,7 +7,8 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
 
 const ENTRIES = [
-  "src/ca/client/registrar/csv",
+  "src/ca/client/registrar/inventory/csv",
+  "src/ca/client/registrar/inventory/zip-xml",
   "src/committee/client/mesh/ignition",
   "src/base/runtime/eip2335",
   "src/base/runtime/prometheus",

@@ -157,8 +157,8 @@ describe("interoperability", () => {
         position === 1 ? ["-algorithm", "ed25519"] : ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"];
       makeRequest(position, type);
     }
-    const publicKeys = Array.from({ length: COUNT }, (_, i) =>
-      readPublicKeys(readFileSync(file(`${i}.csr`)), "csr"),
+    const publicKeys = (
+      await Promise.all(Array.from({ length: COUNT }, (_, i) => readPublicKeys(readFileSync(file(`${i}.csr`)), "csr")))
     ).flat();
     fleet = await makeFleet(mesh, [{ join: "csr", publicKeys }], POLICY);
     writeFileSync(file("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
@@ -346,7 +346,7 @@ describe("interoperability", () => {
 
   withTool("curl", "EST by curl for a machine that names its host", () => {
     it("a request of certmonger gets a certificate once the fleet's registrar permits its host name", async () => {
-      const [key] = readPublicKeys(Buffer.from(CERTMONGER_CSR), "csr");
+      const [key] = await readPublicKeys(Buffer.from(CERTMONGER_CSR), "csr");
       const user = ["-u", `${index(5)}:${await code(5, key)}`];
       const enrol = (validator: number): ReturnType<typeof curl> =>
         curl(est("simpleenroll", validator), ...post(CERTMONGER_CSR.replace(/-----[A-Z ]+-----/g, "").trim()), ...user);

@@ -71,7 +71,7 @@ describe("a device in Python", () => {
     before(async () => {
       mesh = await sharedMesh("four");
       const keys = [await succeeds(0, "key"), await succeeds(1, "key")];
-      const publicKeys = readPublicKeys(Buffer.from(keys.join("")), "keys");
+      const publicKeys = await readPublicKeys(Buffer.from(keys.join("")), "keys");
       const ours = { join: "identity-key", keyType: KEY_TYPE.p256, count: 1 } as const;
       fleet = await makeFleet(mesh, [{ join: "identity-key", publicKeys }, ours]);
       for (const position of [0, 1]) {

@@ -3,7 +3,7 @@
 type Encoding = "utf-8" | "utf-16le" | "utf-16be";
 
 /** UTF-16 without a byte order mark is detected by the first character, which is ASCII in all supported formats. */
-function encodingOf([first, second]: Uint8Array): Encoding {
+export function encodingOf([first, second]: Uint8Array): Encoding {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   return (first === 0xfe && second === 0xff) || (first === 0 && second !== undefined) ? "utf-16be" : "utf-8";
 }

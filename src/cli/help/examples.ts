@@ -39,6 +39,7 @@ export const EXAMPLES: readonly string[] = [
 
   "fleet init --mesh mesh.json",
   "fleet provision lamps --identity-keys 100 --scope grp:plant",
+  "fleet inventory lamps lamps.xlsx --column serial=S/N",
   "fleet register lamps --quota 8",
   "fleet append more-lamps --fleet 1",
   "fleet keys lamps",

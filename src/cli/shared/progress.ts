@@ -76,3 +76,28 @@ function jsonProgressOn(stream: NodeJS.WriteStream): Progress {
     giveUp() {},
   };
 }
+
+const BAR_WIDTH = 30;
+
+/**
+ * Shows a bar on a terminal while `work` reports the share of a step that is done, and removes it afterwards. Other streams
+ * get nothing.
+ */
+export async function withProgressBar<T>(
+  work: (show: (step: string, share: number) => void) => Promise<T>,
+  stream: Pick<NodeJS.WriteStream, "isTTY"> & { write(text: string): unknown } = process.stderr,
+): Promise<T> {
+  let shown = "";
+  const draw = (line: string): void => {
+    if (stream.isTTY && line !== shown) stream.write(`\r\u001b[K${(shown = line)}`);
+  };
+  try {
+    return await work((step, share) => {
+      const percent = Math.floor(100 * Math.min(1, share));
+      const bar = "#".repeat((percent * BAR_WIDTH) / 100).padEnd(BAR_WIDTH, ".");
+      draw(`${step.padEnd(NAME_WIDTH)} [${bar}] ${percent}%`);
+    });
+  } finally {
+    draw("");
+  }
+}

@@ -2,7 +2,6 @@
 import type { Command } from "commander";
 
 import { parseCount } from "../../../base/runtime/option-values.js";
-import { decodeText } from "../../../base/statements/text.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
 import { withLedger } from "../../../committee/client/ledger.js";
@@ -20,7 +19,7 @@ export function registerSerials(group: Command): void {
 
 async function serials(context: CommandContext, _: unknown, fleet = "", file = ""): Promise<void> {
   const fleetId = parseCount(fleet, "<fleet>");
-  const changed = readSerialTable(decodeText(await readInput(file, MAXIMUM_SERIAL_TABLE)));
+  const changed = await readSerialTable({ path: file, content: await readInput(file, MAXIMUM_SERIAL_TABLE) });
   const { devices, missed } = await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
       withValidators(ledger, (validators) => giveSerials(ledger, validators, registrar, fleetId, changed)),

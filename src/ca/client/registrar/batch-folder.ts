@@ -105,12 +105,18 @@ export function decodeRecord(records: Uint8Array, position: number): BatchDevice
  * Computes the manifest of the records for a batch that begins at index `base`. Takes some ten seconds for a million
  * devices after `loadWasmKeccak`, which opening a batch calls, and a minute without it.
  */
-export function manifestOf(records: Uint8Array, base: number, deviceClass: number): ManifestTree {
+export function manifestOf(
+  records: Uint8Array,
+  base: number,
+  deviceClass: number,
+  onProgress?: (share: number) => void,
+): ManifestTree {
   const count = records.length / RECORD_LENGTH;
   const leaves = new Uint8Array(32 * count);
   for (let position = 0; position < count; position++) {
     const { key, salt } = decodeRecord(records, position);
     leaves.set(manifestLeaf({ index: base + position, salt, key, deviceClass }), 32 * position);
+    if (position % 4_096 === 0) onProgress?.(position / count);
   }
   return new ManifestTree(leaves);
 }

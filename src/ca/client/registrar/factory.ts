@@ -2,7 +2,7 @@
  * Provisioning in the factory: generates keys, salts and pre-shared keys of devices, and one manifest root for a batch.
  * Keys may also be generated elsewhere, preferably in the devices, and only their public parts are used here.
  */
-import { type KeyObject, randomBytes } from "node:crypto";
+import { type KeyObject, randomBytes, randomFillSync } from "node:crypto";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
@@ -44,6 +44,8 @@ import { INVENTORY_FILE } from "./inventory/inventory-file.js";
 /** Maximum number of devices whose folders are written immediately; others are written on request. */
 export const MAXIMUM_DELIVERIES = 10_000;
 
+const SALTS_AT_ONCE = 1_024;
+
 /** Devices of one kind, in the order of their indexes. */
 export type DeviceLot =
   /** The factory generates the keys. */
@@ -51,7 +53,7 @@ export type DeviceLot =
   /** The factory generates pre-shared keys, from which devices derive their other keys. */
   | { readonly join: "pre-shared-key"; readonly count: number }
   /** The keys were generated elsewhere. */
-  | { readonly join: "identity-key" | "csr"; readonly publicKeys: readonly DeviceKey[] };
+  | { readonly join: "identity-key" | "csr"; readonly publicKeys: Pick<readonly DeviceKey[], "length" | "at"> };
 
 export interface BatchOrder {
   readonly mesh: MeshFile;
@@ -78,12 +80,14 @@ export interface BatchOrder {
   readonly deliveries?: number;
   /** Content of the inventory file, with a row for each device. */
   readonly inventory?: Uint8Array | undefined;
+  /** Receives the share of a step that is done, from 0 to 1. */
+  readonly onProgress?: ((step: "manifest" | "deliveries", share: number) => void) | undefined;
 }
 
-/** @throws SwarmkeepError `bad-batch-size`, `batch-exists`, and those of files. */
-export async function provisionBatch(path: string, order: BatchOrder): Promise<BatchFolder> {
-  const count = order.lots.reduce((sum, lot) => sum + sizeOf(lot), 0);
-  const madeHere = order.lots.reduce((sum, lot) => sum + ("publicKeys" in lot ? 0 : lot.count), 0);
+/** Returns the number of devices. @throws SwarmkeepError `bad-batch-size` */
+export function expectBatchSize(lots: readonly DeviceLot[]): number {
+  const count = lots.reduce((sum, lot) => sum + sizeOf(lot), 0);
+  const madeHere = lots.reduce((sum, lot) => sum + ("publicKeys" in lot ? 0 : lot.count), 0);
   if (count < 1 || count > MAXIMUM_BATCH || madeHere > MAXIMUM_DELIVERIES) {
     const limit = `1 to ${MAXIMUM_BATCH} devices, of which ${MAXIMUM_DELIVERIES} may have keys generated here`;
     throw new SwarmkeepError(`a batch has ${limit}, not ${count} and ${madeHere}`, {
@@ -93,10 +97,16 @@ export async function provisionBatch(path: string, order: BatchOrder): Promise<B
       details: { count },
     });
   }
+  return count;
+}
+
+/** @throws SwarmkeepError `bad-batch-size`, `batch-exists`, and those of files. */
+export async function provisionBatch(path: string, order: BatchOrder): Promise<BatchFolder> {
+  const count = expectBatchSize(order.lots);
   await loadWasmKeccak();
   const records = new Uint8Array(count * RECORD_LENGTH);
   const made = makeDevices(order.lots, records);
-  const tree = manifestOf(records, order.base, order.deviceClass);
+  const tree = manifestOf(records, order.base, order.deviceClass, (share) => order.onProgress?.("manifest", share));
   const facts: BatchFacts = {
     count,
     base: order.base,
@@ -130,18 +140,20 @@ function sizeOf(lot: DeviceLot): number {
 function makeDevices(lots: readonly DeviceLot[], records: Uint8Array): Made {
   const privateKeys = new Map<number, KeyObject>();
   const preSharedKeys = new Map<number, Uint8Array>();
-  const salts = randomBytes((records.length / RECORD_LENGTH) * 32);
+  const salts = new Uint8Array(32 * SALTS_AT_ONCE);
   let position = 0;
   for (const lot of lots) {
     for (let i = 0; i < sizeOf(lot); i++, position++) {
-      const salt = salts.subarray(32 * position, 32 * position + 32);
+      const slot = position % SALTS_AT_ONCE;
+      if (slot === 0) randomFillSync(salts);
+      const salt = salts.subarray(32 * slot, 32 * slot + 32);
       encodeRecord({ joinMethod: JOIN_METHOD_BITS[lot.join], key: keyOf(lot, i, position), salt }, records, position);
     }
   }
   return { privateKeys, preSharedKeys };
 
   function keyOf(lot: DeviceLot, i: number, at: number): DeviceKey {
-    if ("publicKeys" in lot) return lot.publicKeys[i] as DeviceKey;
+    if ("publicKeys" in lot) return lot.publicKeys.at(i) as DeviceKey;
     if (lot.join === "pre-shared-key") {
       const preSharedKey = new Uint8Array(randomBytes(PRE_SHARED_KEY_LENGTH));
       preSharedKeys.set(at, preSharedKey);
@@ -228,7 +240,9 @@ async function* deliveries(file: FileOf, order: BatchOrder, made: Made, listed: 
         ...(seal === undefined || sealed.length === 0 ? [] : [{ name: "seal.json", content: seal }, ...sealed]),
         ...(isDelivered ? [provisioningFile(listed, order, position)] : []),
       ];
-      if (files.length > 0) yield { folder: file(...deliveryPath(position)), files };
+      if (files.length === 0) continue;
+      order.onProgress?.("deliveries", position / listed.facts.count);
+      yield { folder: file(...deliveryPath(position)), files };
     }
   } finally {
     sealer?.wipe();

@@ -7,6 +7,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
+import { quotedText } from "../../../base/statements/text.js";
 import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
 import { labelOfSerial } from "../../core/names/device-names.js";
@@ -19,8 +20,9 @@ import {
   pageOf,
 } from "../../core/names/serial-page.js";
 import { CA_PATH } from "../../core/paths.js";
-import { CsvError, parse } from "./csv.js";
 import { deliver, deliverToCandidates } from "./deliveries.js";
+import { readRows } from "./inventory/list-rows.js";
+import { ListProblem, type ListSource, type Row } from "./inventory/list-source.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
 import { type SerialNumbers, storeSerials, storedSerials } from "./serial-file.js";
@@ -33,24 +35,36 @@ function badTable(problem: string): SwarmkeepError {
   });
 }
 
-/** Reads lines `index,serial` in CSV; the first may name the columns. @throws SwarmkeepError `bad-serials` */
-export function readSerialTable(table: string): SerialNumbers {
-  let rows: string[][];
-  try {
-    rows = parse(table, { bom: true, trim: true, skip_empty_lines: true, delimiter: [",", ";", "\t"] });
-  } catch (error) {
-    throw error instanceof CsvError ? badTable(error.message.slice(0, 200)) : error;
-  }
+/** Reads rows `index,serial` in CSV or xlsx; the first may name the columns. @throws SwarmkeepError `bad-serials` */
+export async function readSerialTable(source: ListSource): Promise<SerialNumbers> {
   const serials = new Map<number, string>();
-  for (const [position, row] of rows.entries()) {
-    const [digits = "", serial = ""] = row;
-    if (position === 0 && !/[0-9]/.test(digits)) continue;
-    if (row.length !== 2 || !/^[0-9]{1,10}$/.test(digits) || (serial !== "" && !isSerialNumber(serial))) {
-      throw badTable(`row ${position + 1} is ${JSON.stringify(row.join().slice(0, 100))}`);
+  const isIndex = (cell = ""): boolean => /^[0-9]{1,10}$/.test(cell);
+  let rows = 0;
+  const take = ({ line, cells }: Row): void => {
+    const [digits = "", serial = "", ...others] = cells;
+    if (rows++ === 0 && !/[0-9]/.test(digits)) return;
+    if (!isIndex(digits) || others.some((cell) => cell !== "") || (serial !== "" && !isSerialNumber(serial))) {
+      throw badTable(`row ${line} is ${quotedText(cells.join())}`);
     }
-    if (serials.has(Number(digits))) throw badTable(`row ${position + 1} repeats device ${digits}`);
+    if (serials.has(Number(digits))) throw badTable(`row ${line} repeats device ${digits}`);
     serials.set(Number(digits), serial);
-  }
+  };
+  await readRows(
+    source,
+    {},
+    {
+      rate: (all) => [all.filter(({ cells }) => isIndex(cells[0])).length],
+      isAscii: true,
+      begin:
+        ({ kind }) =>
+        (row) => {
+          // A sheet has no trailing separator that could show an empty cell.
+          if (kind !== "xlsx" && row.cells.length < 2)
+            throw badTable(`row ${row.line} is ${quotedText(row.cells.join())}`);
+          take(row);
+        },
+    },
+  ).catch((error: unknown) => Promise.reject(error instanceof ListProblem ? badTable(error.message) : error));
   return serials;
 }
 

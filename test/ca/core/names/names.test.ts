@@ -256,15 +256,13 @@ describe("own names of a device", () => {
     expect([...own(undefined, "{index}.other.test").refused.keys()]).to.deep.equal(["7.other.test"]);
   });
 
-  it("have serial numbers from a table, and no two the same name", () => {
-    const table = readSerialTable('\ufeffindex;serial\r\n7;"A,1"\r\n8; B 2\r\n9;\r\n');
+  it("have serial numbers from a table, and no two the same name", async () => {
+    const read = (text: string) => readSerialTable({ path: "serials", content: Buffer.from(text) });
+    const table = await read('\ufeffindex;serial\r\n7;"A,1"\r\n8; B 2\r\n9;\r\n');
     expect([...mergeSerials(new Map([[9, "C"]]), table)].join(" ")).to.equal("7,A,1 8,B 2");
     expect(codeOfCall(() => mergeSerials(new Map([[10, "b-2"]]), table))).to.equal("bad-serials");
-    for (const text of ["7,a\n7,b", "7,a_b", "7,a,b", "7,a\nx,b", `7,${"a".repeat(65)}`, '7,"a', "7,--"]) {
-      expect(
-        codeOfCall(() => readSerialTable(text)),
-        text,
-      ).to.equal("bad-serials");
+    for (const text of ["7,a\n7,b", "7,a_b", "7,a,b", "7,a\nx,b", `7,${"a".repeat(65)}`, '7,"a', "7,--", "7,a\n8"]) {
+      expect(await codeOf(read(text)), text).to.equal("bad-serials");
     }
   });
 });

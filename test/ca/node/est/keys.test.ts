@@ -38,7 +38,7 @@ import { readKeyToCertify, readPublicKeys } from "../../../../src/ca/client/regi
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
-import { codeOf } from "../../../errors.js";
+import { errorOf, codeOf } from "../../../errors.js";
 import { run, withTool } from "../../../tools.js";
 import { NOW, certificateFields, expectRefusal, meshId, p256Holder } from "../../core/fixtures.js";
 import { madeTwins, twinOf } from "../../core/issuer/made-twins.js";
@@ -169,8 +169,8 @@ describe("keys of EST clients", () => {
       it(`${name} enrols with a code once members know it, and has its key usage and a twin`, async () => {
         const csr = await csrOf(name);
         const written = Buffer.from(pem("CERTIFICATE REQUEST", csr));
-        expect(() => readPublicKeys(written, "manifest")).to.throw("expected Ed25519 or P-256");
-        const key = readKeyToCertify(written, "csr") ?? "none";
+        expect((await errorOf(readPublicKeys(written, "manifest"))).message).to.contain("expected Ed25519 or P-256");
+        const key = (await readKeyToCertify(written, "csr")) ?? "none";
         await world.service.codes.take(codesMessage([[BASE, "code", key]]), world.signingStatus, NOW);
         world.isOutdated = true;
         expect(await send("simpleenroll", csr, { auth: `${BASE}:code` })).to.equal("members-outdated");

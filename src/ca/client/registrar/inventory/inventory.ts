@@ -87,6 +87,7 @@ function fileOf(folder: BatchFolder): Promise<InventoryFile | undefined> {
 class FolderInventory implements Inventory {
   readonly #path: string;
   readonly #serials = new Map<number, SerialNumbers>();
+  readonly #indexes = new Map<SerialNumbers, ReadonlyMap<string | undefined, number>>();
   readonly batches: readonly Batch[];
 
   constructor(path: string, batches: readonly Batch[]) {
@@ -135,8 +136,8 @@ class FolderInventory implements Inventory {
   async *#labelled(batch: Batch, by: Label, value: string): AsyncGenerator<InventoryDevice> {
     const file = await fileOf(batch.folder);
     try {
-      for (const [index, serial] of by === "serial" ? await this.#registered(batch) : []) {
-        if (!contains(batch, index) || comparable(by, serial) !== value) continue;
+      const index = by === "serial" ? await this.#indexOfRegistered(batch, value) : undefined;
+      if (index !== undefined && contains(batch, index)) {
         yield* await this.#read(batch, file, index - batch.facts.base, 1);
       }
       for await (const position of file?.candidates(by, value) ?? []) {
@@ -160,6 +161,17 @@ class FolderInventory implements Inventory {
       this.#serials.get(registered.fleetId) ?? (await storedSerials(this.#path, registered.fleetId)).serials;
     this.#serials.set(registered.fleetId, serials);
     return serials;
+  }
+
+  /** Registered serial numbers are unique in their fleet. */
+  async #indexOfRegistered(batch: Batch, value: string): Promise<number | undefined> {
+    const serials = await this.#registered(batch);
+    if (serials.size === 0) return undefined;
+    const indexes =
+      this.#indexes.get(serials) ??
+      new Map([...serials].map(([index, serial]) => [comparable("serial", serial), index]));
+    this.#indexes.set(serials, indexes);
+    return indexes.get(value);
   }
 
   /** Returns up to `count` devices of one block. */

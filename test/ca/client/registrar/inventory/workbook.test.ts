@@ -1,0 +1,111 @@
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { deflateRawSync, gzipSync } from "node:zlib";
+
+import { expect } from "chai";
+
+import { importInventory } from "../../../../../src/ca/client/registrar/inventory/import.js";
+import { readPublicKeys } from "../../../../../src/ca/client/registrar/public-keys.js";
+import { readSerialTable } from "../../../../../src/ca/client/registrar/serial-numbers.js";
+import { removeScratchFolders } from "../../../../base/runtime/scratch.js";
+import { DIGITS, KEYS, expectRefused, read, sourceOf } from "./lists.js";
+
+/** Written by XlsxWriter: notes, the list below a merged title, and a hidden sheet. */
+const LAMPS = fileURLToPath(new URL("lamps.xlsx", import.meta.url));
+
+/** @param claims size or checksum that the last part falsely declares */
+function zip(parts: Readonly<Record<string, string>>, claims: { size?: number; checksum?: number } = {}): Buffer {
+  const numbers = (...values: readonly number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer);
+  const [files, directory] = [[] as Buffer[], [] as Buffer[]];
+  const all = Object.entries(parts);
+  for (const [i, [name, text]] of all.entries()) {
+    const packed = deflateRawSync(text);
+    const trailer = gzipSync(text).subarray(-8);
+    const { size = trailer.readUInt32LE(4), checksum = trailer.readUInt32LE(0) } = i === all.length - 1 ? claims : {};
+    const common = [Buffer.of(20, 0, 0, 0, 8, 0), numbers(0, checksum, packed.length, size, name.length)];
+    const offset = Buffer.concat(files).length;
+    files.push(numbers(0x04034b50), ...common, Buffer.from(name), packed);
+    directory.push(
+      numbers(0x02014b50),
+      Buffer.of(20, 0),
+      ...common,
+      Buffer.alloc(10),
+      numbers(offset),
+      Buffer.from(name),
+    );
+  }
+  const [body, list] = [Buffer.concat(files), Buffer.concat(directory)];
+  return Buffer.concat([
+    body,
+    list,
+    numbers(0x06054b50, 0, all.length * 0x1_0001, list.length, body.length),
+    Buffer.alloc(2),
+  ]);
+}
+
+function workbook(sheets: readonly string[], claims: Parameters<typeof zip>[1] = {}): Buffer {
+  const relations = (...all: readonly string[]): string =>
+    `<Relationships>${all.map((one) => `<Relationship ${one}/>`).join("")}</Relationships>`;
+  return zip(
+    {
+      "_rels/.rels": relations('Type="a/officeDocument" Target="/xl/book.xml"'),
+      "xl/_rels/book.xml.rels": relations(...sheets.map((_, i) => `Id="r${i}" Type="a/worksheet" Target="${i}.xml"`)),
+      "xl/book.xml": `<workbook>${sheets.map((_, i) => `<sheet name="S${i}" r:id="r${i}"/>`).join("")}</workbook>`,
+      ...Object.fromEntries(sheets.map((rows, i) => [`xl/${i}.xml`, `<x:worksheet>${rows}</x:worksheet>`])),
+    },
+    claims,
+  );
+}
+
+const row = (...cells: readonly string[]): string =>
+  `<x:row>${cells.map((text) => `<x:c t="inlineStr"><x:is><x:t>${text}</x:t></x:is></x:c>`).join("")}</x:row>`;
+const LIST = row("serial") + row("A-1");
+
+describe("a workbook", () => {
+  after(removeScratchFolders);
+
+  it("is read as a person sees it, from the sheet with the devices", async () => {
+    const { reading, examples } = await importInventory({ path: LAMPS });
+    expect([reading.format, reading.kept]).to.deep.equal(['xlsx, sheet "Lamps"', ["Built", "Watts", "Tested"]]);
+    expect(examples).to.deep.equal([
+      ["002", "02:00:5e:00:00:01", "Süd <&> 👩", "2026-03-01", "0.3", "TRUE"],
+      ["SN-0417", "", "a\nb", "2026-03-02T14:30:00", "6", ""],
+    ]);
+    await expectRefused(
+      readFileSync(LAMPS),
+      'row 2 has "1.234567890123457E+18" in column 1 "serial", which a spreadsheet converted',
+      { sheet: "old" },
+    );
+    await expectRefused(readFileSync(LAMPS), 'it has no sheet "x", but "Notes", "Lamps", "Old"', { sheet: "x" });
+  });
+
+  it("may have prefixes, strings in its cells, and cells without addresses", async () => {
+    const content = workbook([row("key", "name") + row(DIGITS[0], "&#x1F469;&#252;&x;<x:rPh><x:t>hint</x:t></x:rPh>")]);
+    expect(await read(content)).to.deep.include({ keys: [KEYS[0]], rows: [["", "", "👩ü&x;"]] });
+    expect(await readPublicKeys(content, "keys")).to.deep.equal([KEYS[0]]);
+    expect([...(await readSerialTable(sourceOf(workbook([row("7", "A-1") + row("8")]))))]).to.deep.equal([
+      [7, "A-1"],
+      [8, ""],
+    ]);
+  });
+
+  it("is refused if it is ambiguous, damaged or beyond a limit", async () => {
+    for (const [content, problem] of [
+      [workbook([LIST, LIST]), 'it is ambiguous which sheet has the devices: "S0", "S1"'],
+      [workbook([LIST + "<a/>".repeat(4_300_000)]), "above the limit of 16777216 for its size"],
+      [workbook([LIST + "<a/>".repeat(100_000)], { size: 1_000 }), "too many bytes"],
+      [workbook([LIST], { checksum: 1 }), "wrong checksum"],
+      [workbook([LIST]).subarray(0, 300), "its archive is damaged"],
+      [workbook([LIST + "<a>".repeat(100)]), "more than 64 nested elements"],
+      [workbook([`${LIST}<a b="${"x".repeat(2 << 20)}"/>`]), "bytes without a tag"],
+      [workbook([LIST + row("x".repeat(70_000))]), "more than 65536 characters in a cell"],
+      [workbook([`${LIST}<row r="9"><c r="XFD9"><v>1</v></c></row>`]), "row 9 has more than 1000 columns"],
+      [workbook([`${LIST}<row><c t="s"><v>0</v></c></row>`]), "row 3 refers to a string that the workbook lacks"],
+      [workbook([`${LIST}<row><c><f>A2</f></c></row>`]), "row 3 has the failed formula"],
+      [zip({ "content.xml": "<a/>" }), "it is not an xlsx workbook"],
+      [Buffer.of(0xd0, 0xcf, 0x11, 0xe0), "it is an xls workbook, or has a password"],
+    ] as const) {
+      await expectRefused(content, problem);
+    }
+  });
+});
