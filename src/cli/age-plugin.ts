@@ -7,6 +7,7 @@ import { KEYS_ROLE } from "../custody/client/key-folder.js";
 import { unwrapForAge, wrapForAge } from "../custody/age/age-plugin.js";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { asSwarmkeepError, contextOf, renderError } from "./shared/command.js";
+import { chosenContext } from "./use-context.js";
 import { openAccess } from "../custody/client/access.js";
 
 const MACHINE = "--age-plugin=";
@@ -21,7 +22,7 @@ async function main(): Promise<void> {
       advice: "Encrypt with `age -r age1...`, which needs no plugin, and decrypt with `age -d -j swarmkeep`.",
     });
   }
-  const context = contextOf({});
+  const context = contextOf({ named: await chosenContext({}) });
   await serve({
     input: process.stdin,
     write: (text) => void process.stdout.write(text),

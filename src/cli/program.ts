@@ -4,7 +4,7 @@ import { Command, CommanderError } from "commander";
 
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { packageVersion } from "../base/runtime/version.js";
-import { type GlobalOptions, asSwarmkeepError, renderError, usageError } from "./shared/command.js";
+import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "./shared/command.js";
 
 /** Interface of a command group's file. */
 export interface CommandGroup {
@@ -78,7 +78,7 @@ const GROUPS: readonly GroupEntry[] = [
     name: "device",
     role: "device",
     summary: "enrol this device and prove its identity",
-    load: () => import("../ca/cli/device/device.js"),
+    load: () => import("./device.js"),
   },
   {
     name: "attest",
@@ -142,6 +142,12 @@ const GROUPS: readonly GroupEntry[] = [
     load: () => import("../committee/cli/beacon.js"),
   },
   {
+    name: "context",
+    role: "shell",
+    summary: "name a folder, a mesh file and a passphrase file",
+    load: () => import("./context.js"),
+  },
+  {
     name: "completion",
     role: "shell",
     summary: "print completion for bash, zsh or fish",
@@ -173,11 +179,12 @@ class HelpRequest extends Error {
 
 /** Creates the command line; a group's commands are loaded when it is called. */
 export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
-  const program = new Command("swarmkeep")
+  const program: Command = new Command("swarmkeep")
     .description("A trust fabric for swarms of devices: a certificate authority that no single machine holds")
     .option("--json", "print JSON, for programs")
     .option("--data <folder>", "the data folder (SWARMKEEP_DATA)")
     .option("--passphrase-file <file>", "the passphrase of the data folder (SWARMKEEP_PASSPHRASE_FILE)")
+    .option("--context <name>", "take folder, mesh file and passphrase file from this context (SWARMKEEP_CONTEXT)")
     .addHelpText("beforeAll", ({ command, error }) => {
       throw new HelpRequest(command, error);
     })
@@ -185,7 +192,9 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
     .configureOutput({ outputError: () => undefined }) // `run` writes it, like every other error
     .hook("preSubcommand", async (_, called) => {
       const entry = groups.find(({ name }) => name === called.name());
-      if (entry !== undefined && called.commands.length === 0) (await loaded(entry)).register(called);
+      if (entry !== undefined && called.commands.length === 0) (await loaded(entry.name, entry.load)).register(called);
+      if (program.opts<GlobalOptions>().context === undefined && !process.env["SWARMKEEP_CONTEXT"]) return;
+      await (await import("./use-context.js")).useContext(program, called);
     });
   for (const { name, role, summary } of groups) {
     program.command(name).helpGroup(ROLES[role]).summary(summary).description(summary).exitOverride();
@@ -197,29 +206,13 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
 export async function wholeProgram(): Promise<Command> {
   const program = createProgram();
   for (const [i, entry] of GROUPS.entries()) {
-    const group = await loaded(entry).catch((error: unknown) => {
+    const group = await loaded(entry.name, entry.load).catch((error: unknown) => {
       if (error instanceof SwarmkeepError && error.code === "package-missing") return undefined;
       throw error;
     });
     group?.register(program.commands[i] as Command);
   }
   return program;
-}
-
-/** @throws SwarmkeepError `package-missing` if only the device's part is installed */
-async function loaded({ name, load }: GroupEntry): Promise<CommandGroup> {
-  try {
-    return await load();
-  } catch (cause) {
-    const { code } = cause as { code?: unknown };
-    if (code !== "ERR_MODULE_NOT_FOUND" && code !== "MODULE_NOT_FOUND") throw cause;
-    throw new SwarmkeepError(`\`swarmkeep ${name}\` requires packages that are not installed`, {
-      kind: "environment",
-      code: "package-missing",
-      advice: "Install swarmkeep with its optional packages: without them it contains only the device agent.",
-      cause,
-    });
-  }
 }
 
 /** Runs one command line and returns the exit code (src/base/runtime/errors.ts). */

@@ -5,7 +5,9 @@ import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { parseCount, checkedScope } from "../base/runtime/option-values.js";
+import { shellWord } from "../base/statements/shell.js";
 import { type CommandContext, action } from "../cli/shared/command.js";
+import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../cli/shared/contexts.js";
 import { progressOf } from "../cli/shared/progress.js";
 import { startExplorerProcess } from "./explorer-process.js";
 import { fromHex0x } from "../base/encoding/hex.js";
@@ -16,14 +18,15 @@ import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
 import { keepIssuer, provideIssuer, publicFolder } from "./local-issuer.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
+import { provideContext } from "./local-context.js";
 import { type LocalMesh, bringUp, together } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames } from "./own-names.js";
+import { programWords } from "./program-words.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { type Workspace, openWorkspace } from "./workspace.js";
 
-const ROLE = "own-mesh";
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
 /** Limit of a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
 const MAXIMUM_SCOPES = 8;
@@ -81,9 +84,10 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
   const given = givenSettings(options);
   const domains = [...(options.domain ?? []).map(checkedNameSpace), ...(options.acme ? [LOCALHOST] : [])];
   const acmeSettings = options.acme ? acmeSettingsOf(options, domains) : {};
+  const wanted = checkedContextName(context.globals.context ?? context.globals.named?.name ?? LOCAL_CONTEXT);
   const progress = progressOf(context.globals);
-  const workspace = await openWorkspace(context.dataFolder(ROLE), {
-    role: ROLE,
+  const workspace = await openWorkspace(context.dataFolder(OWN_MESH), {
+    role: OWN_MESH,
     persist: true,
     fresh: options.fresh === true,
     validators: given.validators ?? DEFAULTS.validators,
@@ -99,6 +103,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
   let next: readonly string[] = [];
   let custody: FirstKey;
   let acme: LocalAcme | undefined;
+  let contextName: string | undefined;
   await runSession({
     workspace,
     progress,
@@ -119,12 +124,18 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);
+      contextName = await provideContext(workspace, wanted).catch((error: unknown) => {
+        // A service may have no home folder, and the mesh needs none.
+        if (!(error instanceof SwarmkeepError)) throw error;
+        progress.say(`The mesh has no context: ${error.message}`);
+        return undefined;
+      });
       // The printed commands open the same folders.
       await closeAll(running);
       return local;
     },
     begun(local) {
-      reportReady(context, local, next, custody, acme);
+      reportReady(context, local, next, custody, acme, contextName);
       void keepIssuer(local, progress);
     },
   });
@@ -136,6 +147,7 @@ function reportReady(
   next: readonly string[],
   custody: FirstKey,
   acme: LocalAcme | undefined,
+  contextName: string | undefined,
 ): void {
   const rpc = mesh.rpc[0];
   const meshFile = workspace.folder.file("operator", "mesh.json");
@@ -160,6 +172,7 @@ function reportReady(
       est,
       estP256,
       estP256Names,
+      context: contextName,
       next,
       custody: { ...custody },
       acme: acme && { ...acme },
@@ -175,15 +188,36 @@ function reportReady(
       `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,
       "",
       ...(acme === undefined ? [] : acmeLines(acme)),
-      "A first key in custody, in another terminal:",
+      "The mesh runs until Ctrl-C. The following commands are for another terminal.",
       "",
-      `  ${custody.next.join(" &&\n    ")}`,
+      ...(contextName === undefined ? [] : contextLines(contextName)),
+      "A first key in custody:",
       "",
-      "The mesh runs until Ctrl-C. A first device, in another terminal:",
+      `  ${keySteps(custody, contextName).join(" &&\n    ")}`,
+      "",
+      "A device step by step, with a proof of its identity:",
       "",
       ...next.map((line) => `  ${line}`),
     ].join("\n"),
   );
+}
+
+function contextLines(name: string): string[] {
+  const chosen = `--context ${name}`;
+  return [
+    `A first device:   ${programWords()} device new lamp${name === LOCAL_CONTEXT ? "" : ` ${chosen}`}`,
+    `Other commands:   ${programWords()} mesh status ${chosen}`,
+    "",
+  ];
+}
+
+/** Prefers the context to SWARMKEEP_DATA, which would win over all contexts in that shell. */
+function keySteps({ next, candidatesFile }: FirstKey, contextName: string | undefined): readonly string[] {
+  if (contextName === undefined) return next;
+  return [
+    `export SWARMKEEP_CONTEXT=${contextName} SWARMKEEP_CANDIDATES=${shellWord(candidatesFile)}`,
+    ...next.slice(1),
+  ];
 }
 
 function acmeLines({ directory, root, p256Directory, p256Root, keyId, hmacKey, names, next }: LocalAcme): string[] {

@@ -25,6 +25,7 @@ const COMPLETED: readonly (readonly [typed: string, completed: string])[] = [
   ["cert show mesh.", "cert show mesh.json"],
   ["fleet append lamps --fleet mesh.", "fleet append lamps --fleet mesh."],
   ["coap run --issuer p", "coap run --issuer p256"],
+  ["device show --context pl", "device show --context plant"],
   ["completion z", "completion zsh"],
 ];
 
@@ -53,6 +54,8 @@ describe("completion and manual pages", () => {
     folder = await scratchFolder();
     await mkdir(join(folder, "messages"));
     await writeFile(join(folder, "mesh.json"), "");
+    await mkdir(join(folder, ".swarmkeep", "contexts"), { recursive: true });
+    await writeFile(join(folder, ".swarmkeep", "contexts", "plant.json"), "{}");
     await mkdir(join(folder, "scripts"));
     for (const [shell, name] of Object.entries({ bash: "bash", zsh: "_swarmkeep", fish: "fish" })) {
       await writeFile(join(folder, "scripts", name), (await swarmkeepInProcess(["completion", shell])).stdout);

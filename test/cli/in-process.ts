@@ -3,7 +3,10 @@ import { run } from "../../src/cli/program.js";
 import { type Outcome, PASSPHRASE } from "./command-line.js";
 
 /** As `swarmkeep`, but one command at a time, and none that reads the standard input, logs, or waits for a signal. */
-export async function swarmkeepInProcess(words: readonly string[]): Promise<Outcome> {
+export async function swarmkeepInProcess(
+  words: readonly string[],
+  environment: Readonly<Record<string, string>> = { SWARMKEEP_PASSPHRASE: PASSPHRASE },
+): Promise<Outcome> {
   const { env, stdout, stderr } = process;
   const writers = [stdout.write, stderr.write] as const;
   const printed = { stdout: "", stderr: "" };
@@ -12,7 +15,7 @@ export async function swarmkeepInProcess(words: readonly string[]): Promise<Outc
     return true;
   };
   const inherited = Object.entries(env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
-  process.env = { ...Object.fromEntries(inherited), SWARMKEEP_PASSPHRASE: PASSPHRASE };
+  process.env = { ...Object.fromEntries(inherited), ...environment };
   [stdout.write, stderr.write] = [into("stdout"), into("stderr")];
   try {
     const code = await run([process.execPath, "swarmkeep", ...words]);

@@ -1,7 +1,9 @@
 /** Processes of the built program. A guard kills the remaining ones at the end of the tests, however these end. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, openSync, readFileSync, readdirSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -79,11 +81,15 @@ export interface Command {
   readonly ended: Promise<Ended>;
 }
 
+/** Keeps the contexts that `up` writes out of the home folder. */
+export const OWN_CONTEXTS = { SWARMKEEP_CONTEXTS: join(tmpdir(), `swarmkeep-contexts-${randomUUID()}`) };
+process.once("exit", () => rmSync(OWN_CONTEXTS.SWARMKEEP_CONTEXTS, { recursive: true, force: true }));
+
 /** Starts the command `swarmkeep` like a user, by default on this host. */
 export function command(args: readonly string[], environment: Record<string, string> = {}, host?: Host): Command {
   const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, programFor(environment), ...args];
   const child = spawn(file, words, {
-    env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
+    env: { ...process.env, ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", "pipe"],
   });
   guarded(child);
@@ -110,7 +116,7 @@ export async function succeed(args: readonly string[], environment?: Record<stri
  * Runs a printed command in a shell and returns its output. @throws Error with the output, unless its exit code is 0.
  */
 export async function pasted(line: string): Promise<string> {
-  const { stdout } = await promisify(execFile)("/bin/sh", ["-c", line]);
+  const { stdout } = await promisify(execFile)("/bin/sh", ["-c", line], { env: { ...process.env, ...OWN_CONTEXTS } });
   return stdout;
 }
 
@@ -127,7 +133,7 @@ export function daemon(
   const log = openSync(logFile, "a");
   const [file = "", ...words] = [...(host?.enter ?? []), process.execPath, programFor(environment), ...args];
   const child = spawn(file, words, {
-    env: { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
+    env: { ...process.env, ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", log],
   });
   closeSync(log);

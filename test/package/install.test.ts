@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { guarded } from "../e2e/processes.js";
+import { OWN_CONTEXTS, guarded } from "../e2e/processes.js";
 import { withMbedTls } from "../ca/coap/clients.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 
@@ -33,7 +33,7 @@ function start(line: string, cwd: string, path: readonly string[]): ChildProcess
   // Without the variables that npm and the test runner set for this project.
   const own = /^(npm_|INIT_CWD|NODE$|NODE_ENV$|NODE_OPTIONS$|HARDHAT_|HH_|SWARMKEEP_)/i;
   const inherited = Object.entries(process.env).filter(([name]) => !own.test(name));
-  const env = { ...Object.fromEntries(inherited), PATH: path.join(delimiter) };
+  const env = { ...Object.fromEntries(inherited), ...OWN_CONTEXTS, PATH: path.join(delimiter) };
   const child = spawn("/bin/sh", ["-c", `exec ${line}`], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   guarded(child);
   return child;

@@ -10,7 +10,7 @@ import { commandsFrom, optionsOf, wordsOf } from "./help.js";
 type Values = "file" | "folder" | "context" | "none" | readonly string[];
 
 /** Prints the names of the contexts (src/cli/shared/contexts.ts), in all three shells. */
-const LIST_CONTEXTS = String.raw`command ls ~/.swarmkeep/contexts 2>/dev/null | sed -n 's/\.json$//p'`;
+const LIST_CONTEXTS = `sh -c 'ls "\${SWARMKEEP_CONTEXTS:-$HOME/.swarmkeep/contexts}" 2>/dev/null' | sed -n 's/[.]json$//p'`;
 
 /** Names of operands and of options' values that are paths. */
 const FILES = /^(file|path|module|record|disclosure|presentation|first|second)$/;

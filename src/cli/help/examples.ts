@@ -67,6 +67,7 @@ export const EXAMPLES: readonly string[] = [
   "validator withdraw --mesh mesh.json",
   "validator unjail --mesh mesh.json",
 
+  "device new lamp",
   "device init batches/lamps/devices/0",
   "device discover eth0,wlan0",
   "device enroll",
@@ -160,6 +161,10 @@ export const EXAMPLES: readonly string[] = [
   'drl show --root "$ROOT" --validator north.example.com:7400',
   "drl proof --index 7 --out proof.bin",
 
+  "context set plant --data /srv/plant/registrar --mesh mesh.json --passphrase-file ~/.plant.pass",
+  "context list",
+  "context show plant",
+  "context delete plant",
   "completion bash > ~/.local/share/bash-completion/completions/swarmkeep",
   'completion zsh > "${fpath[1]}/_swarmkeep"',
   "completion fish > ~/.config/fish/completions/swarmkeep.fish",

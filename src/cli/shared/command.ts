@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isatty } from "node:tty";
 
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
-import type { Command, CommanderError } from "commander";
+import { Command, type CommanderError } from "commander";
 
 import { Refusal } from "../../base/encoding/refusal.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
@@ -21,12 +21,16 @@ import {
 } from "../../base/runtime/passphrase.js";
 import { parseEther } from "../../base/statements/ether.js";
 import { shellWord } from "../../base/statements/shell.js";
+import type { ChosenContext } from "./contexts.js";
 
 /** Options that every command accepts, before or after its name. */
 export interface GlobalOptions {
   readonly json?: boolean;
   readonly data?: string;
   readonly passphraseFile?: string;
+  readonly context?: string;
+  /** The context that applies, after it was read (src/cli/use-context.ts). */
+  readonly named?: ChosenContext | undefined;
 }
 
 /** A value as `--json` prints it: bytes as lower-case hexadecimal, big integers as decimal text. */
@@ -44,7 +48,7 @@ export type Printable =
 /** Environment of one command. */
 export interface CommandContext {
   readonly globals: GlobalOptions;
-  /** The data folder of a role: `--data`, else SWARMKEEP_DATA, else `~/.swarmkeep/<role>`. */
+  /** The data folder of a role: `--data`, else SWARMKEEP_DATA, else that of the named context, else `~/.swarmkeep/<role>`. */
   dataFolder(role: string): string;
   /**
    * The passphrase for a new folder, or for the existing `folder`. The passphrase file is read once, since it may be a
@@ -58,6 +62,23 @@ export interface CommandContext {
   print(value: Printable, text?: string): void;
 }
 
+/** Contexts of the groups that `perform` runs. */
+const performing = new WeakMap<Command, CommandContext>();
+
+/** Runs a command of the group of `register` as a step of another command, and returns its result instead of printing it. */
+export async function perform(
+  context: CommandContext,
+  register: (group: Command) => void,
+  words: readonly string[],
+): Promise<Readonly<Record<string, Printable>>> {
+  let result: Printable = {};
+  const group = new Command().exitOverride();
+  register(group);
+  performing.set(group, { ...context, print: (value) => void (result = value) });
+  await group.parseAsync(words, { from: "user" });
+  return result as Record<string, Printable>;
+}
+
 /**
  * An action for commander. It receives the context, the command's own options, then its arguments:
  * `command.argument("<file>").action(action<Options>(async (context, options, file) => { ... }))`
@@ -68,11 +89,9 @@ export function action<Options>(
   return async (...given) => {
     const command = given.at(-1) as Command;
     const operands = given.slice(0, -2) as string[];
-    const context = contextOf(
-      command.optsWithGlobals<GlobalOptions>(),
-      resultStream(command),
-      command.name() === "init",
-    );
+    const context =
+      performing.get(command.parent ?? command) ??
+      contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command), command.name() === "init");
     await work(context, command.opts() as Options, ...operands);
   };
 }
@@ -102,11 +121,19 @@ export function contextOf(
   let given: Promise<GivenPassphrase> | undefined;
   return {
     globals,
-    dataFolder: (role) => globals.data ?? process.env["SWARMKEEP_DATA"] ?? join(homedir(), ".swarmkeep", role),
+    dataFolder: (role) =>
+      globals.data ??
+      process.env["SWARMKEEP_DATA"] ??
+      globals.named?.folderOf(role) ??
+      join(homedir(), ".swarmkeep", role),
     passphrase: async (folder) => (await (given ??= passphraseOf(globals, folder, creates))).for(folder),
     next(words) {
-      const { data, passphraseFile } = globals;
-      const given = [data && ["--data", data], passphraseFile && ["--passphrase-file", passphraseFile]];
+      const { data, passphraseFile, context } = globals;
+      const given = [
+        data && ["--data", data],
+        passphraseFile && ["--passphrase-file", passphraseFile],
+        context && ["--context", context],
+      ];
       return ["swarmkeep", words, ...given.flatMap((one) => one || []).map(shellWord)].join(" ");
     },
     print(value, text = describe(value)) {
@@ -117,14 +144,31 @@ export function contextOf(
 
 /** Asks only if both the input and the questions are at a terminal: a script must fail instead of waiting. */
 async function passphraseOf(
-  { passphraseFile: file }: GlobalOptions,
+  { passphraseFile, named }: GlobalOptions,
   folder: string | undefined,
   creates: boolean,
 ): Promise<GivenPassphrase> {
+  const file = passphraseFile ?? (hasPassphrase() ? undefined : named?.passphraseFile);
   if (file !== undefined || hasPassphrase() || !isatty(0) || !isatty(2)) return givenPassphrase({ file });
   const { typedPassphrase } = await import("./typed-passphrase.js");
   const typed = await typedPassphrase(folder, creates && (folder === undefined || !isSealed(folder)));
   return givenPassphrase({ environment: { [PASSPHRASE_VARIABLE]: typed } });
+}
+
+/** Loads the code of the command `name`. @throws SwarmkeepError `package-missing` if only the device's part is installed */
+export async function loaded<T>(name: string, load: () => Promise<T>): Promise<T> {
+  try {
+    return await load();
+  } catch (cause) {
+    const { code } = cause as { code?: unknown };
+    if (code !== "ERR_MODULE_NOT_FOUND" && code !== "MODULE_NOT_FOUND") throw cause;
+    throw new SwarmkeepError(`\`swarmkeep ${name}\` requires packages that are not installed`, {
+      kind: "environment",
+      code: "package-missing",
+      advice: "Install swarmkeep with its optional packages: without them it contains only the device agent.",
+      cause,
+    });
+  }
 }
 
 /** One line of JSON. */

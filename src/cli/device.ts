@@ -1,0 +1,24 @@
+/** `swarmkeep device ...`: the commands of a device, and `new`, which loads a registrar's code only when it is called. */
+import type { Command } from "commander";
+
+import { register as registerOwn } from "../ca/cli/device/device.js";
+import type { NewDeviceOptions } from "../local/new-device.js";
+import { action, loaded } from "./shared/command.js";
+
+export function register(group: Command): void {
+  registerOwn(group);
+  group
+    .command("new")
+    .description(
+      "provision, register and enrol a device on this machine, with the registrar of a context: by default that of `swarmkeep up`. Repeat the command after a failure",
+    )
+    .argument("<name>", "name of the device's new context")
+    .option("--scope <scope>", "scope of its certificate; by default the first one of the registrar's grants")
+    .option("--fleet <number>", "fleet to add it to; by default a new one")
+    .action(
+      action<NewDeviceOptions>(async (context, options, name = "") => {
+        const { newDevice } = await loaded("device new", () => import("../local/new-device.js"));
+        await newDevice(context, options, name);
+      }),
+    );
+}

@@ -1,0 +1,109 @@
+/** `swarmkeep device new`: the four commands of a registrar and a device that lead to a first certificate. */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+
+import { hasDataFolder } from "../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { checkedScope, parseCount } from "../base/runtime/option-values.js";
+import { register as deviceCommands } from "../ca/cli/device/device.js";
+import { batchPath } from "../ca/cli/fleet/batches.js";
+import { register as fleetCommands } from "../ca/cli/fleet/fleet.js";
+import { isSameDevice } from "../ca/client/device/early-delivery.js";
+import { readDeviceFiles, readProvisioning } from "../ca/client/device/store.js";
+import { grantedScopes } from "../ca/client/registrar/registrar.js";
+import { type CommandContext, contextOf, perform } from "../cli/shared/command.js";
+import {
+  LOCAL_CONTEXT,
+  OWN_MESH,
+  checkedContextName,
+  chosen,
+  findContext,
+  readContext,
+  writeContext,
+} from "../cli/shared/contexts.js";
+import { progressOf } from "../cli/shared/progress.js";
+import { withSharedRegistrar } from "../cli/shared/sessions.js";
+import { withLedger } from "../committee/client/ledger.js";
+import { programWords } from "./program-words.js";
+
+export interface NewDeviceOptions {
+  readonly scope?: string;
+  readonly fleet?: string;
+}
+
+/** Each step is skipped or has no effect if an earlier run has completed it. */
+export async function newDevice(
+  caller: CommandContext,
+  { scope, fleet }: NewDeviceOptions,
+  name: string,
+): Promise<void> {
+  checkedContextName(name);
+  if (scope !== undefined) checkedScope(scope);
+  if (fleet !== undefined) parseCount(fleet, "--fleet");
+  const { globals } = caller;
+  const named = globals.named ?? chosen(await readContext(process.env["SWARMKEEP_CONTEXT"] || LOCAL_CONTEXT));
+  const ownMesh = named.folders?.[OWN_MESH];
+  // `up --fresh` moves the devices aside together with their mesh.
+  const usual = ownMesh === undefined ? chosen({ name }).folderOf("device") : join(ownMesh, "devices", name);
+  const folder = resolve(globals.data ?? process.env["SWARMKEEP_DATA"] ?? usual);
+  const before = await findContext(name);
+  if (before !== undefined && before.folder !== folder) throw taken(`the context ${name} exists, with another folder`);
+
+  const shared = contextOf({ ...globals, named });
+  const registrar = { ...shared, dataFolder: () => named.folderOf("registrar") };
+  const device = { ...shared, dataFolder: () => folder };
+  // A name that no batch of many devices has by chance.
+  const batch = `single.${name}`;
+  const progress = progressOf(globals, process.stderr);
+  const delivery = await withSharedRegistrar(registrar, async (opened) =>
+    join(batchPath(opened, batch), "devices", "0"),
+  );
+  if (!existsSync(delivery)) {
+    if (await hasDataFolder(folder)) throw taken(`${folder} is in use`);
+    await progress.step("provision", async () => {
+      const granted = scope ?? (await firstScope(registrar));
+      await perform(registrar, fleetCommands, ["provision", batch, "--identity-keys", "1", "--scope", granted]);
+      return { detail: `a key for ${granted}, in the batch ${batch}`, value: undefined };
+    });
+  }
+  const registered = await progress.step("register", async () => {
+    const words = fleet === undefined ? ["register", batch] : ["append", batch, "--fleet", fleet];
+    const value = await perform(registrar, fleetCommands, [...words, "--rebase"]);
+    return { detail: `device ${String(value["base"])} of fleet ${String(value["fleet"])}`, value };
+  });
+  const certificate = await progress.step("enroll", async () => {
+    await perform(device, deviceCommands, ["init", delivery]).catch(async (error: unknown) => {
+      if (!(error instanceof SwarmkeepError) || error.code !== "device-exists") throw error;
+      const { provisioning } = await readDeviceFiles(folder);
+      if (!isSameDevice(provisioning, await readProvisioning(join(delivery, "provisioning.json")))) throw error;
+    });
+    const { passphraseFile = named.passphraseFile } = globals;
+    await writeContext({ name, folder, mesh: named.mesh, passphraseFile: passphraseFile && resolve(passphraseFile) });
+    return { detail: `in ${folder}`, value: await perform(device, deviceCommands, ["enroll"]) };
+  });
+  caller.print(
+    { context: name, folder, fleet: registered["fleet"], index: registered["base"], certificate },
+    `device ${String(registered["base"])} is enrolled; next: ${programWords()} device show --context ${name}`,
+  );
+}
+
+/** @throws SwarmkeepError `no-grant` */
+async function firstScope(context: CommandContext): Promise<string> {
+  const [scope] = await withSharedRegistrar(context, ({ mesh, address }) =>
+    withLedger(mesh, (ledger) => grantedScopes(ledger, address)),
+  );
+  if (scope !== undefined) return scope;
+  throw new SwarmkeepError("the registrar of this context has no grant", {
+    kind: "refused",
+    code: "no-grant",
+    advice: "Ask the mesh's operators for one (`swarmkeep mesh grant`).",
+  });
+}
+
+function taken(problem: string): SwarmkeepError {
+  return new SwarmkeepError(`no new device can be created: ${problem}`, {
+    kind: "usage",
+    code: "device-exists",
+    advice: "Choose another name, or another folder with --data.",
+  });
+}
