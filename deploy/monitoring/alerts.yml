@@ -66,3 +66,31 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} has a problem with a key of the experimental P-256 issuer
           description: After a failed handover no twins are signed, and their CRL expires. See `issuer.warnings` in /health.
+  # For registrars, from `swarmkeep fleet metrics`.
+  - name: swarmkeep-fleets
+    rules:
+      - alert: SwarmkeepDevicesOverdue
+        # Raise the limit if some devices are switched off as a rule.
+        expr: swarmkeep_fleet_overdue_devices_count > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} devices of fleet {{ $labels.fleet }} have stopped renewing"
+          description: "`swarmkeep fleet devices --overdue` lists them, and `fleet show` gives a device's last refusal."
+      - alert: SwarmkeepDevicesNeverEnrolled
+        # Silent during a rollout, in which the number falls.
+        expr: >-
+          swarmkeep_fleet_never_enrolled_devices_count > 0
+          and swarmkeep_fleet_never_enrolled_devices_count >= swarmkeep_fleet_never_enrolled_devices_count offset 1d
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} devices of fleet {{ $labels.fleet }} have never enrolled, no fewer than a day ago"
+          description: "`swarmkeep fleet devices --never-enrolled --refused` lists those that have tried."
+      - alert: SwarmkeepFleetsUnread
+        expr: time() - swarmkeep_fleet_read_timestamp_seconds > 1800
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not counted its devices for half an hour"
+          description: The other alerts of fleets use old numbers. The output of `swarmkeep fleet metrics` gives the cause.

@@ -70,7 +70,8 @@ describe("files for operators", () => {
 
   withTool("promtool", "Prometheus", () => {
     it("alert for each fault, and for no other state", async () => {
-      const { code, stdout, stderr } = await run("promtool", ["test", "rules", join(monitoring, "alerts.test.yml")]);
+      const files = ["alerts.test.yml", "fleet-alerts.test.yml"].map((name) => join(monitoring, name));
+      const { code, stdout, stderr } = await run("promtool", ["test", "rules", ...files], undefined, 120);
       expect(code, `${stdout}${stderr}`).to.equal(0);
     });
   });

@@ -1,7 +1,6 @@
 /** `swarmkeep revoke`: a registrar revokes, holds or releases devices of its fleets. */
 import type { Command } from "commander";
 
-import { MAXIMUM_INDEXES } from "../../committee/client/proposals/kinds/grant.js";
 import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
 import { type MeshLedger, withSender, withLedger } from "../../committee/client/ledger.js";
 import {
@@ -14,13 +13,16 @@ import {
 } from "../client/registrar/revocation.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { REVOCATION_REASON } from "../../base/statements/cose.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { type CommandContext, action } from "../../cli/shared/command.js";
 import { progressOf } from "../../cli/shared/progress.js";
 import { withSharedRegistrar, withValidators } from "../../cli/shared/sessions.js";
+import { type FoundDevice, deviceInWords } from "../client/registrar/answers/device-finder.js";
+import { DEVICE, YES, confirmDevices, labelsOf, namedDevices } from "./fleet/named-devices.js";
 
 interface RevokeOptions {
-  readonly index: readonly string[];
+  readonly index?: readonly string[];
+  readonly device?: readonly string[];
+  readonly yes?: boolean;
   readonly reason: string;
   readonly hold?: boolean;
   readonly release?: boolean;
@@ -32,24 +34,30 @@ const REASONS = Object.keys(REVOCATION_REASON).filter((name) => name !== "certif
 export function register(group: Command): void {
   group
     .description("permanently revoke devices of your fleets, or hold and release them")
-    .requiredOption("--index <number...>", "indexes of the devices")
+    .option("--device <device...>", `the devices, each by ${DEVICE}`)
+    .option("--index <device...>", "the same as --device")
     .option("--reason <reason>", REASONS.join(", "), "unspecified")
     .option("--hold", "refuse the devices until they are released")
     .option("--release", "end a hold")
+    .option("--yes", YES)
     .action(action(revoke));
 }
 
 async function revoke(context: CommandContext, options: RevokeOptions): Promise<void> {
-  const indexes = options.index.map((index) => parseCount(index, "--index", MAXIMUM_INDEXES - 1));
+  const texts = [...(options.device ?? []), ...(options.index ?? [])];
+  if (texts.length === 0) throw usage("missing-mandatory-option-value", "--device is required");
   const reason = reasonOf(options.reason);
   if (options.hold === true && options.release === true) {
     throw usage("option-conflict", "--hold and --release exclude each other");
   }
   const kind = options.hold === true ? "hold" : options.release === true ? "release" : undefined;
-  await withSharedRegistrar(context, (registrar) =>
-    withLedger(registrar.mesh, (ledger) =>
+  await withSharedRegistrar(context, async (registrar) => {
+    const devices = await namedDevices(context, registrar, texts);
+    const indexes = devices.map(({ index }) => index);
+    if (kind === undefined) await confirmDevices(context, "revoke permanently", devices, options.yes === true);
+    await withLedger(registrar.mesh, (ledger) =>
       withSender(ledger.endpoint, registrar, async (sender) => {
-        if (kind !== undefined) return hold(context, ledger, sender, kind, indexes);
+        if (kind !== undefined) return hold(context, ledger, sender, kind, devices);
         const already = await revokedAlready(ledger, indexes);
         const before = already.length === 0 ? [] : [`before       ${already.join(", ")}: already revoked`];
         const wanted = without(indexes, already);
@@ -63,7 +71,16 @@ async function revoke(context: CommandContext, options: RevokeOptions): Promise<
         const [signedAfter, minedAfter] = [sum(done, "signedAfter"), sum(done, "minedAfter")];
         const { transaction, gasUsed, transactions, blockNumber } = summary(done.map(({ receipt }) => receipt));
         context.print(
-          { revoked: wanted, already, transaction, gasUsed, signedAfter, minedAfter, ...transactions },
+          {
+            revoked: wanted,
+            already,
+            transaction,
+            gasUsed,
+            signedAfter,
+            minedAfter,
+            ...transactions,
+            ...labelsOf(devices),
+          },
           [
             ...before,
             `revoked      ${wanted.join(", ")}`,
@@ -73,8 +90,8 @@ async function revoke(context: CommandContext, options: RevokeOptions): Promise<
           ].join("\n"),
         );
       }),
-    ),
-  );
+    );
+  });
 }
 
 async function hold(
@@ -82,13 +99,16 @@ async function hold(
   ledger: MeshLedger,
   sender: TransactionSender,
   kind: "hold" | "release",
-  indexes: readonly number[],
+  devices: readonly FoundDevice[],
 ): Promise<void> {
+  const indexes = devices.map(({ index }) => index);
   const parts = await partsToHold(ledger, indexes);
   const receipts = await inParts(context, parts, (part) => holdDevices(ledger, sender, kind, part));
   const { transaction, gasUsed, transactions } = summary(receipts);
   const done = kind === "hold" ? "held" : "released";
-  context.print({ [done]: indexes, transaction, gasUsed, ...transactions }, `${done}: ${indexes.join(", ")}`);
+  const labels = labelsOf(devices);
+  const listed = labels.labels === undefined ? indexes : devices.map(deviceInWords);
+  context.print({ [done]: indexes, transaction, gasUsed, ...transactions, ...labels }, `${done}: ${listed.join(", ")}`);
 }
 
 /**

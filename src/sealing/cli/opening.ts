@@ -11,6 +11,7 @@ import { WHILE_IN_FORCE } from "../../shards/keys/retention.js";
 import { openWithFleetKey } from "../keys/fleet-opening.js";
 import type { Origin } from "../keys/sealed-data.js";
 import { when } from "../../base/statements/time.js";
+import { DEVICE, indexOfNamed } from "../../ca/cli/fleet/named-devices.js";
 import { type CommandContext, action, readInput } from "../../cli/shared/command.js";
 import { type ContextOptions, contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
 
@@ -35,7 +36,7 @@ export function registerOpeningCommands(group: Command): void {
       .argument("<file>", "file to decrypt")
       .requiredOption("--out <file>", "file for the content; written only if all of it is authentic")
       .option("--key <file>", "key from `shards delegate`, in place of the registrar's folder")
-      .option("--device <index>", "accept only data of this device"),
+      .option("--device <device>", `accept only data of this device: ${DEVICE}; with --key its index`),
   ).action(action(open));
   group
     .command("delegate")
@@ -43,7 +44,7 @@ export function registerOpeningCommands(group: Command): void {
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--out <file>", "file for the key, which is secret")
     .option("--replace", "keys that were delegated before do not open versions generated from now on")
-    .option("--device <index>", "write only this device's retained keys, encrypted for its `device restore-keys`")
+    .option("--device <device>", "write only this device's retained keys, encrypted for its `device restore-keys`")
     .action(action(delegate));
 }
 
@@ -59,7 +60,9 @@ async function withMaster<T>(context: CommandContext, work: (master: SealingMast
 
 async function open(context: CommandContext, options: OpenOptions, file = ""): Promise<void> {
   const { out } = options;
-  const device = options.device === undefined ? undefined : parseCount(options.device, "--device");
+  const indexOf = (text: string) =>
+    options.key === undefined ? indexOfNamed(context, text) : parseCount(text, "--device");
+  const device = options.device === undefined ? undefined : await indexOf(options.device);
   const given = { ...dataContextOf(options), device };
   let origin: Origin;
   if (options.key === undefined) {
@@ -96,14 +99,14 @@ async function readFleetKey(path: string): Promise<FleetKey> {
 async function delegate(context: CommandContext, options: DelegateOptions): Promise<void> {
   const { out, replace = false } = options;
   const fleetId = parseCount(options.fleet, "--fleet");
-  const device = options.device === undefined ? undefined : parseCount(options.device, "--device");
-  if (replace && device !== undefined) {
+  if (replace && options.device !== undefined) {
     throw new SwarmkeepError("--replace applies to the key of a fleet, not to --device", {
       kind: "usage",
       code: "option-conflict",
       advice: "Give one of them.",
     });
   }
+  const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device);
   const { content, versions } = await withMaster(context, (master) =>
     device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device),
   );

@@ -6,7 +6,6 @@ import type { Command } from "commander";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { decodeHolders } from "../core/shard-map.js";
-import { MAXIMUM_INDEXES } from "../../committee/client/proposals/kinds/grant.js";
 import { blockTime, withSender, withLedger } from "../../committee/client/ledger.js";
 import { type Run } from "../client/registrar/shard-folder.js";
 import { checkHolders, replaceHolders } from "../client/registrar/shard-keeping.js";
@@ -34,6 +33,8 @@ import { parseRetention, warnOfEnding } from "./retention.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../cli/shared/command.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "../../cli/shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../../cli/shared/sessions.js";
+import { DEVICE, YES, confirmDevices, namedDevice } from "../../ca/cli/fleet/named-devices.js";
+import type { RegistrarFolder } from "../../ca/client/registrar/registrar-folder.js";
 import { registerVerify } from "./verify.js";
 
 interface OrderOptions {
@@ -91,20 +92,21 @@ export function registerGeneratorCommands(group: Command): void {
     .description("exclude a device, or a fleet's devices in a scope, from the current versions")
     .option("--fleet <number>", "number of the fleet, with --scope")
     .option("--scope <scope>", "scope of the devices to exclude")
-    .option("--device <index>", "index of the device to exclude")
+    .option("--device <device>", `device to exclude: ${DEVICE}`)
+    .option("--yes", YES)
     .option("--in <time>", "delay before the exclusion applies", "1s")
     .action(action(limit));
   group
     .command("offer")
     .description("register a gateway-class device as a holder for its fleet")
-    .requiredOption("--device <index>", "index of the gateway")
+    .requiredOption("--device <device>", `the gateway: ${DEVICE}`)
     .requiredOption("--pin <hex>", "pin of its TLS key, as printed by `holder init`")
     .requiredOption("--endpoint <host:port>", "public address of the holder")
     .action(action(offer));
   group
     .command("withdraw")
     .description("remove a gateway-class device as a holder for its fleet")
-    .requiredOption("--device <index>", "index of the gateway")
+    .requiredOption("--device <device>", `the gateway: ${DEVICE}`)
     .action(action(withdraw));
   registerVerify(group);
 }
@@ -384,27 +386,30 @@ interface LimitOptions {
   readonly fleet?: string;
   readonly scope?: string;
   readonly device?: string;
+  readonly yes?: boolean;
   readonly in: string;
 }
 
-async function limit(context: CommandContext, { fleet, scope, device, in: later }: LimitOptions): Promise<void> {
+async function limit(context: CommandContext, { fleet, scope, device, yes, in: later }: LimitOptions): Promise<void> {
   const seconds = parseDuration(later, "--in");
   if ((device === undefined) === (scope === undefined || fleet === undefined)) {
     throw new SwarmkeepError("either --device or --fleet and --scope are required", {
       kind: "usage",
       code: "option-conflict",
-      advice: "Give the index of one device, or a fleet and the scope of its devices.",
+      advice: "Give one device, or a fleet and the scope of its devices.",
     });
   }
-  await withRegistrarOnLedger(context, async (on) => {
+  await withRegistrarOnLedger(context, async (on, registrar) => {
+    const named = device === undefined ? undefined : await namedDevice(context, registrar, device);
+    if (named !== undefined) await confirmDevices(context, "exclude from the current shards", [named], yes === true);
     const target =
-      device === undefined
+      named === undefined
         ? { fleetId: parseCount(fleet as string, "--fleet"), scope: checkedScope(scope as string) }
-        : { device: parseCount(device, "--device", MAXIMUM_INDEXES - 1) };
+        : { device: named.index };
     const until = await limitAfter(on, target, seconds);
-    const who = device === undefined ? `devices in ${scope}` : `device ${device}`;
+    const who = named === undefined ? `devices in ${scope}` : `device ${named.index}`;
     context.print(
-      { fleet, scope, device, until: when(until) },
+      { fleet, scope, device: named && String(named.index), until: when(until) },
       `${who} cannot fetch these shards after ${when(until)}`,
     );
   });
@@ -414,17 +419,17 @@ async function offer(
   context: CommandContext,
   { device, pin, endpoint }: { readonly device: string; readonly pin: string; readonly endpoint: string },
 ): Promise<void> {
-  const index = parseCount(device, "--device", MAXIMUM_INDEXES - 1);
   const tlsPin = parseHex(pin, "--pin", 32);
-  await withRegistrarOnLedger(context, async (on) => {
+  await withRegistrarOnLedger(context, async (on, registrar) => {
+    const { index } = await namedDevice(context, registrar, device);
     await offerHolder(on, index, tlsPin, endpoint);
     context.print({ device: index, endpoint }, `device ${index} will keep shards of later versions at ${endpoint}`);
   });
 }
 
 async function withdraw(context: CommandContext, { device }: { readonly device: string }): Promise<void> {
-  const index = parseCount(device, "--device", MAXIMUM_INDEXES - 1);
-  await withRegistrarOnLedger(context, async (on) => {
+  await withRegistrarOnLedger(context, async (on, registrar) => {
+    const { index } = await namedDevice(context, registrar, device);
     await withdrawHolder(on, index);
     context.print({ device: index, withdrawn: true }, `device ${index} will keep no shards of later versions`);
   });
@@ -432,11 +437,11 @@ async function withdraw(context: CommandContext, { device }: { readonly device: 
 
 async function withRegistrarOnLedger(
   context: CommandContext,
-  work: (on: Pick<Generator, "ledger" | "sender">) => Promise<void>,
+  work: (on: Pick<Generator, "ledger" | "sender">, registrar: RegistrarFolder) => Promise<void>,
 ): Promise<void> {
   await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
-      withSender(ledger.endpoint, registrar, (sender) => work({ ledger, sender })),
+      withSender(ledger.endpoint, registrar, (sender) => work({ ledger, sender }, registrar)),
     ),
   );
 }

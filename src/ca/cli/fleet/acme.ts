@@ -5,11 +5,12 @@ import { meshLabel, scopeDomain } from "../../../base/encoding/x509/x509-names.j
 import { makeAcmeCredential } from "../../client/registrar/acme-credential.js";
 import { openBatchFolder } from "../../client/registrar/batch-folder.js";
 import { withLedger } from "../../../committee/client/ledger.js";
-import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
+import { checkedScope, parseDuration } from "../../../base/runtime/option-values.js";
 import { when } from "../../../base/statements/time.js";
 import { type CommandContext, action } from "../../../cli/shared/command.js";
 import { withRegistrar } from "../../../cli/shared/sessions.js";
 import { batchPath } from "./batches.js";
+import { DEVICE, namedDevice } from "./named-devices.js";
 
 interface AcmeOptions {
   readonly device: string;
@@ -22,7 +23,7 @@ export function registerAcme(group: Command): void {
     .command("acme")
     .description("create the credential with which an ACME client, such as certbot, gets certificates for servers")
     .argument("<name>", "name of the batch")
-    .requiredOption("--device <index>", "index of a device, whose quota and revocation apply to the certificates")
+    .requiredOption("--device <device>", `device whose quota and revocation apply to the certificates: ${DEVICE}`)
     .option("--scope <scope>", "scope below whose domain the names are; by default that of the batch")
     .option(
       "--expires <time>",
@@ -33,13 +34,13 @@ export function registerAcme(group: Command): void {
 }
 
 async function acme(context: CommandContext, options: AcmeOptions, name = ""): Promise<void> {
-  const index = parseCount(options.device, "--device");
   const lifetimeSeconds = parseDuration(options.expires, "--expires");
   if (options.scope !== undefined) checkedScope(options.scope);
   const { scope: wanted } = options;
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
+      const { index } = await namedDevice(context, registrar, options.device, name);
       const order = { index, lifetimeSeconds, ...(wanted !== undefined && { scope: wanted }) };
       const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
       const { keyId, hmacKey, scope, expiry } = made;

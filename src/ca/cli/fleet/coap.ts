@@ -6,13 +6,13 @@ import { openBatchFolder } from "../../client/registrar/batch-folder.js";
 import { gatewayKeys } from "../../client/registrar/gateway-keys.js";
 import { checkedGatewayName } from "../../core/pre-shared-key.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { parseCount } from "../../../base/runtime/option-values.js";
 import { readPassphrase } from "../../../base/runtime/passphrase.js";
 import { shellWord } from "../../../base/statements/shell.js";
 import { type CommandContext, action } from "../../../cli/shared/command.js";
 import { type KeystoreOptions, fastKeystore, keystoreCost } from "../../../cli/shared/options.js";
 import { withRegistrar } from "../../../cli/shared/sessions.js";
 import { batchPath } from "./batches.js";
+import { DEVICE, namedDevices } from "./named-devices.js";
 
 interface CoapOptions extends KeystoreOptions {
   readonly gateway: string;
@@ -30,7 +30,10 @@ export function registerCoap(group: Command): void {
     .requiredOption("--gateway <name>", "name of the gateway, from which its devices derive the same keys")
     .requiredOption("--out <folder>", "the gateway's data folder; one that exists keeps the keys of other batches")
     .requiredOption("--gateway-passphrase-file <file>", "passphrase that seals the gateway's keys")
-    .option("--device <index...>", "devices that the gateway serves; by default all with a pre-shared key")
+    .option(
+      "--device <device...>",
+      `devices that the gateway serves, by ${DEVICE}; by default all with a pre-shared key`,
+    )
     .option("--device-passphrase-file <file>", "passphrase of the deliveries; by default that of the data folder")
     .addOption(fastKeystore())
     .action(action(coap));
@@ -39,7 +42,6 @@ export function registerCoap(group: Command): void {
 async function coap(context: CommandContext, options: CoapOptions, name = ""): Promise<void> {
   const { out, gatewayPassphraseFile, devicePassphraseFile: file } = options;
   const gateway = checkedGatewayName(options.gateway);
-  const indexes = options.device?.map((index) => parseCount(index, "--device"));
   const passphrase = await readPassphrase({ file: gatewayPassphraseFile });
   await withRegistrar(context, async (registrar) => {
     const own = await context.passphrase(registrar.folder.path);
@@ -47,6 +49,8 @@ async function coap(context: CommandContext, options: CoapOptions, name = ""): P
     if (passphrase === own || passphrase === devicePassphrase) throw sharedPassphrase();
     const { meshId, rootCertificate } = registrar.mesh;
     const batch = await openBatchFolder(batchPath(registrar, name));
+    const named = options.device && (await namedDevices(context, registrar, options.device, name));
+    const indexes = named?.map(({ index }) => index);
     const keys = await gatewayKeys(batch, { gateway, meshId, devicePassphrase, indexes });
     try {
       const facts = { name: gateway, meshId, rootCertificate };

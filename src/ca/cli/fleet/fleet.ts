@@ -13,7 +13,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readMeshFile } from "../../../base/runtime/mesh-file.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { when } from "../../../base/statements/time.js";
-import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
+import { checkedScope, parseDuration } from "../../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { type CustodyOptions, custodyPlaces, withCustody, withCustodyOptions } from "../../../cli/shared/custody.js";
 import type { Custody } from "../../../committee/client/custody-link.js";
@@ -36,6 +36,10 @@ import { registerIssuer } from "./issuer.js";
 import { registerInventory } from "./inventory.js";
 import { registerProvision } from "./provision.js";
 import { registerPay } from "./pay.js";
+import { registerFollow } from "./follow.js";
+import { registerMetrics } from "./metrics.js";
+import { DEVICE, namedDevice, namedDevices } from "./named-devices.js";
+import { registerQuestions } from "./questions.js";
 
 export function register(group: Command): void {
   withTokenOptions(
@@ -54,11 +58,14 @@ export function register(group: Command): void {
   registerProvision(group);
   registerInventory(group);
   registerRegistration(group);
+  registerQuestions(group);
+  registerFollow(group);
+  registerMetrics(group);
   group
     .command("export")
     .description("write the provisioning files of some devices of a registered batch")
     .argument("<name>", "name of the batch")
-    .requiredOption("--index <number...>", "indexes of the devices")
+    .requiredOption("--index <device...>", `the devices, each by ${DEVICE}`)
     .action(action(exportDevices));
   group
     .command("code")
@@ -66,7 +73,7 @@ export function register(group: Command): void {
       "create a one-time code for the EST enrolment of a device of a registered batch, and send its hash to the validators",
     )
     .argument("<name>", "name of the batch")
-    .requiredOption("--device <index>", "index of the device")
+    .requiredOption("--device <device>", DEVICE)
     .option(
       "--csr <file>",
       "certificate request (PKCS#10) or public key that the code is for; by default the manifest's key",
@@ -94,7 +101,6 @@ async function code(
   },
   name = "",
 ): Promise<void> {
-  const index = parseCount(options.device, "--device");
   const lifetimeSeconds = parseDuration(options.expires, "--expires");
   if (options.scope !== undefined) checkedScope(options.scope);
   const key =
@@ -102,6 +108,7 @@ async function code(
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
+      const { index } = await namedDevice(context, registrar, options.device, name);
       const given = await withValidators(ledger, (validators) =>
         giveCode(ledger, validators, registrar.wallet, batch, {
           index,
@@ -155,11 +162,11 @@ async function exportDevices(
   options: { readonly index: readonly string[] },
   name = "",
 ): Promise<void> {
-  const indexes = options.index.map((index) => parseCount(index, "--index"));
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
       const { base, count } = batch.facts;
+      const indexes = (await namedDevices(context, registrar, options.index, name)).map(({ index }) => index);
       const outside = indexes.find((index) => index < base || index >= base + count);
       if (outside !== undefined) {
         throw new SwarmkeepError(`the batch has devices ${base} to ${base + count - 1}, not ${outside}`, {

@@ -8,12 +8,13 @@
  *
  * - `revoked`: permanently
  * - `held`: by the registrar, or for its attestation
+ * - `unknown`: too few validators returned the record
  * - `never-enrolled`: the record has no certificate of it
- * - `expired`: all its certificates have ended
- * - `overdue`: it has a valid certificate, but should have renewed it
+ * - `expired`: its newest certificate has ended
+ * - `overdue`: that is valid, but should have been renewed
  * - `active`
  */
-export const DEVICE_STATES = ["revoked", "held", "never-enrolled", "expired", "overdue", "active"] as const;
+export const DEVICE_STATES = ["revoked", "held", "unknown", "never-enrolled", "expired", "overdue", "active"] as const;
 export type DeviceState = (typeof DEVICE_STATES)[number];
 
 /** A device as its registrar knows it, without the validators. */
@@ -32,9 +33,8 @@ export type KnownDevice = {
 export type CertificateEntry = {
   /** In hexadecimal digits. */
   readonly serial: string;
-  /** How it was requested, in the words of the record. */
+  /** The protocol: own, est, acme or coap. For `unknown`, signed by an earlier version, both times are outer limits. */
   readonly kind: string;
-  readonly scope: string;
   readonly notBefore: number;
   readonly expires: number;
 };
@@ -44,12 +44,16 @@ export type RefusalEntry = {
   readonly code: string;
   readonly reason: string;
   readonly remedy: string;
+  /** False if the request only named the device, which anyone can do. */
+  readonly isProven: boolean;
+  /** Whether more than f validators report it. Clients of EST and ACME ask only one. */
+  readonly isConfirmed: boolean;
 };
 
 /** A row of a list. */
 export type DeviceStatus = KnownDevice & {
   readonly state: DeviceState;
-  /** The certificate that ends last. */
+  /** The newest certificate. */
   readonly certificate: CertificateEntry | null;
   /** Start of its newest certificate. */
   readonly lastIssued: number | null;
@@ -86,7 +90,7 @@ export type ShardStanding = {
 export type DeviceReport = DeviceStatus & {
   /** Those within the record's retention, newest first. */
   readonly certificates: readonly CertificateEntry[];
-  /** Null if it has only ever enrolled. */
+  /** Start of its newest certificate, unless that is its first. */
   readonly lastRenewal: number | null;
   readonly revocation: Revocation | null;
   readonly attestation: AttestationStanding;
@@ -106,6 +110,8 @@ export type FleetSummary = {
 export interface DeviceFilter {
   readonly fleet?: number | undefined;
   readonly batch?: string | undefined;
+  /** Lowest index. */
+  readonly from?: number | undefined;
   /** Any of these. */
   readonly states?: readonly DeviceState[] | undefined;
   /** Only devices that were refused after their newest certificate. */
@@ -127,7 +133,10 @@ export interface FleetAnswers {
   /** Limits of the answers so far, in sentences: members that did not answer, batches that the folder lacks. */
   warnings(): readonly string[];
   fleets(): Promise<readonly FleetSummary[]>;
-  /** In the order of their indexes. @throws SwarmkeepError `unknown-fleet`, `no-batch`, `no-such-column` */
+  /**
+   * In the order of their indexes.
+   * @throws SwarmkeepError `unknown-fleet`, `no-batch`, `no-such-column`; errors of the record, if the filter depends on it
+   */
   devices(filter?: DeviceFilter): AsyncIterable<DeviceStatus>;
   /**
    * Returns the device with an index, serial number, MAC address, name or certificate serial.

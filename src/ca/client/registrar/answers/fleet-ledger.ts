@@ -59,6 +59,13 @@ export class FleetLedger {
     this.#timeOf = timeOf;
   }
 
+  /** Returns the seconds from the start of a period until all its certificates in a fleet have ended. */
+  longestFromPeriod(fleet: number): number {
+    const { genesis, fleets } = this.projection;
+    const lifetime = fleets.get(BigInt(fleet))?.policy.maximumLifetime ?? 0n;
+    return Number((genesis?.parameters.certificatePeriodSeconds ?? 0n) + lifetime);
+  }
+
   /** Returns the gravest reason for which verifiers refuse a device; undefined if there is none. */
   listing(index: number): Revocation["kind"] | undefined {
     const { bitmap } = this.projection;

@@ -1,0 +1,25 @@
+# promtool test rules deploy/monitoring/fleet-alerts.test.yml
+# Apart from the other tests, since it covers more than a day in longer steps.
+rule_files: [alerts.yml]
+evaluation_interval: 15m
+tests:
+  - interval: 15m
+    input_series:
+      - { series: 'swarmkeep_fleet_overdue_devices_count{fleet="1"}', values: "0x94 2x5" }
+      # Late for some minutes.
+      - { series: 'swarmkeep_fleet_overdue_devices_count{fleet="2"}', values: "0x99 1" }
+      - { series: 'swarmkeep_fleet_never_enrolled_devices_count{fleet="1"}', values: "200-1x100" }
+      - { series: 'swarmkeep_fleet_never_enrolled_devices_count{fleet="2"}', values: "7x100" }
+      - { series: 'swarmkeep_fleet_never_enrolled_devices_count{fleet="3"}', values: "0x100" }
+      - { series: 'swarmkeep_fleet_read_timestamp_seconds{instance="a"}', values: "0+900x94 84600x5" }
+      - { series: 'swarmkeep_fleet_read_timestamp_seconds{instance="b"}', values: "0+900x100" }
+    promql_expr_test:
+      - expr: count by (alertname, fleet, instance) (ALERTS{alertstate="firing"})
+        eval_time: 23h
+        exp_samples: []
+      - expr: count by (alertname, fleet, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepDevicesOverdue", fleet="1"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepDevicesNeverEnrolled", fleet="2"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepFleetsUnread", instance="a"}', value: 1 }

@@ -1,0 +1,116 @@
+/** Devices as a registrar names them on the command line, and the question before a permanent change to them. */
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { visibleText } from "../../../base/statements/text.js";
+import type { CommandContext } from "../../../cli/shared/command.js";
+import { withSharedRegistrar } from "../../../cli/shared/sessions.js";
+import { ownTerminal } from "../../../cli/shared/terminal.js";
+import type { Terminal } from "../../../committee/client/mesh/key-holders.js";
+import {
+  type FoundDevice,
+  deviceInWords,
+  isPadded,
+  openDeviceFinder,
+} from "../../client/registrar/answers/device-finder.js";
+import { deviceOfCertificate } from "../../client/registrar/answers/validators-record.js";
+import type { RegistrarFolder } from "../../client/registrar/registrar-folder.js";
+import { safeJson } from "./listing.js";
+
+/** For the help. */
+export const DEVICE = "index, serial number, MAC address, name or certificate serial";
+export const YES = "do not ask for a confirmation at a terminal";
+
+/** Devices that a question lists. */
+const LISTED = 50;
+
+export function warn({ globals }: CommandContext, warning: string): void {
+  process.stderr.write(`${globals.json === true ? safeJson({ warning }) : `warning: ${visibleText(warning)}`}\n`);
+}
+
+/** Reports that `002` was read as an index, which happens only in a folder without labels, as in the releases. */
+export function warnIfPadded(context: CommandContext, text: string, index: number): void {
+  if (!isPadded(text) || Number(text) !== index) return;
+  warn(context, `${text} is read as the index ${index}, since this folder has no serial numbers`);
+}
+
+/**
+ * Returns the device for each text.
+ * @param batch only devices of this batch
+ * @throws SwarmkeepError `no-such-device`, `ambiguous-device`
+ */
+export async function namedDevices(
+  context: CommandContext,
+  registrar: RegistrarFolder,
+  texts: readonly string[],
+  batch?: string,
+): Promise<FoundDevice[]> {
+  try {
+    const finder = await openDeviceFinder(registrar.folder.path, (serial) => deviceOfCertificate(registrar, serial));
+    const devices: FoundDevice[] = [];
+    for (const text of texts) {
+      const found = await finder.find(text, batch);
+      if (found.by === "index") warnIfPadded(context, text, found.index);
+      devices.push(found);
+    }
+    return devices;
+  } catch (error) {
+    // A damaged file must not delay the revocation of a stolen device.
+    const indexes = texts.map((text) => Number(/^index:([0-9]{1,9})$/.exec(text)?.[1]));
+    if (!(error instanceof SwarmkeepError) || error.kind !== "environment" || indexes.some(Number.isNaN)) throw error;
+    warn(context, error.message);
+    return indexes.map((index) => ({ index, by: "index", device: undefined }));
+  }
+}
+
+/** The same for one device. */
+export async function namedDevice(
+  context: CommandContext,
+  registrar: RegistrarFolder,
+  text: string,
+  batch?: string,
+): Promise<FoundDevice> {
+  return (await namedDevices(context, registrar, [text], batch))[0] as FoundDevice;
+}
+
+/** The same for a command that has not opened the registrar's folder. */
+export async function indexOfNamed(context: CommandContext, text: string): Promise<number> {
+  return (await withSharedRegistrar(context, (registrar) => namedDevice(context, registrar, text))).index;
+}
+
+/** Returns the field of a result that identifies devices; none if they have no labels. */
+export function labelsOf(devices: readonly FoundDevice[]) {
+  const labelled = devices.flatMap(({ index, device: { serial = null, mac = null, name = null } = {} }) =>
+    (serial ?? mac ?? name) === null ? [] : [{ index, serialNumber: serial, mac, name }],
+  );
+  return labelled.length === 0 ? {} : { labels: labelled };
+}
+
+/**
+ * Shows devices before a permanent change, and asks at a terminal. Scripts are not asked, and see nothing new for devices
+ * without labels.
+ * @param change completes "about to", such as `revoke permanently`
+ * @throws SwarmkeepError `not-confirmed`
+ */
+export async function confirmDevices(
+  { globals }: Pick<CommandContext, "globals">,
+  change: string,
+  devices: readonly FoundDevice[],
+  isAgreed: boolean,
+  { write, ask }: Terminal = ownTerminal(),
+): Promise<void> {
+  const { labels } = labelsOf(devices);
+  if (ask === undefined && labels === undefined) return;
+  if (ask === undefined && globals.json === true) return write(`${safeJson({ about: change, labels })}\n`);
+  const lines = devices.slice(0, LISTED).map(({ index, device }) => {
+    const place = device === undefined ? "" : `, fleet ${device.fleetId}, batch ${device.batch}`;
+    return `  ${deviceInWords({ index, device })}${place}\n`;
+  });
+  if (devices.length > LISTED) lines.push(`  and ${devices.length - LISTED} more\n`);
+  write(`about to ${change}:\n${lines.join("")}`);
+  if (isAgreed || ask === undefined) return;
+  if (/^y(es)?$/i.test((await ask("This cannot be undone. Continue? [y/N] ")).trim())) return;
+  throw new SwarmkeepError("nothing was changed: the devices were not confirmed", {
+    kind: "refused",
+    code: "not-confirmed",
+    advice: "Check them with `swarmkeep fleet show`, and answer with y, or give --yes.",
+  });
+}

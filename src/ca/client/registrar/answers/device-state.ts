@@ -1,0 +1,58 @@
+/** The rules by which a device's state follows from the ledger and the validators' record. */
+import type { CertificateEntry, DeviceFilter, DeviceState, DeviceStatus, RefusalEntry, Revocation } from "./answers.js";
+
+/** Part of a lifetime after which a renewal is overdue. The agent and the usual ACME clients renew within two thirds. */
+const OVERDUE_AFTER = 3 / 4;
+
+/** One device in the validators' record. */
+export interface DeviceRecord {
+  /** Newest first. */
+  readonly certificates: readonly CertificateEntry[];
+  readonly lastRefusal: RefusalEntry | null;
+}
+
+export const NO_RECORD: DeviceRecord = { certificates: [], lastRefusal: null };
+
+export type Standing = Pick<DeviceStatus, "state" | "certificate" | "lastIssued" | "lastRefusal">;
+
+/** @param record undefined if the validators did not return it */
+export function standingOf(
+  listing: Revocation["kind"] | undefined,
+  record: DeviceRecord | undefined,
+  now: number,
+): Standing {
+  const { certificates, lastRefusal } = record ?? NO_RECORD;
+  const [certificate = null] = certificates;
+  return { state: stateOf(listing, record, now), certificate, lastIssued: certificate?.notBefore ?? null, lastRefusal };
+}
+
+function stateOf(listing: Revocation["kind"] | undefined, record: DeviceRecord | undefined, now: number): DeviceState {
+  if (listing !== undefined) return listing === "revoked" ? "revoked" : "held";
+  if (record === undefined) return "unknown";
+  const [newest] = record.certificates;
+  if (newest === undefined) return "never-enrolled";
+  const { notBefore, expires } = newest;
+  if (expires <= now) return "expired";
+  return now >= notBefore + (expires - notBefore) * OVERDUE_AFTER ? "overdue" : "active";
+}
+
+/** Whether a device was refused after its newest certificate. Times are whole seconds, and a tie counts as refused. */
+export function isRefused({ lastRefusal, lastIssued }: Standing): boolean {
+  return lastRefusal !== null && lastRefusal.time >= (lastIssued ?? 0);
+}
+
+/** Whether a filter would leave out devices wrongly if the record is missing. */
+export function needsRecord({ states, refused, expiresWithin }: DeviceFilter): boolean {
+  const isOfLedger = (state: DeviceState): boolean => state === "revoked" || state === "held" || state === "unknown";
+  return refused === true || expiresWithin !== undefined || states?.every(isOfLedger) === false;
+}
+
+export function fitsStanding(
+  { states, refused, expiresWithin }: DeviceFilter,
+  standing: Standing,
+  now: number,
+): boolean {
+  if (states?.includes(standing.state) === false || (refused === true && !isRefused(standing))) return false;
+  const left = (standing.certificate?.expires ?? now) - now;
+  return expiresWithin === undefined || (left > 0 && left <= expiresWithin);
+}

@@ -1,0 +1,42 @@
+/** The states of a registrar's devices as metrics; deploy/monitoring/alerts.yml has their alerts. */
+import { SwarmkeepError } from "../../../../base/runtime/errors.js";
+import { createMetrics } from "../../../../base/runtime/metrics.js";
+import { type FleetAnswers, STOPPED } from "./answers.js";
+
+export class FleetMetrics {
+  readonly metrics = createMetrics(false);
+  readonly #devices = this.metrics.gauge("swarmkeep_fleet_devices_count", "Registered devices", ["fleet"]);
+  readonly #overdue = this.metrics.gauge(
+    "swarmkeep_fleet_overdue_devices_count",
+    "Devices that stopped renewing, and are neither revoked nor held",
+    ["fleet"],
+  );
+  readonly #neverEnrolled = this.metrics.gauge(
+    "swarmkeep_fleet_never_enrolled_devices_count",
+    "Devices that never got a certificate, and are neither revoked nor held",
+    ["fleet"],
+  );
+  readonly #read = this.metrics.gauge("swarmkeep_fleet_read_timestamp_seconds", "Time of the last complete reading");
+
+  /**
+   * Keeps the previous values if the record is not available: zeros would end an alert.
+   * @throws SwarmkeepError `too-few-validators`
+   */
+  async read(answers: Pick<FleetAnswers, "now" | "fleets" | "warnings">): Promise<void> {
+    const fleets = await answers.fleets();
+    if (fleets.some(({ states }) => states.unknown > 0)) {
+      throw new SwarmkeepError(`the devices were not counted: ${answers.warnings().join("; ")}`, {
+        kind: "network",
+        code: "too-few-validators",
+        advice: "Check the validators with `swarmkeep mesh status`, and try again.",
+      });
+    }
+    for (const { fleet, devices, states } of fleets) {
+      const stopped = STOPPED.reduce((sum, state) => sum + states[state], 0);
+      this.#devices.set({ fleet }, devices);
+      this.#overdue.set({ fleet }, stopped);
+      this.#neverEnrolled.set({ fleet }, states["never-enrolled"]);
+    }
+    this.#read.set(answers.now);
+  }
+}

@@ -1,0 +1,139 @@
+/** Output and options of the commands that list and name devices. test/e2e/inventory.test.ts runs them on a mesh. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { parse } from "csv-parse/sync";
+
+import { deviceScreen } from "../../../../src/ca/cli/fleet/device-screen.js";
+import { sinceOf } from "../../../../src/ca/cli/fleet/follow.js";
+import { type Format, listingText } from "../../../../src/ca/cli/fleet/listing.js";
+import { confirmDevices } from "../../../../src/ca/cli/fleet/named-devices.js";
+import { filterOf } from "../../../../src/ca/cli/fleet/questions.js";
+import { openDeviceFinder } from "../../../../src/ca/client/registrar/answers/device-finder.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { expectSentence } from "../../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../../cli/in-process.js";
+import { codeOf, codeOfCall } from "../../../errors.js";
+import { NOW, answersOf, issued, makeRegistrar, refusal } from "../../client/registrar/answers/registrar.js";
+
+const HIDDEN = /[^\P{Cc}\n]|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/u;
+const FORMULAS = ["=1+1", "+1", "-1", "@SUM(A1)", " =1", "\t=1", "\r=1", "\n=1", "＝1", "a;=1", 'a;"=1', '",=1'];
+const CONTROLS = ["\u001b[2J", "\u009b2J", "\u007f", "a\rb", "a\u202eb", "a\u2028b", "\u0000"];
+
+async function textOf(format: Format, texts: readonly string[], heading = "text"): Promise<string> {
+  const columns = [{ heading, cell: (text: string) => text }];
+  let all = "";
+  for await (const part of listingText(format, { name: "texts", columns, rows: texts })) all += part;
+  return all;
+}
+
+describe("lists of devices", () => {
+  it("have no formula in CSV, whichever separator a spreadsheet expects", async () => {
+    const csv = await textOf("csv", FORMULAS, "=heading");
+    const cells = (parse(csv) as string[][]).flat();
+    expect(cells).to.have.length(FORMULAS.length + 1);
+    expect(cells.slice(0, 3)).to.deep.equal(["'=heading", "'=1+1", "'+1"]);
+    for (const cell of [...cells, ...csv.split(/[;\t\n]/)]) expect(cell).not.to.match(/^[\s"]*[=+\-@＝]/);
+  });
+
+  it("keep other texts as they are", async () => {
+    const texts = ['a "b", c', "two\nlines", "SN-0417", "می\u200cخواهم", "泵 7", "002"];
+    expect((parse(await textOf("csv", texts)) as string[][]).flat()).to.deep.equal(["text", ...texts]);
+  });
+
+  it("send no control character to a terminal, and lose none in JSON", async () => {
+    for (const format of ["table", "csv", "json"] as const) {
+      expect((await textOf(format, CONTROLS, "\u001b")).replaceAll("\r\n", "\n"), format).not.to.match(HIDDEN);
+    }
+    expect((await textOf("table", ["a\nb", "c".repeat(99)])).split("\n")[1]).to.equal("a\\u000ab");
+    const texts = [...CONTROLS, ...FORMULAS, "\u{e0041}"];
+    expect(JSON.parse(await textOf("json", texts))).to.deep.equal({ texts });
+  });
+
+  it("are whole at the borders of their pages", async () => {
+    for (const length of [0, 5_000, 5_001]) {
+      const texts = Array.from({ length }, (_, i) => String(i));
+      expect(JSON.parse(await textOf("json", texts))).to.deep.equal({ texts });
+      expect((await textOf("table", texts)).trimEnd().split("\n")).to.deep.equal(["text", ...texts]);
+    }
+  });
+
+  it("take filters and times from options", () => {
+    expect(filterOf({ overdue: true, state: ["held"], where: ["a=b=c"], expiresWithin: "2h" })).to.deep.include({
+      states: ["held", "overdue", "expired"],
+      where: [["a", "b=c"]],
+      expiresWithin: 7_200,
+    });
+    for (const options of [{ state: ["lost"] }, { where: ["site"] }]) {
+      expect(codeOfCall(() => filterOf(options))).to.equal("bad-filter");
+    }
+    const times = ["2h", "0", "1970-01-02", "86400"].map((text) => sinceOf(text, NOW));
+    expect(times).to.deep.equal([NOW - 7_200, 0, 86_400, 86_400]);
+    expect(codeOfCall(() => sinceOf("yesterday", NOW))).to.equal("bad-duration");
+  });
+});
+
+describe("a device on the command line", () => {
+  let path: string;
+  before(async () => void (path = await makeRegistrar()));
+  after(removeScratchFolders);
+
+  it("fits one screen, with the doubts about a refusal", async () => {
+    const certificates = Array.from({ length: 40 }, (_, i) => issued(4, 4_000 - 100 * i));
+    const answers = await answersOf(path, { certificates, refusals: [refusal(4, 5, "bad-signature", false)] });
+    const screen = deviceScreen(await answers.report(4), NOW);
+    expect(screen.split("\n").length).to.be.at.most(24);
+    expect(screen).not.to.match(HIDDEN);
+    for (const part of [
+      "active, certified until 2027-01-15T08:58:20Z (in 58 min)",
+      `${issued(4, 100).serial}  2027-01-15T07:58:20Z to`,
+      "and 37 earlier",
+      "last renewal   2027-01-15T07:58:20Z (100 s ago)",
+      "the reason of bad-signature",
+      "The remedy of bad-signature.",
+      "unproven",
+    ]) {
+      expect(screen).to.contain(part);
+    }
+  });
+
+  it("is shown before a permanent change, which only a terminal has to confirm", async () => {
+    const finder = await openDeviceFinder(path, async () => undefined);
+    async function confirm(text: string, answer?: string, { isAgreed = false, json = false } = {}) {
+      let seen = "";
+      const write = (part: string): void => void (seen += part);
+      const ask = async (question: string): Promise<string> => {
+        write(question);
+        return answer ?? "";
+      };
+      const terminal = { write, ask: answer === undefined ? undefined : ask };
+      const code = await codeOf(
+        confirmDevices({ globals: { json } }, "revoke", [await finder.find(text)], isAgreed, terminal),
+      );
+      return [code, seen];
+    }
+    const shown = "about to revoke:\n  device 0 (SN-0417, 02:00:5e:00:00:0a, Pumpe Süd), fleet 1, batch lamps\n";
+    const asked = `${shown}This cannot be undone. Continue? [y/N] `;
+    expect(await confirm("SN-0417", "y")).to.deep.equal(["done", asked]);
+    expect(await confirm("SN-0417", "")).to.deep.equal(["not-confirmed", asked]);
+    expect(await confirm("SN-0417", "", { isAgreed: true })).to.deep.equal(["done", shown]);
+    expect(await confirm("0")).to.deep.equal(["done", shown]);
+    expect(await confirm("512")).to.deep.equal(["done", ""]);
+    const [, line = ""] = await confirm("0", undefined, { json: true });
+    expect(JSON.parse(line)).to.have.nested.property("labels[0].serialNumber", "SN-0417");
+  });
+
+  it("is refused if it is ambiguous, before the ledger is asked", async () => {
+    for (const words of [
+      ["revoke", "--index", "0", "4"],
+      ["revoke", "--hold", "--device", "003"],
+      ["shards", "delegate", "--fleet", "1", "--out", join(path, "key"), "--device", "twin"],
+      ["shards", "open", "sealed", "--out", join(path, "opened"), "--device", "twin"],
+    ]) {
+      expectSentence(await swarmkeepInProcess(["--data", path, ...words]), "usage", "ambiguous-device");
+    }
+    expectSentence(await swarmkeepInProcess(["--data", path, "revoke"]), "usage", "missing-mandatory-option-value");
+    const both = await swarmkeepInProcess(["--data", path, "fleet", "list", "--json", "--csv"]);
+    expect(both.stderr).to.contain("option-conflict");
+  });
+});
