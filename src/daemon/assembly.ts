@@ -39,8 +39,8 @@ const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSett
   openDirectorySigning,
 ];
 
-/** Rate limit of certificate requests for one device. */
-const DEVICE_RATE = { perSecond: 1, burst: 16, maximumKeys: 200_000 } as const;
+/** Rate limit of certificate requests for one device. A bucket is full again before this many others were served. */
+const DEVICE_RATE = { perSecond: 1, burst: 16, maximumKeys: 32_768 } as const;
 /** Rate limit of requests that cost a transaction or a manual signature, for each address. */
 const COSTLY = { perSecond: 0.2, burst: 20 } as const;
 

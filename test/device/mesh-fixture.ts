@@ -33,6 +33,8 @@ import { type DeviceSecret, manifestKeyOf } from "../../src/ca/client/device/key
 import type { Transport } from "../../src/ca/client/device/transport.js";
 import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
 import type { Trust } from "../../src/base/net/client.js";
+import { overloaded } from "../../src/base/net/server-errors.js";
+import { judgeAlsoLate } from "../../src/ca/node/issuing/late-repeats.js";
 import { HttpError, decodeError, encodeError, statusOf } from "../../src/base/net/error-body.js";
 import { AHEAD, decodeAhead, encodeAheadAnswer, encodeIntroduction } from "../../src/ca/core/ahead.js";
 import {
@@ -102,6 +104,7 @@ export type Misbehaviour =
   | "wrong-key"
   | "garbage"
   | "refuses"
+  | "overloaded"
   | "busy"
   | "busy-for-ever"
   | "hands-over"
@@ -183,6 +186,7 @@ export class Validator {
     const call = parameter === undefined ? asked : { ...asked, path };
     this.calls.push(call.path);
     this.onCall(call);
+    if (this.misbehaviour === "overloaded" && call.path === CA_PATH.issue) throw overloaded(200);
     if (this.misbehaviour === "busy") throw busy(7);
     if (this.misbehaviour === "busy-for-ever") throw busy(999_999);
     if (this.misbehaviour === "hands-over" && call.path === CA_PATH.issue)
@@ -235,9 +239,15 @@ export class Validator {
     const device = index === undefined ? undefined : { index, by: "pre-shared-key" as const };
     const now = Math.floor(mesh.clock.now() / 1000);
     const trust = { ...mesh.trust, meshId };
-    const order = judgeIssuance(body, trust, mesh.ledger(body), { binding, device }, now, checks);
+    const judge = (ledger: IssuanceLedger) => judgeIssuance(body, trust, ledger, { binding, device }, now, checks);
+    const { order, lateness } = judgeAlsoLate(judge, mesh.ledger(body));
     const { message, x509: tbs, algorithm, serial } = order;
     const slot = `${serial.index}/${serial.period}/${serial.k}`;
+    const signers = mesh.validators.filter(({ signed }) =>
+      Buffer.from(message).equals(signed.get(slot) ?? Buffer.of()),
+    );
+    if (lateness !== undefined && (this.isOfFirstRelease || 3 * signers.length <= mesh.validators.length))
+      throw lateness;
     const earlier = this.signed.get(slot);
     const isTaken = earlier !== undefined && Buffer.compare(earlier, message) !== 0;
     if (this.misbehaviour === "claims-all-taken") throw refused("serial-taken", "k is taken", { next: 0xffff_ffff });

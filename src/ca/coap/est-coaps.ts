@@ -21,7 +21,7 @@ import { CODE } from "./messages.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
-import type { EstUpstream } from "./est-servers.js";
+import { type EstUpstream, isOverload } from "./est-servers.js";
 import type { CertificateStore } from "./folder.js";
 import type { TwinUpstream } from "./twin-servers.js";
 
@@ -38,6 +38,8 @@ const FAILING = { perSecond: 1 / 60, burst: 3 } as const;
 const RETRY_SECONDS = 30;
 /** Number of devices whose certificate waits for its twin, and for which a fleet's choice is kept. */
 const REMEMBERED = 4_096;
+/** The longest Retry-After of an honest validator that is overloaded. */
+const LONGEST_PUT_OFF_SECONDS = 300;
 const CHOICE_MILLISECONDS = 60_000;
 
 /** Response codes for a validator's status (RFC 9148, section 4.5); others become 5.02. */
@@ -88,6 +90,8 @@ export class EstCoaps {
   readonly #working = new Set<number>();
   /** The hash of the last request of devices that were certified but got no twin: validators would refuse it as used. */
   readonly #undelivered = new BoundedMap<number, Uint8Array>(REMEMBERED);
+  /** When devices that overloaded validators have put off may ask again, by `performance.now`. */
+  readonly #putOff = new BoundedMap<number, number>(REMEMBERED);
   readonly #choices = new BoundedMap<number, { readonly until: number; readonly issuer: Promise<IssuerName> }>(
     REMEMBERED,
   );
@@ -175,7 +179,8 @@ export class EstCoaps {
     const { twins, certificates } = this.#options;
     const { index, body: csr } = asked;
     if (this.#working.has(index)) throw tooMany(index, 2);
-    const wait = this.#failing.wait(String(index)) || this.#asking.take(String(index));
+    const early = Math.max(0, Math.floor(((this.#putOff.get(index) ?? 0) - performance.now()) / 1000));
+    const wait = early || this.#failing.wait(String(index)) || this.#asking.take(String(index));
     if (wait > 0) throw tooMany(index, wait);
     this.#working.add(index);
     try {
@@ -190,6 +195,9 @@ export class EstCoaps {
       this.#undelivered.delete(index);
       return twin;
     } catch (error) {
+      if (isOverload(error)) {
+        this.#putOff.set(index, performance.now() + 1000 * Math.min(error.retryAfter ?? 0, LONGEST_PUT_OFF_SECONDS));
+      }
       if (error instanceof RemoteError && error.kind === "refused") {
         this.#failing.take(String(index));
         this.#undelivered.delete(index);

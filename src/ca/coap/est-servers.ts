@@ -27,6 +27,8 @@ const AUTHORITIES_MILLISECONDS = 60_000;
 const MAXIMUM_ANSWER_BYTES = 32_768;
 /** Connections to one validator, which limits them for each address. */
 const MAXIMUM_SOCKETS = 8;
+/** Overloaded validators after which no more are asked: all of them need the same signers. */
+const MAXIMUM_OVERLOADED = 2;
 const MAXIMUM_RETRY_SECONDS = 366 * 86_400;
 
 export interface EstServersOptions extends Pick<GatewayFacts, "meshId" | "rootCertificate"> {
@@ -107,6 +109,7 @@ export class EstServers implements EstUpstream {
     const { endpoints, log } = this.#options;
     const [first, end] = [this.#preferred, performance.now() + PATIENCE_MILLISECONDS];
     let temporary: RemoteError | undefined;
+    const overloaded: RemoteError[] = [];
     for (let i = 0; i < endpoints.length && performance.now() < end && !this.#stop.signal.aborted; i++) {
       const position = (first + i) % endpoints.length;
       const endpoint = endpoints[position] as Endpoint;
@@ -116,6 +119,10 @@ export class EstServers implements EstUpstream {
         // Also after a refusal: one validator must not be able to refuse a device for ever.
         this.#preferred = (position + 1) % endpoints.length;
         if (error instanceof RemoteError && error.kind === "refused") throw error;
+        if (isOverload(error)) {
+          if (overloaded.push(error) === MAXIMUM_OVERLOADED) break;
+          continue;
+        }
         if (error instanceof RemoteError) temporary = error;
         const problem = error instanceof Error ? error.message : String(error);
         log.warn(
@@ -124,7 +131,8 @@ export class EstServers implements EstUpstream {
         );
       }
     }
-    if (temporary !== undefined) throw temporary;
+    const [soonest = temporary] = overloaded.sort((a, b) => (a.retryAfter ?? 0) - (b.retryAfter ?? 0));
+    if (soonest !== undefined) throw soonest;
     throw new SwarmkeepError("no validator gives the gateway a valid answer", {
       kind: "network",
       code: "no-validator",
@@ -150,6 +158,10 @@ export class EstServers implements EstUpstream {
     if (answer.status !== 200) throw errorOf(answer);
     return new Uint8Array(answer.body);
   }
+}
+
+export function isOverload(error: unknown): error is RemoteError & { readonly code: "overloaded" } {
+  return error instanceof RemoteError && error.code === "overloaded";
 }
 
 interface Asked {

@@ -53,6 +53,11 @@ export interface IssuanceTimes {
   /** Seconds of the finalised block. */
   readonly blockTime: number;
   readonly certificatePeriodSeconds: number;
+  /**
+   * Accepts a start up to half of the lifetime ago, and any past period. The caller has to establish that an honest
+   * member has signed the same bytes in time.
+   */
+  readonly isLateRepeat?: boolean;
 }
 
 /** Data of the finalised ledger for issuance. */
@@ -218,9 +223,10 @@ export function checkAttestation(
 export function checkTerms(
   { notBefore, expires, period, k }: RequestedTerms,
   { maximumLifetime, quota }: TermLimits,
-  { blockTime, certificatePeriodSeconds: seconds }: IssuanceTimes,
+  times: IssuanceTimes,
   now: number,
 ): void {
+  const { blockTime, certificatePeriodSeconds: seconds, isLateRepeat = false } = times;
   const lifetime = expires - notBefore;
   if (lifetime > maximumLifetime) {
     throw refused(
@@ -230,7 +236,8 @@ export function checkTerms(
       { lifetime, maximum: maximumLifetime },
     );
   }
-  if (Math.abs(notBefore - now) > CLOCK_SKEW_SECONDS) {
+  const longestAgo = Math.max(CLOCK_SKEW_SECONDS, isLateRepeat ? lifetime / 2 : 0);
+  if (notBefore - now > CLOCK_SKEW_SECONDS || now - notBefore > longestAgo) {
     throw refused(
       "clock-skew",
       `the certificate would begin at ${when(notBefore)}, but the current time is ${when(now)}`,
@@ -240,7 +247,7 @@ export function checkTerms(
   }
   const periodAt = (time: number): number => Math.floor(time / seconds);
   const current = periodAt(blockTime);
-  if (period < periodAt(blockTime - CLOCK_SKEW_SECONDS) || period > periodAt(blockTime + CLOCK_SKEW_SECONDS)) {
+  if ((!isLateRepeat && period < oldestPeriod(times)) || period > periodAt(blockTime + CLOCK_SKEW_SECONDS)) {
     throw refused(
       "wrong-period",
       `the certificate period is ${current} according to the block time, not ${period}`,
@@ -256,6 +263,11 @@ export function checkTerms(
       { quota, k },
     );
   }
+}
+
+/** Returns the earliest period that a new certificate may have. */
+export function oldestPeriod({ blockTime, certificatePeriodSeconds }: IssuanceTimes): number {
+  return Math.floor((blockTime - CLOCK_SKEW_SECONDS) / certificatePeriodSeconds);
 }
 
 /**

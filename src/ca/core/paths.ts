@@ -20,6 +20,7 @@ export const CA_PATH = {
   /** Between members (`issued-serials.ts`, src/committee/core/member-messages.ts). */
   abilities: "/v1/abilities",
   counters: "/v1/counters",
+  signed: "/v1/signed",
   /** `revoked-certificates.ts`. */
   revokedCertificates: "/v1/revoked-certificates",
   frostResult: "/v1/frost/result",

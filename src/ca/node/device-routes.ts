@@ -23,6 +23,7 @@ import { decodeRequest } from "../core/request.js";
 import { isRefusal } from "./issuing/collecting.js";
 import { currentBundle } from "./issuing/bundle.js";
 import { type IssuingHost, issue } from "./issuing/issuing.js";
+import { signedRoute } from "./issuing/late-repeats.js";
 import { coSignCandidacy } from "./candidacy.js";
 import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 
@@ -38,11 +39,12 @@ export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "file
 /** Limit in bytes of a list of revocations, pre-shared keys or codes. */
 const LIST_BODY_BYTES = 1 << 20;
 
-export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
+export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
   const { context, signingStatus, nowSeconds } = issuing;
   const { revoking, est, acme, fleetIssuers, psk, heads, files, listPath, identity, rootCertificate } = options;
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
-  const named = { ...issuing, namingOf: (index: number) => est.naming.of(index) };
+  const members = () => term().expectOffice().signing;
+  const named = { ...issuing, members, namingOf: (index: number) => est.naming.of(index) };
   return [
     {
       method: "GET",
@@ -213,6 +215,7 @@ export function deviceRoutes({ issuing, limited }: IssuingHost, options: DeviceR
       },
     },
     abilitiesRoute,
+    signedRoute(issuing.issued),
     ...x509Routes(files),
   ];
 }

@@ -30,7 +30,6 @@ export {
   type FrostTopic,
   type FrostTopicAnswer,
   type FrostTopics,
-  type SigningOrder,
   signByCommittee,
   topicOf,
 } from "./signing/frost-signing.js";

@@ -13,6 +13,7 @@ import { openGatewayFolder, writeGatewayKeys } from "../../../src/ca/coap/folder
 import { startGateway } from "../../../src/ca/coap/gateway.js";
 import { buildDtlsProgram } from "../../../src/ca/coap/dtls/build.js";
 import { HttpError } from "../../../src/base/net/error-body.js";
+import { overloaded } from "../../../src/base/net/server-errors.js";
 import type { RunningServer } from "../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { gatewayPreSharedKey } from "../../../src/ca/core/pre-shared-key.js";
@@ -241,6 +242,17 @@ withMbedTls(() =>
         expect(asked).to.deep.equal(["busy", "other key", "unsigned", "honest", "honest"]);
       });
 
+      it("asks two overloaded validators at most, and makes the device wait for the earlier one", async () => {
+        const asked: number[] = [];
+        const busy = (seconds: number) =>
+          estServer({ enrol: () => (asked.push(seconds), Promise.reject(overloaded(seconds))) });
+        await start(await busy(240), await busy(280), await busy(200));
+        const { said } = await post(lamp, "sen", lamp.request, "-v", "7");
+        expect(said).to.include("5.03").and.include("Max-Age:240");
+        expect(await errorIn(post(lamp, "sen", lamp.request))).to.equal("4.29 too-many-requests");
+        expect(asked).to.deep.equal([240, 280]);
+      });
+
       it("answers 5.03 with Max-Age without any validator", async () => {
         await start(await estServer({}, "nobody"));
         const { said } = await post(lamp, "sen", lamp.request, "-v", "7");
@@ -261,7 +273,7 @@ withMbedTls(() =>
         expect((await post(meter, "sen")).body).not.to.equal(undefined);
       });
 
-      it("answers a replayed certificate request with the validator's 4.03", async () => {
+      it("passes on a request again that got no certificate", async () => {
         const world = await estWorld([ed25519Holder()]);
         cleanUp.push(() => world.close());
         const identity = await tlsIdentity(await generateTlsKey());
@@ -270,10 +282,10 @@ withMbedTls(() =>
         world.service.renew(await credentialsOf("validator"));
         await start(world.service.server as RunningServer);
         const request = await world.manifestRequest(0);
-        // This validator accepts the request and records it; the other members are away.
+        // The other members are away, so nothing is signed, and the request stays open.
         expect(await errorIn(post(lamp, "sen", request))).to.equal("5.03 too-few-validators");
         world.now += 31;
-        expect(await errorIn(post(lamp, "sen", request))).to.equal("4.03 request-used");
+        expect(await errorIn(post(lamp, "sen", request))).to.equal("5.03 too-few-validators");
       });
     }),
   ),

@@ -30,6 +30,9 @@ export interface TestMember extends FrostSigning {
   topics: FrostTopics;
   routes: CalledRoute[];
   isAway: boolean;
+  /** A path for which it gets no requests. */
+  loses?: string | undefined;
+  onCall?: (path: string) => void;
 }
 
 const SEATS = [1, 2, 3, 4];
@@ -39,8 +42,9 @@ const failure = (kind: "network" | "usage", code: string): SwarmkeepError =>
 export function fourMembers(world: EstWorld): TestMember[] {
   const keys = sharedKeys(4, "est world");
   async function call(seat: number, method: string, target: string, body: Uint8Array): Promise<Uint8Array> {
-    const { signer, topics, routes, isAway } = members[seat - 1] as TestMember;
-    if (isAway) throw failure("network", "connection-refused");
+    const { signer, topics, routes, isAway, loses, onCall } = members[seat - 1] as TestMember;
+    onCall?.(target);
+    if (isAway || loses === target) throw failure("network", "connection-refused");
     if (target === PATH.frostCommit) {
       const order = decodeFrostCommitRequest(body);
       return encodeCommitmentAnswer(await commitTo(signer, topics, { ...order, tlsKey: signer.tlsKey }));

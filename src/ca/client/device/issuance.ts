@@ -31,7 +31,7 @@ import type { DeviceIdentity } from "./identity.js";
 import type { Mesh } from "./mesh.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "./provisioning.js";
 import { Patience } from "./patience.js";
-import { judgeFailures } from "./refusals.js";
+import { isCrowded, isOutdated, judgeFailures } from "./refusals.js";
 import type { DeviceStore, PendingRequest } from "./store.js";
 import { type SigningChecks, signIssuance } from "./swarm-signing.js";
 import { keepX509 } from "./x509-files.js";
@@ -104,9 +104,13 @@ const X509_NOT_OFFERED = "x509-not-offered";
 export async function obtainCertificate(context: IssuanceContext, options: IssuanceOptions): Promise<Uint8Array> {
   const { store, mesh, checks, clock, random } = context;
   const { signal } = options;
+  await mesh.untilRested(mesh.quorum.t, signal);
   let request = await plan(context, options);
   const patience = new Patience(options.attempts, random);
   let blocked = 0;
+  /** A request that more than f members have signed while others were overloaded. Other times would cost its serial. */
+  let begun: PendingRequest | undefined;
+  let wasCrowded = false;
   for (;;) {
     signal?.throwIfAborted();
     await store.savePendingRequest(request);
@@ -121,6 +125,14 @@ export async function obtainCertificate(context: IssuanceContext, options: Issua
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
       const verdict = judgeFailures(error, mesh.quorum, request.k);
+      const isPutOff = verdict.next === "try-again" && isCrowded(error);
+      wasCrowded ||= isPutOff;
+      if (isPutOff && error.good > mesh.quorum.f) begun = request;
+      if (request === begun && !isPutOff && isOutdated(error)) {
+        // Members of the releases accept no late repeat.
+        request = freshTimes(context, options, request);
+        continue;
+      }
       if (verdict.next === "give-up") {
         const canDoWithout = verdict.error.code === X509_NOT_OFFERED && options.x509.want === "wanted";
         if (!canDoWithout || request.x509Names === undefined) throw verdict.error;
@@ -130,7 +142,7 @@ export async function obtainCertificate(context: IssuanceContext, options: Issua
         request = { ...freshTimes(context, options, request), ...startOf(context, verdict.period) };
       else {
         // With a newer committee list, endpoints, pins or shares may have changed: try again immediately.
-        const isNewer = await mesh.refresh([], signal);
+        const isNewer = !isPutOff && (await mesh.refresh([], signal));
         blocked = verdict.isBlocked ? blocked + 1 : 0;
         if (blocked === BLOCKED_ROUNDS) {
           request = { ...freshTimes(context, options, request), k: request.k + 1 };
@@ -138,9 +150,11 @@ export async function obtainCertificate(context: IssuanceContext, options: Issua
         }
         const wait = patience.after(error, isNewer);
         if (wait > 0) await clock.sleep(wait, signal);
+        // Before the times are chosen. Members that have signed earlier ones can be replaced by those that still rest.
+        await mesh.untilRested(wasCrowded && verdict.isBlocked ? mesh.quorum.n : mesh.quorum.t, signal);
       }
     }
-    if (!isFresh(context, request)) request = freshTimes(context, options, request);
+    if (request !== begun && !isFresh(context, request)) request = freshTimes(context, options, request);
   }
 }
 

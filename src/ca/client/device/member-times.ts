@@ -6,8 +6,8 @@ import { byNearness } from "../../core/nearness.js";
 
 /** Time after which another member is asked as well: three times the usual response time, within these bounds. */
 const PATIENCE_MILLISECONDS = { least: 750, most: 1_500 } as const;
-/** Maximum time for which a member's Retry-After is respected; honest members ask for seconds. */
-const MAXIMUM_REST_SECONDS = 60;
+/** Maximum time for which a member's Retry-After is respected; honest members ask for seconds, and a crowd for minutes. */
+const MAXIMUM_REST_SECONDS = { usual: 60, overloaded: 300 } as const;
 /**
  * Probability that a member that was slow or failed is asked instead of the spare one: it may be available again, and
  * the others are sufficient.
@@ -75,8 +75,9 @@ export class MemberTimes {
   }
 
   /** Records the Retry-After of a member. */
-  rest({ account }: CommitteeMember, seconds: number, now: number): void {
-    this.#busyUntil.set(bytesToHex(account), now + 1000 * Math.min(seconds, MAXIMUM_REST_SECONDS));
+  rest({ account }: CommitteeMember, seconds: number, now: number, isOverloaded = false): void {
+    const longest = isOverloaded ? MAXIMUM_REST_SECONDS.overloaded : MAXIMUM_REST_SECONDS.usual;
+    this.#busyUntil.set(bytesToHex(account), now + 1000 * Math.min(seconds, longest));
   }
 
   isAvailable({ account }: CommitteeMember, now: number): boolean {

@@ -22,6 +22,7 @@ import { when } from "../../../base/statements/time.js";
 import { AheadBook, type AheadPlan, planAhead } from "./ahead.js";
 import { expectSuccession, isCertifiedBy, isNewer, lacks } from "./bundle-rules.js";
 import { Introductions } from "./introductions.js";
+import { isOverloaded } from "./refusals.js";
 import { MemberTimes } from "./member-times.js";
 import { type FetchLimits, type Nearby, orFromNearby } from "../../nearby/nearby.js";
 import { type DeviceStore, damagedFile } from "./store.js";
@@ -324,7 +325,7 @@ export class Mesh {
     } catch (error) {
       if (request.signal?.aborted !== true) {
         const retryAfter = error instanceof RemoteError ? error.retryAfter : undefined;
-        if (retryAfter !== undefined) this.#times.rest(member, retryAfter, clock.now());
+        if (retryAfter !== undefined) this.#times.rest(member, retryAfter, clock.now(), isOverloaded(error));
         else if (!(error instanceof RemoteError)) this.#times.failed(member);
       }
       throw error;
@@ -365,6 +366,14 @@ export class Mesh {
   /** The mesh's own certificates that validators sent with their bundles, DER; not verified. */
   get introducedAuthorities(): readonly Uint8Array[] {
     return this.#introductions?.authorities ?? [];
+  }
+
+  /** Waits until the Retry-After of this many members is over. */
+  async untilRested(needed: number, signal?: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const members = this.committee.members.filter(({ endpoint }) => endpoint !== "");
+    const wait = this.#times.untilAvailable(members, needed) - clock.now();
+    if (wait > 0) await clock.sleep(wait, signal);
   }
 
   /**

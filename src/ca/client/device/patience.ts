@@ -1,13 +1,16 @@
 /** Decides how often and after which delays a device repeats a request when too few members answered correctly. */
 import type { GatherError } from "../../../committee/core/gather.js";
 import { backoffMilliseconds, handoverMilliseconds } from "./backoff.js";
-import { isReadySoon, tooFewAnswers } from "./refusals.js";
+import { isCrowded, isReadySoon, tooFewAnswers } from "./refusals.js";
 
 /**
  * Additional rounds during a handover or the renewal of the members' certificates, about a second apart. The limit
  * bounds the effect of members that falsely report one; afterwards the delays double.
  */
 const SOON_ROUNDS = 60;
+
+/** Additional rounds while members are overloaded. Each follows their Retry-After, which `Mesh.ask` waits for. */
+const CROWDED_ROUNDS = 30;
 
 /**
  * Number of newer committee lists after which the next round starts immediately: they explain apparent errors of
@@ -21,8 +24,9 @@ export class Patience {
   #failed = 0;
   #soon = 0;
   #lists = 0;
+  #crowded = 0;
 
-  /** @param attempts rounds that may fail for other reasons than a handover or renewal */
+  /** @param attempts rounds that may fail for other reasons than a handover, a renewal or overload */
   constructor(attempts: number, random: () => number) {
     this.#attempts = attempts;
     this.#random = random;
@@ -40,6 +44,10 @@ export class Patience {
     }
     if (isReadySoon(error) && this.#soon < SOON_ROUNDS) {
       this.#soon += 1;
+      return handoverMilliseconds(this.#random());
+    }
+    if (isCrowded(error) && this.#crowded < CROWDED_ROUNDS) {
+      this.#crowded += 1;
       return handoverMilliseconds(this.#random());
     }
     this.#failed += 1;

@@ -67,6 +67,24 @@ export function isReadySoon<Member>({ failures, good, needed }: GatherError<Memb
   return errors.some((error) => error instanceof RemoteError && HANDING_OVER.has(error.code));
 }
 
+/** Whether a member has a full queue, and has named a time for the next request. */
+export function isOverloaded(error: unknown): boolean {
+  return error instanceof RemoteError && error.code === "overloaded" && error.retryAfter !== undefined;
+}
+
+/** Whether only overloaded members were missing, or more than f say that they are. */
+export function isCrowded<Member>({ failures, good, needed }: GatherError<Member>): boolean {
+  const overloaded = failures.filter(({ error }) => isOverloaded(error)).length;
+  return overloaded > 0 && (good + overloaded >= needed || 2 * overloaded > needed);
+}
+
+/** Whether a member refuses the start or the period of a request. */
+export function isOutdated<Member>({ failures }: GatherError<Member>): boolean {
+  return failures.some(
+    ({ error }) => error instanceof RemoteError && ["clock-skew", WRONG_PERIOD].includes(error.code),
+  );
+}
+
 function count<T>(items: readonly T[], item: T): number {
   return items.filter((other) => other === item).length;
 }

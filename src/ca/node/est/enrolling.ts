@@ -4,20 +4,22 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { isDeviceKey } from "../../../base/encoding/certified-key.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import { decodeDeviceCertificate } from "../../core/x509/x509-leaf.js";
 import type { HostNameRule } from "../../core/est/host-name-rule.js";
 import type { SerialPage } from "../../core/names/serial-page.js";
 import { type HostNames, REFUSED } from "../../core/est/host-names.js";
-import { type EstOrder, judgeProofs, judgeEst, repeatableFrom } from "../../core/est/est-issuance.js";
+import { judgeProofs, judgeEst, repeatableFrom } from "../../core/est/est-issuance.js";
 import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../../core/est/est-request.js";
-import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
-import { type Ability, abilitiesFor } from "../issuing/abilities.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { type Ability, abilitiesFor, tooFewToSign } from "../issuing/abilities.js";
 import { neededAuthority } from "../issuing/authority.js";
 import {
   type FrostTopic,
@@ -25,14 +27,18 @@ import {
   type InOfficeParts,
   formerKeys,
 } from "../../../committee/node/published.js";
-import { claimCertificate } from "../issuing/issued-book.js";
+import { FORM, claimCertificate } from "../issuing/issued-book.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
+import { type Judged, expectSignedInTime, isUntimely, judgeAlsoLate } from "../issuing/late-repeats.js";
+import type { IssuanceLedger } from "../../core/issuance-rules.js";
 import type { CodeBook, OpenCode } from "./code-book.js";
 import type { Forwarded, Naming } from "./naming.js";
 import type { RuleBook } from "./rule-book.js";
 import type { RecentTerms } from "./recent-terms.js";
-import { RETRY_SECONDS, type UseBook } from "./use-book.js";
+import { type Attempt, settle } from "./settling.js";
+import { type Order, expectOpen, expectUnused, isUsedError, recordDelivery, recordUse } from "./single-use.js";
+import type { UseBook } from "./use-book.js";
 
 export interface EnrollingOptions extends IssuingOptions {
   readonly codes: CodeBook;
@@ -41,35 +47,54 @@ export interface EnrollingOptions extends IssuingOptions {
   readonly hostNames: RuleBook<HostNameRule>;
   readonly serials: RuleBook<SerialPage>;
   readonly naming: Naming;
+  readonly office: () => InOfficeParts;
 }
 
 /** Returns the message that this member signs for an EST client of this or another validator. */
 export function estTopic(options: EnrollingOptions): FrostTopic {
-  return async ({ request, tlsKey }): Promise<FrostTopicAnswer> => {
-    const { signingStatus, prover, devices, issued, inheritance, terms, hostNames, naming, nowSeconds } = options;
+  return async ({ request, number: rule, tlsKey }): Promise<FrostTopicAnswer> => {
+    const { signingStatus, prover, devices, issued, inheritance, uses, terms, naming, nowSeconds } = options;
     const decoded = decodeEstRequest(request ?? new Uint8Array());
-    const checks = { projection: signingStatus.projection, now: nowSeconds() };
-    const hostNamesOf = (fleetId: number): HostNames =>
-      decoded.hostNames === undefined ? REFUSED : hostNames.expectNewest(decoded.hostNames, fleetId, checks);
-    const namingOf = (index: number) => naming.ofForwarded(index, decoded);
-    const order = judgeEst(decoded, { ...rulesOf(options, hostNamesOf), namingOf, serverKey: tlsKey });
+    const { order, lateness, ledger } = judgeForwarded(options, decoded, tlsKey);
     const { serial, message } = order;
-    expectUnused(options, order);
+    expectUnused(uses, order, rule, nowSeconds());
     expectToken(devices.take(String(serial.index)), `for device ${serial.index}`);
+    if (lateness !== undefined) {
+      const members = () => options.office().signing;
+      await expectSignedInTime(issued, members, { serial, messages: [message], lateness, ledger });
+    }
     inheritance.expectKnown(serial.period);
     await prover.prove(serial.index, signingStatus.inOffice().finalised);
+    issued.expectFree(serial, message, FORM.x509);
+    terms.remember(order.identity, decoded, nowSeconds());
     return {
       message,
       asker: `device ${serial.index}`,
+      claimsLate: true,
       async claim() {
-        // The serial first: a taken one must not use up the code.
+        // A used code must not cost a serial, nor a taken serial the code.
+        expectUnused(uses, order, rule, nowSeconds());
         await claimCertificate(issued, serial, message)();
-        await use(options, order);
+        await recordUse(uses, order, rule, nowSeconds());
         await naming.take(decoded);
-        terms.remember(order.identity, decoded, nowSeconds());
       },
     };
   };
+}
+
+/** @param serverKey the TLS key of the member that the client has contacted */
+function judgeForwarded(
+  options: EnrollingOptions,
+  request: EstRequest,
+  serverKey: Uint8Array,
+): Judged<Order> & { readonly ledger: IssuanceLedger } {
+  const { signingStatus, hostNames, naming, nowSeconds } = options;
+  const checks = { projection: signingStatus.projection, now: nowSeconds() };
+  const hostNamesOf = (fleetId: number): HostNames =>
+    request.hostNames === undefined ? REFUSED : hostNames.expectNewest(request.hostNames, fleetId, checks);
+  const namingOf = (index: number) => naming.ofForwarded(index, request);
+  const rules = { ...rulesOf(options, hostNamesOf), namingOf, serverKey };
+  return { ...judgeAlsoLate((ledger) => judgeEst(request, { ...rules, ledger }), rules.ledger), ledger: rules.ledger };
 }
 
 function rulesOf(
@@ -97,49 +122,6 @@ function rulesOf(
   };
 }
 
-function expectUnused({ uses, nowSeconds }: EnrollingOptions, order: Order): void {
-  const { code, handshake, identity } = order;
-  const now = nowSeconds();
-  if (code !== undefined && uses.isUsed(code.codeHash, identity, now)) throw codeUsed(order);
-  if (handshake !== undefined && uses.isUsed(handshake.identity, identity, now)) throw handshakeUsed();
-  if (uses.isUsed(identity, identity, now)) throw requestUsed();
-}
-
-type Order = EstOrder<OpenCode>;
-
-async function use({ uses, nowSeconds }: EnrollingOptions, order: Order): Promise<void> {
-  const { code, handshake, fields, identity } = order;
-  const now = nowSeconds();
-  if (code !== undefined && !(await uses.use(code.codeHash, identity, code.expiry, now))) throw codeUsed(order);
-  if (handshake !== undefined && !(await uses.use(handshake.identity, identity, handshake.until, now)))
-    throw handshakeUsed();
-  if (!(await uses.use(identity, identity, repeatableFrom(fields), now))) throw requestUsed();
-}
-
-function codeUsed({ serial }: Order): SwarmkeepError {
-  return refused(
-    "code-used",
-    `the one-time code of device ${serial.index} was used`,
-    "Request a new one from the fleet's registrar.",
-  );
-}
-
-function handshakeUsed(): SwarmkeepError {
-  return refused(
-    "handshake-used",
-    "the handshake of this connection was already used to certify another key",
-    "Send the request on a new connection. If the device has sent no other request, revoke it and report this validator.",
-  );
-}
-
-function requestUsed(): SwarmkeepError {
-  return refused(
-    "request-used",
-    "this request was already used for a certificate that is not due for renewal",
-    "Create a new request, for instance with another challenge password, or try again later.",
-  );
-}
-
 function needsOf({ csr, handshake }: Order, { certificate }: EstProof): Ability[] {
   const hasOtherKey = certificate !== undefined && !isDeviceKey(decodeX509Certificate(certificate, "certificate").key);
   return [...(hasOtherKey ? ["key-types" as const] : abilitiesFor(csr)), ...(handshake ? ["new-key" as const] : [])];
@@ -155,73 +137,99 @@ function atWork(): HttpError {
   });
 }
 
+/** Number of certificates that are kept for clients that repeat their request; others are signed again. */
+const RECENT = 1_024;
+/** Limit for one certificate. A client that leaves does not end the work: it finds the certificate when it returns. */
+const SIGNING_MILLISECONDS = 60_000;
+
+type Accepted = ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: Forwarded };
+
 export class EstEnrolment {
   readonly #options: EnrollingOptions;
-  readonly #office: () => InOfficeParts;
-  /**
-   * Recently issued certificates by request and proof: a client that repeats a request after a lost response gets the
-   * same one.
-   */
-  readonly #recent = new Map<string, { readonly certificate: Uint8Array; readonly until: number }>();
-  /** Requests in progress: concurrent requests with one code count as one. */
+  /** By request. */
+  readonly #recent = new BoundedMap<string, { readonly certificate: Uint8Array; readonly until: number }>(RECENT);
+  /** Requests that wait or are in progress: concurrent requests with one code count as one. */
   readonly #working = new Set<string>();
 
-  constructor(options: EnrollingOptions, office: () => InOfficeParts) {
+  constructor(options: EnrollingOptions) {
     this.#options = options;
-    this.#office = office;
   }
 
   /**
-   * Requests the swarm's signature for a client, with its first valid proof. @returns the certificate, DER
+   * Requests the swarm's signature for a client, with its first valid proof. A repeated request gets the same
+   * certificate. @returns the certificate, DER
    * @throws the errors of `judgeProofs`; SwarmkeepError `code-used`, `request-used`, `too-few-validators`; HttpError
-   * `quota-exceeded` (429)
+   * `quota-exceeded` (429), `overloaded`
    */
   async enrol(csr: Uint8Array, proofs: EstProof, signal: AbortSignal): Promise<Uint8Array> {
-    const { nowSeconds, signingStatus, issued, terms } = this.#options;
-    const now = nowSeconds();
-    for (const [name, { until }] of this.#recent) if (until <= now) this.#recent.delete(name);
-    const { projection, finalised } = signingStatus.inOffice();
+    const { nowSeconds, uses } = this.#options;
+    const request = { period: this.#period().number, k: 0, notBefore: nowSeconds(), csr, ...proofs };
+    // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
+    const accepted = await this.#judge(request, signal, (one) => expectOpen(uses, one, nowSeconds()));
+    const recent = this.#recent.get(bytesToHex(accepted.order.identity));
+    const isKept = recent !== undefined && recent.until > nowSeconds();
+    const certificate = isKept ? recent.certificate : await this.#inTurn(csr, accepted, signal);
+    if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
+    return certificate;
+  }
+
+  /** Returns the current certificate period, and its end in seconds since 1970. */
+  #period(): { readonly number: number; readonly end: number } {
+    const { projection, finalised } = this.#options.signingStatus.inOffice();
     const seconds = Number(projection.genesis?.parameters.certificatePeriodSeconds ?? 1n);
-    const period = Math.floor(finalised.timestamp / seconds);
-    const recentOf = ({ identity }: Order) => this.#recent.get(bytesToHex(identity));
-    // Checked here first, so that an invalid request costs the other members nothing.
-    const judged = await this.#judge({ period, k: 0, notBefore: now, csr, ...proofs }, signal, (one) => {
-      if (recentOf(one) === undefined) expectUnused(this.#options, one);
-      else if (one.code !== undefined) throw codeUsed(one);
-    });
-    const { order, proof, forwarded } = judged;
-    const recent = recentOf(order);
-    if (recent !== undefined) return recent.certificate;
-    const name = bytesToHex(order.identity);
+    const number = Math.floor(finalised.timestamp / seconds);
+    return { number, end: (number + 1) * seconds };
+  }
+
+  async #inTurn(csr: Uint8Array, accepted: Accepted, signal: AbortSignal): Promise<Uint8Array> {
+    const { nowSeconds, queue, uses, devices, naming } = this.#options;
+    const { identity, serial } = accepted.order;
+    const { index } = serial;
+    const name = bytesToHex(identity);
     if (this.#working.has(name)) throw atWork();
+    // Keeps one device from filling its fleet's part of the queue.
+    expectToken(devices.take(`queue ${index}`), `for device ${index}`);
+    const { end } = this.#period();
     this.#working.add(name);
     try {
-      const earlier = terms.find(order.identity, now);
-      const fresh = { period, k: issued.nextSerial(order.serial.index, period), notBefore: now };
-      const chosen = earlier?.period === period ? earlier : fresh;
-      const encode = (k: number): Uint8Array => encodeEstRequest({ ...chosen, k, csr, ...proof, ...forwarded });
-      const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
-      const needs = [...needsOf(order, proof), ...(isNamed ? (["own-names"] as const) : [])];
-      const wanted = { kind: FROST_KIND.est, k: chosen.k, encode, needs };
-      const certificate = await collectCertificate(this.#office().signing, wanted, signal);
-      this.#recent.set(name, { certificate, until: now + RETRY_SECONDS });
+      const isRepeat = uses.find(identity, nowSeconds()) !== undefined;
+      const certificate = await queue.run({ index, isRepeat, signal }, () => this.#collect(csr, accepted));
+      this.#recent.set(name, { certificate, until: repeatableFrom(decodeDeviceCertificate(certificate)) });
       return certificate;
     } catch (error) {
-      if (isRefusal(error, "host-names-changed")) {
-        await this.#options.naming.learn(order.serial.index, signal, true);
-      }
-      throw withQuotaRetry(error, (period + 1) * seconds - now);
+      if (isRefusal(error, "host-names-changed")) await naming.learn(index, signal, true);
+      throw withQuotaRetry(error, end - nowSeconds());
     } finally {
       this.#working.delete(name);
     }
   }
 
+  async #collect(csr: Uint8Array, { order, proof, forwarded }: Accepted): Promise<Uint8Array> {
+    const { nowSeconds, issued, uses, terms: recentTerms, office } = this.#options;
+    const [{ signing }, now, period] = [office(), nowSeconds(), this.#period().number];
+    const own = uses.find(order.identity, now)?.terms;
+    const recent = own === undefined ? recentTerms.find(order.identity, now) : undefined;
+    const next = { period, k: issued.nextSerial(order.serial.index, period), notBefore: now };
+    const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
+    const needs = [...needsOf(order, proof), ...(isNamed ? (["own-names"] as const) : [])];
+    const despite = (error: unknown, request: Uint8Array): Uint8Array | undefined =>
+      isUntimely(error) || (error instanceof SwarmkeepError && isUsedError(error))
+        ? judgeForwarded(this.#options, decodeEstRequest(request), signing.signer.tlsKey).order.message
+        : undefined;
+    const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
+    const collect = ({ terms, rule, mayAbstain }: Attempt): Promise<Uint8Array> => {
+      const encode = (k: number): Uint8Array => encodeEstRequest({ ...terms, k, csr, ...proof, ...forwarded });
+      const wanted = { kind: FROST_KIND.est, number: rule, k: terms.k, encode, needs, ...(mayAbstain && { despite }) };
+      return collectCertificate(signing, wanted, signal);
+    };
+    const fresh = recent?.period === period ? recent : next;
+    return settle({ own, fresh, f: signing.committee.quorum.f, collect }).catch((error: unknown) => {
+      throw error === signal.reason ? tooFewToSign(error) : error;
+    });
+  }
+
   /** Checks a request. If this member lacks a rule on host names because it took office later, it asks the others. */
-  async #judge(
-    request: EstRequest,
-    signal: AbortSignal,
-    accept: (order: Order) => void,
-  ): Promise<ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: Forwarded }> {
+  async #judge(request: EstRequest, signal: AbortSignal, accept: (order: Order) => void): Promise<Accepted> {
     const { hostNames, naming } = this.#options;
     /** The device of the last valid proof, and its fleet's rule if the request's names have needed it. */
     let last: { readonly index: number; rule?: Uint8Array | undefined } | undefined;

@@ -1,16 +1,19 @@
 /**
- * Serial and time with which this member last helped to sign a request of an EST client, while the request may be
- * repeated (`use-book.ts`). A client that repeats a request after a lost response, here or at another validator, gets
- * the same certificate without using another serial of the device's quota. Held only in memory: a restart costs one
- * serial.
+ * Serial and time with which this member last accepted a request of an EST client, for some seconds. Members of the
+ * releases record the serial in the first round already, so a repeat with other terms would cost the device one.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { EstRequest } from "../../core/est/est-request.js";
-import { RETRY_SECONDS } from "./use-book.js";
 
 /** Values chosen by the EST server (docs/protocol.md, section 14.4). */
 export type Terms = Pick<EstRequest, "period" | "k" | "notBefore">;
+
+export function isSameTerms(a: Terms, b: Terms): boolean {
+  return a.period === b.period && a.k === b.k && a.notBefore === b.notBefore;
+}
+
+const RECENT_SECONDS = 30;
 
 export class RecentTerms {
   /** By the hex of the request's SHA-256, in the order of arrival. */
@@ -38,5 +41,5 @@ export class RecentTerms {
 }
 
 function isRecent({ notBefore }: Terms, now: number): boolean {
-  return now <= notBefore + RETRY_SECONDS;
+  return now <= notBefore + RECENT_SECONDS;
 }

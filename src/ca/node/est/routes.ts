@@ -12,6 +12,7 @@ import {
   parseBase64Body,
   parseBasicCredentials,
 } from "../../../base/net/est-body.js";
+import { RetrySpread } from "../../../base/net/retry-spread.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import type { Answer, Exchange, Route } from "../../../base/net/server.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
@@ -22,6 +23,9 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 /** Rate limit of enrolment requests for an address, and of failed ones for a device. */
 const ASKING = { perSecond: 2, burst: 30 } as const;
 const FAILING = { perSecond: 0.2, burst: 10, maximumKeys: 100_000 } as const;
+
+/** Seconds. */
+const LONGEST_RETRY = 300;
 
 const TOO_MANY = "of this kind from this address, or for this device";
 
@@ -78,6 +82,7 @@ const LINES = "lines";
 
 export function estRoutes(options: EstOptions): Route[] {
   const asking = new TokenBuckets(ASKING);
+  const returns = new RetrySpread({ longestSeconds: LONGEST_RETRY });
   const failing = new TokenBuckets(FAILING);
   const label = meshLabel(options.meshId);
   const attributes = encodeCsrAttributes(WANTED_ATTRIBUTES);
@@ -85,7 +90,9 @@ export function estRoutes(options: EstOptions): Route[] {
   async function enrol(exchange: Exchange, { issuer, inLines }: Label, renews: boolean): Promise<Answer> {
     const { peer, authorization, clientCert, body, signal } = exchange;
     const address = addressKey(peer.address);
-    expectToken(asking.take(address), TOO_MANY);
+    const wait = asking.take(address);
+    // Many devices can be behind one address, such as those of a gateway.
+    expectToken(wait && returns.next(address, 1000 / ASKING.perSecond, wait), TOO_MANY);
     const { code, problem } = codeOf(authorization);
     const presented = peer.certificate && judgedCertificate(peer.certificate);
     // A forwarded certificate does not identify its sender, whose failures must not count against the device.

@@ -17,7 +17,7 @@ import {
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { OPEN_TLS_PROFILE } from "../../../base/net/tls-profile.js";
 import { neededAuthority } from "../issuing/authority.js";
-import type { FrostTopic, InOfficeParts } from "../../../committee/node/published.js";
+import type { FrostTopic } from "../../../committee/node/published.js";
 import { parseListen } from "../../../base/net/endpoint.js";
 import type { X509Files } from "../revocation/x509-files.js";
 import type { IssuerName } from "../../core/issuer/issuer-name.js";
@@ -47,7 +47,6 @@ export interface EstServiceOptions extends Omit<
   readonly files: X509Files;
   /** DER. */
   readonly rootCertificate: Uint8Array;
-  readonly office: () => InOfficeParts;
 }
 
 export interface EstListening {
@@ -80,7 +79,8 @@ export class EstService {
   readonly #enrolment: EstEnrolment;
   readonly #servers = new Map<IssuerName, RunningServer>();
 
-  readonly #enrol: Enrol = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
+  /** Returns the certificate of the Ed25519 issuer for a client. */
+  readonly enrol: Enrol = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
   #twins: Twins | undefined;
 
   private constructor(options: EnrollingOptions & EstServiceOptions, journal: Journal) {
@@ -91,7 +91,7 @@ export class EstService {
     this.topic = estTopic(options);
     this.#options = options;
     this.#journal = journal;
-    this.#enrolment = new EstEnrolment(options, options.office);
+    this.#enrolment = new EstEnrolment(options);
   }
 
   static async open(options: EstServiceOptions): Promise<EstService> {
@@ -109,8 +109,8 @@ export class EstService {
   offerTwins({ source, isDefault }: TwinOffer): void {
     this.#twins = {
       source,
-      p256: enrolWithTwin(this.#enrol, source),
-      fleet: enrolWithTwin(this.#enrol, source, isDefault),
+      p256: enrolWithTwin(this.enrol, source),
+      fleet: enrolWithTwin(this.enrol, source, isDefault),
     };
   }
 
@@ -143,7 +143,7 @@ export class EstService {
             ...(issuer === "ed25519" ? [] : twinAuthorities(this.#expectTwins().source)),
           ],
           enrol: (csr, proofs, signal, issuer = own) =>
-            (issuer === "ed25519" ? this.#enrol : this.#expectTwins()[issuer])(csr, proofs, signal),
+            (issuer === "ed25519" ? this.enrol : this.#expectTwins()[issuer])(csr, proofs, signal),
           nameOf: (proofs) => this.#enrolment.nameOf(proofs),
         }),
         ...routes,

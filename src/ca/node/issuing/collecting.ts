@@ -18,6 +18,10 @@ export interface CertificateOrder {
   readonly encode: (k: number) => Uint8Array;
   /** Abilities that a member needs to judge the request. */
   readonly needs?: readonly Ability[];
+  /** As the topic defines it; 0 if not given. */
+  readonly number?: number;
+  /** Returns the message for a request that the others may sign although this member has refused it. */
+  readonly despite?: ((error: unknown, request: Uint8Array) => Uint8Array | undefined) | undefined;
 }
 
 /**
@@ -26,13 +30,14 @@ export interface CertificateOrder {
  */
 export async function collectCertificate(
   signing: FrostSigning,
-  { kind, k: first, encode, needs = [] }: CertificateOrder,
+  { kind, k: first, encode, needs = [], number = 0, despite }: CertificateOrder,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   await expectAble(signing, needs, signal);
   for (let k = first, attempt = 1; ; attempt++) {
     try {
-      const order = { kind, number: 0, request: encode(k), inTurns: true };
+      const request = encode(k);
+      const order = { kind, number, request, inTurns: true, despite: (error: unknown) => despite?.(error, request) };
       const { message, signature } = await signByCommittee(signing, order, signal);
       return signedBySwarm(message, signature);
     } catch (error) {
@@ -46,13 +51,17 @@ export async function collectCertificate(
   }
 }
 
+/** The errors of all members behind a result of `reliableError`. */
+const gathered = new WeakMap<SwarmkeepError, SwarmkeepError[]>();
+
 /** Returns an error that more than f members report, which is reliable. */
 export function reliableError(error: unknown, f: number): unknown {
   if (!(error instanceof GatherError)) return error;
   const refusals = refusalsIn(error);
   const said = refusals.find(({ code }) => refusals.filter((other) => other.code === code).length > f);
-  if (said !== undefined && said.kind === "refused") return said;
-  return tooFewToSign(error);
+  const reliable = said?.kind === "refused" ? said : tooFewToSign(error);
+  gathered.set(reliable, refusals);
+  return reliable;
 }
 
 export function isRefusal(error: unknown, code: string): error is SwarmkeepError {
@@ -78,6 +87,8 @@ export function withQuotaRetry(error: unknown, seconds: number): unknown {
 
 /** Returns the errors of the members that did not sign, or this member's own. */
 export function refusalsIn(error: unknown): SwarmkeepError[] {
+  const known = error instanceof SwarmkeepError ? gathered.get(error) : undefined;
+  if (known !== undefined) return known;
   const errors = error instanceof GatherError ? error.failures.map((failure) => failure.error) : [error];
   return errors.filter((one) => one instanceof SwarmkeepError);
 }

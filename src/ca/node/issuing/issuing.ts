@@ -8,7 +8,7 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { CryptoError } from "../../../base/crypto/errors.js";
 import type { Projection } from "../../../base/ledger/projection.js";
-import { expectToken } from "../../../base/net/server-errors.js";
+import { expectToken, overloaded } from "../../../base/net/server-errors.js";
 import type { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { decodeAhead, encodeAheadAnswer } from "../../core/ahead.js";
 import type { CommitmentAnswer, FrostSignRequest, ShareAnswer } from "../../../committee/core/api.js";
@@ -19,6 +19,7 @@ import { knownAuthority } from "./authority.js";
 import type { Inheritance } from "./inheritance.js";
 import { FORM, type IssuedBook } from "./issued-book.js";
 import {
+  type FrostSigning,
   type MemberHost,
   type MeshContext,
   type Signer,
@@ -26,6 +27,7 @@ import {
   formerKeys,
   notInOffice,
 } from "../../../committee/node/published.js";
+import { type Judged, expectSignedInTime, judgeAlsoLate } from "./late-repeats.js";
 import type { IssuanceQueue } from "./queue.js";
 import type { WordProver } from "./word-prover.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
@@ -100,6 +102,11 @@ export interface IssuingHost extends MemberHost {
   readonly issuing: IssuingOptions;
 }
 
+export interface IssueOptions extends IssuingOptions, Pick<IssuanceTrust, "namingOf"> {
+  /** Returns the other members, which a late repeat needs; without them it is refused. */
+  readonly members?: () => Pick<FrostSigning, "committee" | "peers">;
+}
+
 /**
  * Answers a request of `CA_PATH.issue`: a partial signature for BLS, nonce commitments for Ed25519, and further
  * commitments for the X.509 form if it is requested. Both forms have their serials on disk before either response is
@@ -109,7 +116,7 @@ export interface IssuingHost extends MemberHost {
  * @param signal aborted if the device no longer waits
  */
 export async function issue(
-  options: IssuingOptions & Pick<IssuanceTrust, "namingOf">,
+  options: IssueOptions,
   request: Uint8Array,
   channel: RequestChannel,
   ahead?: string,
@@ -128,19 +135,33 @@ export async function issue(
     crlUrl: knownAuthority(projection, committee.generation)?.facts.crlUrl,
     namingOf: options.namingOf,
   };
-  const judge = (): IssuanceOrder =>
+  const ledger = issuanceLedger(projection, finalised);
+  const judge = (asOf: IssuanceLedger): IssuanceOrder =>
     judgeIssuance(
       request,
       trust,
-      issuanceLedger(projection, finalised),
+      asOf,
       channel,
       options.nowSeconds(),
       { bls: checks.bls, device },
       { nodes, hasSigned: (index, message) => issued.hasSigned(index, message) },
     );
-  const order = await signedByDevice(device, judge);
+  const { members } = options;
+  const { order, lateness } = await signedByDevice(device, (): Judged<IssuanceOrder> =>
+    members === undefined ? { order: judge(ledger) } : judgeAlsoLate(judge, ledger),
+  );
   expectToken(devices.take(String(order.serial.index)), `for device ${order.serial.index}`);
-  return queue.run({ index: order.serial.index, signal }, () => sign(options, signer, order, sessions));
+  return queue.run({ index: order.serial.index, signal }, async () => {
+    if (lateness !== undefined && members !== undefined) {
+      const messages = [order.message, ...(order.x509 === undefined ? [] : [order.x509])];
+      const repeat = { serial: order.serial, messages, lateness, ledger };
+      await expectSignedInTime(issued, members, repeat).catch((error: unknown) => {
+        // Agents of the releases choose their times before they wait for Retry-After, and give up at a refusal.
+        throw queue.wasPutOff(order.serial.index) ? overloaded(1) : error;
+      });
+    }
+    return sign(options, signer, order, sessions);
+  });
 }
 
 /** Records and signs a certificate that was judged in the term of `signer`. */

@@ -6,6 +6,8 @@
  * Requests of other members do not pass it: they have passed the queue of their sender, and two members that waited for
  * each other would block. So votes, heads, revocations and ceremonies share the process with only a few certificates.
  */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { HttpError } from "../../../base/net/error-body.js";
 import { RetrySpread, type RetrySpreadOptions } from "../../../base/net/retry-spread.js";
 import { overloaded } from "../../../base/net/server-errors.js";
 import { FairQueue } from "../../../base/runtime/work-queue.js";
@@ -24,6 +26,8 @@ const OVERBOOKING = 1.25;
 const RETRY_SECONDS = { least: 2, longest: 300 } as const;
 /** Requests for a certificate that was signed before. Anybody who saw one can send it, so they take no fleet's turn. */
 const REPEATS = "repeats";
+/** Number of refused devices that are remembered. */
+const PUT_OFF = 32_768;
 
 export interface IssuanceQueueOptions extends Omit<RetrySpreadOptions, "longestSeconds"> {
   /** Returns the fleet of a registered device. */
@@ -50,6 +54,7 @@ export class IssuanceQueue {
     (lane) => this.#refusal(lane),
     () => Math.min(WAITING.most, Math.max(WAITING.least, WAITING.milliseconds / this.#spacing)),
   );
+  readonly #putOff = new BoundedMap<number, true>(PUT_OFF);
   /** Mean milliseconds of recent certificates. */
   #duration: number = DURATION.first;
 
@@ -73,7 +78,15 @@ export class IssuanceQueue {
       this.#duration += DURATION.weight * (Math.min(DURATION.longest, this.#now() - begun) - this.#duration);
       return result;
     };
-    return this.#queue.run(isRepeat ? REPEATS : this.laneOf(index), timed, stays);
+    return this.#queue.run(isRepeat ? REPEATS : this.laneOf(index), timed, stays).catch((error: unknown) => {
+      if (error instanceof HttpError && error.code === "overloaded") this.#putOff.set(index, true);
+      throw error;
+    });
+  }
+
+  /** Returns whether a request of this device was refused since the last call. */
+  wasPutOff(index: number): boolean {
+    return this.#putOff.delete(index);
   }
 
   /** Milliseconds between two certificates of a busy queue. */

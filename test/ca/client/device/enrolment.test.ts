@@ -266,6 +266,40 @@ describe("enrolment of a device", () => {
     expect(mesh.clock.sleeps.reduce((sum, sleep) => sum + sleep)).to.be.at.least(7_000);
   });
 
+  /** Makes validators refuse for their full queue until a time. */
+  function overload(seats: readonly number[], seconds: number): void {
+    // No round ends before all have answered, however slow the machine is.
+    mock.timers.enable({ apis: ["setTimeout"] });
+    const until = mesh.clock.now() + 1000 * seconds;
+    for (const validator of seats.map((seat) => mesh.validator(seat))) {
+      validator.onCall = () => (validator.misbehaviour = mesh.clock.now() < until ? "overloaded" : undefined);
+    }
+  }
+
+  for (const seats of [
+    [3, 4],
+    [2, 3, 4],
+    [1, 2, 3, 4],
+  ]) {
+    it(`follows the Retry-After of ${seats.length} validators with a full queue, and uses one serial and no attempt`, async () => {
+      const { agent } = await makeDevice(mesh);
+      await agent.adoptBundle(mesh.bundle);
+      overload(seats, seats.length === 3 ? 190 : 390);
+      const { serial } = await agent.enrol({ attempts: 2 });
+      expect(serial).to.deep.equal(serialOf(0));
+      const asked = mesh.validator(4).calls.filter((path) => path.endsWith("issue"));
+      expect(asked.length).to.be.at.most(4);
+    });
+  }
+
+  it("takes new times and the next serial if validators of a release refuse its late repeat", async () => {
+    const { agent } = await makeDevice(mesh);
+    await agent.adoptBundle(mesh.bundle);
+    for (const validator of mesh.validators) validator.isOfFirstRelease = true;
+    overload([3, 4], 190);
+    expect((await agent.enrol()).serial).to.deep.equal(serialOf(1));
+  });
+
   it("waits at most a minute for one that asks for days", async () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);

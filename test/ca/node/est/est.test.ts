@@ -21,7 +21,7 @@ import { EST_ERRORS } from "../../../../src/base/net/est-body.js";
 import { type RunningServer, startServer } from "../../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
-import { encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
+import { type EstRequest, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
 import { type Journal, openJournal } from "../../../../src/base/runtime/journal.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
@@ -122,6 +122,12 @@ describe("EST with hostile clients", () => {
     return { status: reply.status, code: errorCode(reply) };
   };
 
+  /** Makes this member sign its share of a request, as for another one. */
+  async function signFor(order: EstRequest): Promise<void> {
+    const asked = { kind: FROST_KIND.est, number: 0, seat: 2, tlsKey: new Uint8Array(91) };
+    await (await world.service.topic({ ...asked, request: encodeEstRequest(order) })).claim?.();
+  }
+
   it("malformed, oversized and mistyped requests get an error with advice, without contacting other members", async () => {
     const good = await world.manifestRequest(0);
     const [truncated, signed] = [good.slice(0, -1), good.slice()];
@@ -205,6 +211,7 @@ describe("EST with hostile clients", () => {
     expect(await ask(stranger, by("right"))).to.deep.equal({ status: 403, code: "wrong-key" });
     expect(world.asked).to.equal(0);
     expect(await ask(body, by("right"))).to.deep.equal(GOOD);
+    await signFor(world.orders.at(-1) as EstRequest);
     const before = world.asked;
     const other = base64(await plainRequest(first, "another"));
     expect(await ask(other, by("right"))).to.deep.equal({ status: 401, code: "code-used" });
@@ -214,13 +221,15 @@ describe("EST with hostile clients", () => {
     expect(world.asked).to.equal(before);
   });
 
-  it("a request that led to a certificate is not accepted again from another client", async () => {
-    const body = base64(await world.manifestRequest(0));
-    expect(await ask(body)).to.deep.equal(GOOD);
-    const before = world.asked;
+  it("a request that this member has signed is signed with other terms only for 30 s", async () => {
+    const order = { period: PERIOD, k: 0, notBefore: NOW, csr: await world.manifestRequest(0) };
+    await signFor(order);
+    world.now = NOW + 30;
+    await signFor({ ...order, k: 1 });
     world.now = NOW + 31;
-    expect(await ask(body)).to.deep.equal({ status: 403, code: "request-used" });
-    expect(world.asked).to.equal(before);
+    expect(await codeOf(signFor({ ...order, k: 2 }))).to.equal("request-used");
+    expect(await ask(base64(order.csr))).to.deep.equal(GOOD);
+    expect(world.orders.at(-1)).to.include({ k: 1, notBefore: NOW });
   });
 
   it("a request that is repeated after a failure, or at another validator, uses no other serial of the quota", async () => {
@@ -320,9 +329,9 @@ describe("EST with hostile clients", () => {
     const csr = await world.manifestRequest(0);
     const flipped = flipSignature(csr);
     expect(flipped).to.not.deep.equal(csr);
-    expect(await ask(base64(csr))).to.deep.equal(GOOD);
+    await signFor({ period: PERIOD, k: 0, notBefore: NOW, csr });
     world.now = NOW + 31;
-    expect(await ask(base64(flipped))).to.deep.equal({ status: 403, code: "request-used" });
+    expect(await codeOf(signFor({ period: PERIOD, k: 1, notBefore: NOW, csr: flipped }))).to.equal("request-used");
   });
 
   /** Returns the response to a client without a body. */
@@ -615,12 +624,13 @@ describe("codes and requests of single use", () => {
     return { book: await UseBook.open(journal, now), journal };
   }
 
-  it("are used for one request, which may repeat it for 30 s, and for no other until they can be used again", async () => {
+  it("are used for one request, which may repeat it, and for no other until they can be used again", async () => {
     const { book } = await opened(join(await scratchFolder(), "uses"));
     expect(await book.use(what, mine, NOW + 600, NOW)).to.equal(true);
     expect(await book.use(what, other, NOW + 600, NOW)).to.equal(false);
     expect(await book.use(what, mine, NOW + 600, NOW + 30)).to.equal(true);
-    expect(await book.use(what, mine, NOW + 600, NOW + 31)).to.equal(false);
+    expect(book.find(what, NOW + 599)?.at).to.equal(NOW);
+    expect(await book.use(what, other, NOW + 600, NOW + 599)).to.equal(false);
     expect(await book.use(what, other, NOW + 1_200, NOW + 600)).to.equal(true);
   });
 

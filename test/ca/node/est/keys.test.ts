@@ -254,6 +254,7 @@ describe("keys of EST clients", () => {
       const changed = handshake.with(10, (handshake[10] as number) ^ 1);
       expect(await codeOf(judged({ ...order, handshake: changed }))).to.equal("wrong-key");
       expect(await codeOf(judged({ ...order, handshake: handshake.subarray(0, -1) }))).to.equal("malformed");
+      await (await judged(order)).claim?.();
       expect(await codeOf(judged({ ...order, k: 1, csr: await csrOf("rsa") }))).to.equal("handshake-used");
     });
 

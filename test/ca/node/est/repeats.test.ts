@@ -1,0 +1,229 @@
+/** Requests of EST clients that are repeated, at four members in one process whose messages can be lost. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
+import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
+import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { openJournal } from "../../../../src/base/runtime/journal.js";
+import { type EstProof, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
+import { certificateSerial } from "../../../../src/ca/core/certificate.js";
+import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
+import { EstService } from "../../../../src/ca/node/est/service.js";
+import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
+import { IssuanceQueue } from "../../../../src/ca/node/issuing/queue.js";
+import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
+import { PATH } from "../../../../src/committee/core/api.js";
+import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import type { InOfficeParts } from "../../../../src/committee/node/published.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { NOW, ed25519Holder, meshId } from "../../core/fixtures.js";
+import { type TestMember, fourMembers } from "../four-members.js";
+import { BASE, type EstWorld, codesMessage, estWorld, plainRequest } from "./est-world.js";
+
+const PERIOD_SECONDS = 3_600;
+const START = NOW - (NOW % PERIOD_SECONDS) + PERIOD_SECONDS;
+const holders = Array.from({ length: 48 }, (_, i) => ed25519Holder(`repeats ${i}`));
+const SEATS = [1, 2, 3, 4];
+
+describe("a repeated request of an EST client", () => {
+  let world: EstWorld;
+  let members: TestMember[];
+  const opened = new Map<number, { service: EstService; issued: IssuedBook; close(): Promise<void> }>();
+  let folder: string;
+  let used = 0;
+
+  const member = (seat: number): TestMember => members[seat - 1] as TestMember;
+  const at = (seat: number) => opened.get(seat) as NonNullable<ReturnType<typeof opened.get>>;
+
+  async function start(seat: number): Promise<void> {
+    await opened.get(seat)?.close();
+    const own = await openDataFolder(join(folder, String(seat)), "validator");
+    const journal = await openJournal(await own.folder("issued"));
+    const issued = await IssuedBook.open(journal);
+    const service = await EstService.open({
+      ...world.issuing,
+      issued,
+      devices: new TokenBuckets({ perSecond: 1, burst: 1_000 }),
+      queue: new IssuanceQueue({ fleetOf: () => 1n, now: () => 0 }),
+      folder: own,
+      files: await X509Files.open(own),
+      rootCertificate: new Uint8Array(),
+      office: () => ({ signing: member(seat) }) as unknown as InOfficeParts,
+    });
+    member(seat).topics = { [FROST_KIND.est]: service.topic };
+    member(seat).routes = [signedRoute(issued)];
+    const close = async (): Promise<void> => {
+      for (const part of [service, journal, own]) await part.close();
+    };
+    opened.set(seat, { service, issued, close });
+  }
+
+  function setTime(now: number): void {
+    world.now = now;
+    Object.assign(world.signingStatus, { finalised: { number: 1, timestamp: now } });
+  }
+
+  /** Makes these members lose the requests for a path, and all others work. */
+  function lose(path: string, ...seats: number[]): void {
+    for (const seat of SEATS) member(seat).loses = seats.includes(seat) ? path : undefined;
+  }
+
+  before(async () => {
+    world = await estWorld(holders);
+    members = fourMembers(world);
+    folder = await scratchFolder();
+    for (const seat of SEATS) await start(seat);
+  });
+  beforeEach(() => {
+    setTime(START);
+    lose("");
+    for (const one of members) one.isAway = false;
+  });
+  after(async () => {
+    for (const one of opened.values()) await one.close();
+    await world.close();
+    await removeScratchFolders();
+  });
+
+  /** Returns a device that no test has used. */
+  async function newDevice(by: "manifest" | "code" = "manifest") {
+    const position = used++;
+    const [index, holder] = [BASE + position, holders[position] as (typeof holders)[number]];
+    const csr = by === "code" ? await plainRequest(holder) : await world.manifestRequest(position);
+    const proof: EstProof = by === "code" ? { code: { index, characters: `code ${index}` } } : {};
+    if (by === "code") {
+      const codes = codesMessage([[index, `code ${index}`, holder.key]], { expiry: START + 86_400 });
+      for (const seat of SEATS) await at(seat).service.codes.take(codes, world.signingStatus, START);
+    }
+    const ask = (seat: number, request = csr, signal = new AbortController().signal) =>
+      at(seat).service.enrol(request, proof, signal);
+    /** Returns the number of a certificate in its period. */
+    const numberOf = (certificate: Uint8Array): number => {
+      const { serial, notBefore } = decodeDeviceCertificate(certificate);
+      const period = Math.floor(notBefore / PERIOD_SECONDS);
+      return [0, 1, 2, 3].findIndex((k) => !Buffer.compare(serial, certificateSerial({ meshId, index, period, k })));
+    };
+    const signers = (): number[] =>
+      SEATS.filter((seat) => at(seat).issued.nextSerial(index, START / PERIOD_SECONDS) > 0);
+    return { index, position, holder, csr, ask, numberOf, signers };
+  }
+  const signedPart = (certificate: Uint8Array): Uint8Array => decodeX509Certificate(certificate, "certificate").tbs;
+
+  for (const by of ["manifest", "code"] as const) {
+    it(`costs nothing if too few members took it up, however often and wherever it is sent: ${by}`, async () => {
+      const device = await newDevice(by);
+      for (let round = 0; round < 12; round++) {
+        const seat = 1 + (round % 4);
+        lose(PATH.frostCommit, ...SEATS.filter((other) => other !== seat).slice(1));
+        expect(await codeOf(device.ask(seat))).to.equal("too-few-validators");
+        setTime(world.now + 45);
+      }
+      expect(device.signers()).to.deep.equal([]);
+      lose("");
+      const certificate = await device.ask(3);
+      expect([device.numberOf(certificate), decodeDeviceCertificate(certificate).notBefore]).to.deep.equal([
+        0,
+        world.now,
+      ]);
+    });
+  }
+
+  for (const later of [1, 45, 600]) {
+    it(`gets the same certificate from each validator after ${later} s, also while a signer is away`, async () => {
+      const device = await newDevice();
+      member(4).isAway = true;
+      const first = await device.ask(1);
+      setTime(START + later);
+      [member(4).isAway, member(1).isAway] = [false, true];
+      for (const seat of [4, 3, 2, 1]) expect(signedPart(await device.ask(seat))).to.deep.equal(signedPart(first));
+    });
+
+    for (const shares of [1, 2]) {
+      it(`keeps its code and number if ${shares} of 3 shares were made, at each validator after ${later} s`, async () => {
+        for (const seat of SEATS) {
+          setTime(START);
+          const device = await newDevice("code");
+          // As a server that fails between the rounds leaves them.
+          const request = encodeEstRequest({
+            period: START / PERIOD_SECONDS,
+            k: 0,
+            notBefore: START,
+            csr: device.csr,
+            code: { index: device.index, characters: `code ${device.index}` },
+          });
+          for (const signer of SEATS.slice(0, shares)) {
+            const order = { kind: FROST_KIND.est, number: 1, request, seat: 4, tlsKey: new Uint8Array(91) };
+            await (await at(signer).service.topic(order)).claim?.();
+          }
+          setTime(START + later);
+          expect(device.numberOf(await device.ask(seat)), `at seat ${seat}`).to.equal(0);
+        }
+      });
+    }
+  }
+
+  it("gets the same certificate after a restart of all members, in the next period", async () => {
+    const device = await newDevice();
+    setTime(START + PERIOD_SECONDS - 5);
+    member(4).isAway = true;
+    const first = await device.ask(1);
+    member(4).isAway = false;
+    for (const seat of SEATS) await start(seat);
+    setTime(START + PERIOD_SECONDS + 300);
+    for (const seat of [4, 1]) expect(signedPart(await device.ask(seat))).to.deep.equal(signedPart(first));
+    expect(device.signers(), "no new signer in a period that is over").to.deep.equal([1, 2, 3]);
+  });
+
+  it("gets no second certificate from a validator that would choose a free serial, until half of the lifetime is over", async () => {
+    const device = await newDevice();
+    setTime(START + PERIOD_SECONDS - 5);
+    member(4).isAway = true;
+    const first = await device.ask(1);
+    member(4).isAway = false;
+    setTime(START + PERIOD_SECONDS + 5);
+    expect(signedPart(await device.ask(4))).to.deep.equal(signedPart(first));
+    setTime(START + PERIOD_SECONDS - 5 + 1_800);
+    expect(decodeDeviceCertificate(await device.ask(4)).notBefore).to.equal(world.now);
+  });
+
+  it("keeps its code if the client has left, and loses it with the response; no other request has it", async () => {
+    const device = await newDevice("code");
+    const client = new AbortController();
+    member(2).onCall = member(3).onCall = () => client.abort();
+    const first = await device.ask(1, device.csr, client.signal);
+    setTime(START + 100);
+    expect(await device.ask(1)).to.deep.equal(first);
+    expect(await codeOf(device.ask(1))).to.equal("code-used");
+    const other = await plainRequest(device.holder, "another");
+    for (const seat of SEATS) expect(await codeOf(device.ask(seat, other))).to.equal("code-used");
+    setTime(START + 1_800);
+    for (const seat of SEATS) expect(await codeOf(device.ask(seat)), "when it is due").to.equal("code-used");
+  });
+
+  it("is not signed with a past start on the word of one member", async () => {
+    const device = await newDevice();
+    const request = encodeEstRequest({ period: START / PERIOD_SECONDS, k: 0, notBefore: START, csr: device.csr });
+    const judge = async (seat: number) =>
+      at(seat).service.topic({ kind: FROST_KIND.est, number: 0, request, seat: 1, tlsKey: new Uint8Array(91) });
+    await (await judge(1)).claim?.();
+    setTime(START + 61);
+    expect(await codeOf(judge(3))).to.equal("clock-skew");
+    setTime(START);
+    await (await judge(2)).claim?.();
+    setTime(START + 61);
+    expect(await codeOf(judge(3))).to.equal("done");
+    setTime(START + 1_801);
+    expect(await codeOf(judge(1)), "nor after half of the lifetime").to.equal("clock-skew");
+  });
+
+  it("is signed by the others if a member fails between the rounds", async () => {
+    const device = await newDevice("code");
+    lose(PATH.frostSign, 2);
+    expect(device.numberOf(await device.ask(1))).to.equal(0);
+    expect(device.signers()).to.deep.equal([1, 3, 4]);
+  });
+});
