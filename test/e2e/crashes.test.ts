@@ -12,7 +12,7 @@ import {
   deaths,
   failpointsInSources,
 } from "./crashes.js";
-import { type Fleet, askOne, makeFleet, messageOf, openFrom, provisioningOf } from "./devices.js";
+import { type Fleet, askOne, makeFleet, messageOf, openFrom, provisioningOf, stayInPeriod } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { ISSUER_FAILPOINTS } from "../ca/node/issuer/key/failpoints.js";
 import { codeOf } from "../errors.js";
@@ -64,6 +64,7 @@ describe("validators that are killed at any point", () => {
     });
     const { agent, keystore } = await openFrom(fleet, 0);
     const provisioning = await provisioningOf(fleet, 0);
+    await stayInPeriod(30);
     const certificate = await agent.enrol({ attempts: 20 });
     // The remaining validators are killed at their failpoints now.
     const order = { provisioning, identity: keystore.identity, notBefore: certificate.notBefore };

@@ -196,6 +196,16 @@ export interface Order {
   readonly period?: number;
 }
 
+/**
+ * Waits for the next certificate period if the current one ends within `seconds`. Serials begin anew in each period, so
+ * a test that asks twice for one serial has to stay within it.
+ */
+export async function stayInPeriod(seconds: number): Promise<void> {
+  const period = 1_000 * LOCAL_PARAMETERS.certificatePeriodSeconds;
+  const left = (): number => period - (Date.now() % period);
+  while (left() <= 1_000 * seconds) await new Promise((resolve) => setTimeout(resolve, left()));
+}
+
 /** Returns the request for a certificate over a connection. */
 export function requestOf(
   { provisioning, identity, key, k, notBefore, period }: Order,

@@ -41,8 +41,7 @@ import {
   openFrom,
   patiently,
   provisioningOf,
-  requestOf,
-} from "./devices.js";
+  requestOf, stayInPeriod } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -218,6 +217,7 @@ describe("a swarm with failing members", () => {
   it("a fleet's quota is exact: f colluding members that sign everything cannot issue one more certificate", async () => {
     const { members, trust, quorum } = await mesh.clients();
     await device(4);
+    await stayInPeriod(10);
     const order = await orderOf(4);
     for (let k = 0; k < 3; k++) await Promise.all(members.map((member) => askOne(member, { ...order, k }, trust)));
     const honest = members.slice(quorum.f);
@@ -235,6 +235,7 @@ describe("a swarm with failing members", () => {
   it("two concurrent certificates with one serial never both get t members", async () => {
     const { members, trust, quorum } = await mesh.clients();
     await device(5);
+    await stayInPeriod(10);
     const first = await orderOf(5);
     const second = { ...first, notBefore: first.notBefore + 1 };
     const asked = members.flatMap((member, i) =>

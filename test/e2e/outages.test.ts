@@ -29,8 +29,7 @@ import {
   messageOf,
   openFrom,
   provisioningOf,
-  untilRead,
-} from "./devices.js";
+  untilRead, stayInPeriod } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
@@ -118,6 +117,7 @@ describe("a swarm with outages", () => {
 
   it("power failure: all validators are killed at once, and return with their shares and records", async () => {
     const { agent, keystore } = await device(2);
+    await stayInPeriod(120);
     const certificate = await agent.enrol();
     const before = await Promise.all(mesh.validators.map((validator) => validator.health()));
     await Promise.all(mesh.validators.map((validator) => validator.kill()));

@@ -159,11 +159,15 @@ describe("rotation of the committee", function () {
     const ceremonies = new Set<bigint>();
     watching = await watch();
     let stopped: ValidatorProcess | undefined;
+    // Epochs go on while a renewal takes its time, so each step waits for one after the last that it saw.
+    let seen = first;
     for (let i = 1n; i <= 2n; i++) {
-      await untilEpoch(first + i);
+      await untilEpoch(seen + 1n);
       if (i === 2n) stopped = await stopOne();
       certificates.push(await agent.renew({ attempts: 30 }));
-      ceremonies.add((await groupKeys.office()).ceremony);
+      const office = await groupKeys.office();
+      seen = office.epoch;
+      ceremonies.add(office.ceremony);
       // The same page, without reloading.
       if (watching !== undefined) await until(watching.page, `${EPOCH_SHOWN} >= ${first + i}`);
     }
