@@ -223,6 +223,7 @@ describe("alerts of the explorer's process", () => {
   let receiver: Server;
   let isRefusing = false;
   const received: { readonly path: string; readonly body: unknown }[] = [];
+  const refused: typeof received = [];
   let anchor: string;
 
   before(async () => {
@@ -232,7 +233,7 @@ describe("alerts of the explorer's process", () => {
     proxy = await new Proxy(served.url).start();
     receiver = createServer(async (request, response) => {
       const body: unknown = JSON.parse(await text(request));
-      if (!isRefusing) received.push({ path: request.url ?? "", body });
+      (isRefusing ? refused : received).push({ path: request.url ?? "", body });
       response.writeHead(isRefusing ? 503 : 200).end();
     }).listen(0, "127.0.0.1");
     await once(receiver, "listening");
@@ -250,8 +251,8 @@ describe("alerts of the explorer's process", () => {
     readonly endsAt: string;
     readonly startsAt: string;
   }
-  const toWebhook = (): string[] =>
-    received
+  const toWebhook = (requests = received): string[] =>
+    requests
       .filter(({ path }) => path === "/hook?key=1")
       .flatMap(({ body }) => (body as { alerts: Message[] }).alerts)
       .map(({ labels, status }) => `${labels.alertname} ${status}`);
@@ -280,13 +281,14 @@ describe("alerts of the explorer's process", () => {
     // The costs of the mesh are those of the day on which its chain began.
     let child = await start(folder, file);
     const until = (what: string, list: readonly string[]): Promise<void> =>
-      eventually(what, async () => (list.every((one) => toWebhook().includes(one)) ? true : undefined), 60).then(
+      eventually(what, async () => (list.every((one) => toWebhook().includes(one)) ? true : undefined)).then(
         () => {},
       );
     await until("the costs are reported", ["cost-above firing"]);
     isRefusing = true;
     await proxy.stop();
-    await new Promise<void>((resolve) => receiver.once("request", () => resolve()));
+    // Not any request: Alertmanager is still reminded of the costs.
+    await eventually("the outage is refused", async () => toWebhook(refused).includes("index-behind firing") || undefined);
     child.kill("SIGKILL");
     await once(child, "exit");
     await proxy.start();
