@@ -41,7 +41,9 @@ import {
   openFrom,
   patiently,
   provisioningOf,
-  requestOf, stayInPeriod } from "./devices.js";
+  requestOf,
+  stayInPeriod,
+} from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { PASSPHRASE, eventually } from "./waiting.js";

@@ -29,7 +29,9 @@ import {
   messageOf,
   openFrom,
   provisioningOf,
-  untilRead, stayInPeriod } from "./devices.js";
+  untilRead,
+  stayInPeriod,
+} from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";

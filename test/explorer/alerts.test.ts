@@ -281,14 +281,15 @@ describe("alerts of the explorer's process", () => {
     // The costs of the mesh are those of the day on which its chain began.
     let child = await start(folder, file);
     const until = (what: string, list: readonly string[]): Promise<void> =>
-      eventually(what, async () => (list.every((one) => toWebhook().includes(one)) ? true : undefined)).then(
-        () => {},
-      );
+      eventually(what, async () => (list.every((one) => toWebhook().includes(one)) ? true : undefined)).then(() => {});
     await until("the costs are reported", ["cost-above firing"]);
     isRefusing = true;
     await proxy.stop();
     // Not any request: Alertmanager is still reminded of the costs.
-    await eventually("the outage is refused", async () => toWebhook(refused).includes("index-behind firing") || undefined);
+    await eventually(
+      "the outage is refused",
+      async () => toWebhook(refused).includes("index-behind firing") || undefined,
+    );
     child.kill("SIGKILL");
     await once(child, "exit");
     await proxy.start();

@@ -301,7 +301,8 @@ describe("the transit API", () => {
 
   it("logs neither tokens nor data", () => {
     expect(log).to.contain("transit/decrypt/orders");
-    for (const secret of [token, "a-token-for-one", PLAINTEXT, "4111", "vault:v1:", "secret"]) {
+    // Four digits alone may be part of a port or of the process id.
+    for (const secret of [token, "a-token-for-one", PLAINTEXT, "4111 1111", "vault:v1:", "secret"]) {
       expect(log).not.to.contain(secret);
     }
   });

@@ -124,7 +124,7 @@ describe("counters taken over by a committee", function () {
   }
 
   const untilKnown = (isKnown: () => boolean): Promise<true> =>
-    eventually("the counters are known", async () => (isKnown() ? true : undefined), 15);
+    eventually("the counters are known", async () => (isKnown() ? true : undefined));
 
   it("are those of the previous committee, if enough of its members had all earlier ones", async () => {
     const whole = { known: SECOND, records: [record(1), record(2)] };

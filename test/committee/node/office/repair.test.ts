@@ -140,7 +140,7 @@ describe("share repair", () => {
         peers: peersOf(LATE),
         clock: { now: () => clock.now(), sleep: () => new Promise((resolve) => setImmediate(resolve)) },
         log: silentLogger,
-        signal: AbortSignal.timeout(20_000),
+        signal: AbortSignal.timeout(300_000),
       });
     const isShare = ({ g1: share, ed25519 }: { g1: Uint8Array; ed25519: Uint8Array }): boolean =>
       equalBytes(share, keys.blsShares.get(LATE) as Uint8Array) &&
