@@ -25,6 +25,7 @@ import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercen
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
 import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain/installedMegabytes.js";
 import { idleValidator } from "./offchain/idleValidator.js";
+import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
 import { issuedOverCfssl } from "./offchain/issuedOverCfssl.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
@@ -81,6 +82,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   crlBytes1M1pct,
   crlMilliseconds1M1pct,
   provisionedPerSecond,
+  inventoryMegabytes1M,
   shardGenerationOverBareCalls,
   shardDevicesPerSecond,
   shardGeneratorPeakMegabytes,

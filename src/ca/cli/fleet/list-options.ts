@@ -96,7 +96,7 @@ export function describeList({ reading, examples }: ImportedList): {
   return {
     value: { format: reading.format, rows: reading.devices, keys: reading.keys, columns },
     lines: [
-      `list         ${reading.devices} rows of ${reading.format}`,
+      `list         ${reading.devices} ${reading.devices === 1 ? "row" : "rows"} of ${reading.format}`,
       ...alignColumns(rows).map((line) => `  ${line}`),
       ...(absent.length === 0 ? [] : [`  no column for: ${absent.map((role) => USES[role]).join(", ")}`]),
     ],

@@ -3,6 +3,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { collectGarbage } from "../../../base/runtime/memory.js";
 import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
 import { readPassphrase } from "../../../base/runtime/passphrase.js";
 import { KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";
@@ -24,6 +25,7 @@ import { batchPath, expectName, provisioningContext } from "./batches.js";
 import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
 
 const KEY_TYPES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
+const LARGE_BATCH = 100_000;
 
 export function registerProvision(group: Command): void {
   const command = group
@@ -96,6 +98,8 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
     const text = [...listLines, `devices      ${total}; nothing was stored (--dry-run)`].join("\n");
     return context.print({ batch: name, count: total, inventory: shown?.value }, text);
   }
+  // The reader's tables would otherwise still be there when the passphrase takes its 134 MB.
+  if (total > LARGE_BATCH) collectGarbage();
   const devicePassphrase =
     options.devicePassphraseFile === undefined
       ? await context.passphrase()

@@ -5,21 +5,28 @@ import { parseCount } from "../../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
 import { withLedger } from "../../../committee/client/ledger.js";
+import { openInventory } from "../../client/registrar/inventory/inventory.js";
 import { MAXIMUM_SERIAL_TABLE } from "../../client/registrar/serial-file.js";
-import { giveSerials, readSerialTable } from "../../client/registrar/serial-numbers.js";
+import { giveSerials, readSerialTable, serialsOfInventory } from "../../client/registrar/serial-numbers.js";
 
 export function registerSerials(group: Command): void {
   group
     .command("serials")
     .description("register serial numbers of devices, for the subjects of EST certificates and for {serial} in names")
     .argument("<fleet>", "number of the fleet")
-    .argument("<file>", "lines `index,serial`; other devices keep theirs, and an empty serial number removes one")
+    .argument(
+      "[file]",
+      "rows `index,serial`, where an empty serial number removes one and other devices keep theirs; by default those of the inventory",
+    )
     .action(action(serials));
 }
 
-async function serials(context: CommandContext, _: unknown, fleet = "", file = ""): Promise<void> {
+async function serials(context: CommandContext, _: unknown, fleet = "", file?: string): Promise<void> {
   const fleetId = parseCount(fleet, "<fleet>");
-  const changed = await readSerialTable({ path: file, content: await readInput(file, MAXIMUM_SERIAL_TABLE) });
+  const changed =
+    file === undefined
+      ? await serialsOfInventory(await openInventory(context.dataFolder("registrar")), fleetId)
+      : await readSerialTable({ path: file, content: await readInput(file, MAXIMUM_SERIAL_TABLE) });
   const { devices, missed } = await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
       withValidators(ledger, (validators) => giveSerials(ledger, validators, registrar, fleetId, changed)),

@@ -21,6 +21,7 @@ import {
 } from "../../core/names/serial-page.js";
 import { CA_PATH } from "../../core/paths.js";
 import { deliver, deliverToCandidates } from "./deliveries.js";
+import type { Inventory } from "./inventory/inventory.js";
 import { readRows } from "./inventory/list-rows.js";
 import { ListProblem, type ListSource, type Row } from "./inventory/list-source.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
@@ -65,6 +66,19 @@ export async function readSerialTable(source: ListSource): Promise<SerialNumbers
         },
     },
   ).catch((error: unknown) => Promise.reject(error instanceof ListProblem ? badTable(error.message) : error));
+  return serials;
+}
+
+/** Returns the serial numbers in the inventory of a fleet. @throws SwarmkeepError `bad-serials` */
+export async function serialsOfInventory(inventory: Inventory, fleetId: number): Promise<SerialNumbers> {
+  const serials = new Map<number, string>();
+  for await (const { index, serial } of inventory.devices({ fleetId })) {
+    if (serial === undefined) continue;
+    if (!isSerialNumber(serial))
+      throw badTable(`a certificate cannot contain ${quotedText(serial)} of device ${index}`);
+    serials.set(index, serial);
+  }
+  if (serials.size === 0) throw badTable(`no device of fleet ${fleetId} has one in an inventory`);
   return serials;
 }
 

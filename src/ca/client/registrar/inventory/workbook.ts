@@ -12,6 +12,7 @@ const MAXIMUM_SHEETS = 256;
 const MAXIMUM_DEFINITIONS = 200_000;
 /** Bytes of the table of strings, which stays in memory. */
 const MAXIMUM_STRINGS = 512 << 20;
+const STRING_PAGE = 1 << 20;
 /** Built-in number formats that are dates or times (section 18.8.30), as codes of the same kind. */
 const BUILT_IN: ReadonlyMap<string, string> = new Map([
   ...[14, 15, 16, 17, 22, 27, 28, 29, 30, 31, 36, 57, 58].map((id) => [String(id), "y"] as const),
@@ -63,6 +64,7 @@ export async function sheetsOf(parts: WorkbookParts): Promise<Sheet[]> {
 
   const workbook = { strings: new SharedStrings(), formats: [] as string[], is1904: false };
   const sheets: Sheet[] = [];
+  const paths = new Set<string>();
   let listed = 0;
   await define(main, (element, attribute) => {
     if (element === "workbookPr") workbook.is1904 ||= ["1", "true"].includes(attribute("date1904") ?? "");
@@ -70,7 +72,9 @@ export async function sheetsOf(parts: WorkbookParts): Promise<Sheet[]> {
     if (++listed > MAXIMUM_SHEETS) throw tooMany(`${MAXIMUM_SHEETS} sheets`);
     const relation = attribute("id");
     const path = relations.find(({ id, type }) => id === relation && type === "worksheet")?.path;
-    if (path === undefined) return;
+    // Sheets that share a part would multiply the bytes to unpack.
+    if (path === undefined || paths.has(path.toLowerCase())) return;
+    paths.add(path.toLowerCase());
     sheets.push({
       name: attribute("name") ?? "",
       isHidden: (attribute("state") ?? "visible") !== "visible",
@@ -99,29 +103,31 @@ function tooMany(limit: string): ListProblem {
   return new ListProblem(`it has more than ${limit}`, "Save the list as CSV.");
 }
 
-/** The workbook's strings as flat bytes, of which a million rows need a third of the memory. */
+/** The workbook's strings as flat bytes, each after its length, which halves the memory of a million rows. */
 class SharedStrings {
-  static readonly #GROUP = 64;
-  readonly #groups: Buffer[] = [];
-  #open: string[] = [];
-  #bytes = 0;
-  #last: { readonly group: number; readonly strings: readonly string[] } | undefined;
+  readonly #pages: Buffer[] = [];
+  /** Offsets, as if the pages were joined. */
+  readonly #places: number[] = [];
+  #end = 0;
 
   add(text: string): void {
-    this.#bytes += Buffer.byteLength(text) + 4;
-    if (this.#bytes > MAXIMUM_STRINGS) throw tooMany(`${MAXIMUM_STRINGS} bytes of text`);
-    if (this.#open.push(text) < SharedStrings.#GROUP) return;
-    this.#groups.push(Buffer.from(JSON.stringify(this.#open)));
-    this.#open = [];
+    const length = Buffer.byteLength(text);
+    if (this.#end + 4 + length > this.#pages.length * STRING_PAGE) {
+      this.#end = (this.#pages.push(Buffer.alloc(STRING_PAGE)) - 1) * STRING_PAGE;
+    }
+    if (this.#end + 8 * this.#places.length > MAXIMUM_STRINGS) throw tooMany(`${MAXIMUM_STRINGS} bytes of text`);
+    const page = this.#pages.at(-1) as Buffer;
+    page.write(text, page.writeUInt32BE(length, this.#end % STRING_PAGE));
+    this.#places.push(this.#end);
+    this.#end += 4 + length;
   }
 
   at(number: number): string | undefined {
-    const group = Math.floor(number / SharedStrings.#GROUP);
-    const packed = this.#groups[group];
-    if (packed === undefined)
-      return group === this.#groups.length ? this.#open[number % SharedStrings.#GROUP] : undefined;
-    if (this.#last?.group !== group) this.#last = { group, strings: JSON.parse(packed.toString()) as string[] };
-    return this.#last.strings[number % SharedStrings.#GROUP];
+    const place = this.#places[number];
+    if (place === undefined) return undefined;
+    const page = this.#pages[Math.floor(place / STRING_PAGE)] as Buffer;
+    const from = (place % STRING_PAGE) + 4;
+    return page.toString("utf8", from, from + page.readUInt32BE(from - 4));
   }
 }
 

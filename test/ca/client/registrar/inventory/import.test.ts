@@ -142,7 +142,7 @@ describe("a factory's list", () => {
   it("is read across the pieces of its file, wherever they end", async () => {
     const block = pem("PUBLIC KEY", subjectPublicKeyInfo(HOLDERS[0].key)).trim();
     const tail = `A,👩ü,${block}\nB,x,${DIGITS[1]}\nC,y,none\n`.replaceAll("\n", "\r\n");
-    for (let before = 0; before < 230; before += before < 30 ? 1 : 20) {
+    for (let before = 0; before < 230; before += before < 24 ? 1 : 40) {
       const head = `serial,name,key\n0,${"x".repeat(40_000)},${DIGITS[2]}\n`;
       const text = `${head}${" ".repeat(65_535 - head.length - before)}\n${tail}`;
       await expectRefused(

@@ -15,10 +15,12 @@ import {
 import { type InventoryDevice, openInventory } from "../../../../../src/ca/client/registrar/inventory/inventory.js";
 import { createRegistrarFolder } from "../../../../../src/ca/client/registrar/registrar-folder.js";
 import { storeSerials } from "../../../../../src/ca/client/registrar/serial-file.js";
+import { serialsOfInventory } from "../../../../../src/ca/client/registrar/serial-numbers.js";
 import { withProgressBar } from "../../../../../src/cli/shared/progress.js";
 import { removeScratchFolders, scratchFolder } from "../../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE, swarmkeep } from "../../../../cli/command-line.js";
+import { swarmkeepInProcess } from "../../../../cli/in-process.js";
 import { codeOf, errorOf } from "../../../../errors.js";
 import { ed25519Holder } from "../../../core/fixtures.js";
 import { DIGITS, KEYS, sourceOf } from "./lists.js";
@@ -160,13 +162,50 @@ describe("the inventory of a registrar", () => {
       "--column",
       "name=2",
     ];
-    expect((await swarmkeep(command)).stderr).to.contain("(inventory-exists)");
+    expect((await swarmkeepInProcess(command)).stderr).to.contain("(inventory-exists)");
     const killing = { SWARMKEEP_PASSPHRASE: PASSPHRASE, SWARMKEEP_FAILPOINT: "atomic-file.before-rename" };
     expect((await swarmkeep([...command, "--replace"], killing)).code).to.equal(null);
     expect(await find("z")).to.deep.equal(["name 1026"]);
-    const { stdout, stderr } = await swarmkeep([...command, "--replace"]);
+    const { stdout, stderr } = await swarmkeepInProcess([...command, "--replace"]);
     expect(stdout, stderr).to.match(/column 1 +"Nr" +serial number +"A-1", "B-2", "C-3"\n[^]*in the order of the rows/);
     expect([await find("z"), await find("roof")]).to.deep.equal([[], ["name 1026"]]);
+  });
+
+  it("offers its serial numbers for certificates, if these can contain them", async () => {
+    await saveInventory(old, (await matchInventory(old, new Map(), sourceOf("index,serial\n1026,#3"))).inventory);
+    const inventory = await openInventory(folder);
+    const serials = await serialsOfInventory(inventory, 1);
+    expect([serials.size, serials.get(259), serials.get(260)]).to.deep.equal([COUNT, "SN-3", "Corrected"]);
+    expect((await errorOf(serialsOfInventory(inventory, 2))).message).to.contain('cannot contain "#3" of device 1026');
+    expect(await codeOf(serialsOfInventory(inventory, 3))).to.equal("bad-serials");
+  });
+
+  it("shows what `fleet provision` would take from a list, and refuses options that contradict it", async () => {
+    const file = join(folder, "new.csv");
+    await writeFile(file, `S/N,Site,Key\nA-1,\u001b[2Jgate,${DIGITS[0]}`);
+    const provision = (...words: string[]) =>
+      swarmkeepInProcess(["--data", folder, "fleet", "provision", "new", "--scope", "geo:u33", "--dry-run", ...words]);
+    expect((await provision("--inventory", file)).stdout.split("\n")).to.deep.equal([
+      "list         1 row of CSV with commas, in utf-8",
+      '  column 1  "S/N"   serial number  "A-1"',
+      '  column 2  "Site"  kept           "\\u001b[2Jgate"',
+      '  column 3  "Key"   public key     1 as point',
+      "  no column for: MAC address, name",
+      "devices      1; nothing was stored (--dry-run)",
+      "",
+    ]);
+    expect((await provision("--inventory", file, "--column", "key=none")).stdout).to.contain("generated here: ed25519");
+    for (const [code, ...words] of [
+      ["conflicting-option", "--inventory", file, "--identity-keys", "1"],
+      ["conflicting-option", "--inventory", file, "--join", "pre-shared-key"],
+      ["conflicting-option", "--inventory", file, "--join", "csr", "--column", "key=none"],
+      ["conflicting-option", "--public-keys", file, "--column", "key=3"],
+      ["bad-column", "--inventory", file, "--column", "index=1"],
+      ["file-missing", "--inventory", `${file}.old`],
+      ["not-a-file", "--inventory", folder],
+    ]) {
+      expect((await provision(...words)).stderr, words.join(" ")).to.contain(`(${code})`);
+    }
   });
 
   it("reports a damaged file", async () => {
