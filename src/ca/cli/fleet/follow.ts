@@ -10,7 +10,7 @@ import { withSharedRegistrar } from "../../../cli/shared/sessions.js";
 import { nowSeconds } from "../../../cli/shared/trust.js";
 import { withLedger } from "../../../committee/client/ledger.js";
 import { FleetRecord, type RecordEvent } from "../../client/registrar/fleet-record.js";
-import { openInventory } from "../../client/registrar/inventory/inventory.js";
+import { type InventoryDevice, openInventory } from "../../client/registrar/inventory/inventory.js";
 import { safeJson, writeAll } from "./listing.js";
 import { warn } from "./named-devices.js";
 
@@ -54,11 +54,16 @@ async function* recorded(record: FleetRecord, since: number): AsyncGenerator<Rec
 /** Adds the labels of each device. @param folder the registrar's */
 async function* linesOf(events: AsyncIterable<RecordEvent>, folder: string, fleet: number): AsyncGenerator<string> {
   let inventory = await openInventory(folder);
+  let device: InventoryDevice | undefined;
   for await (const event of events) {
     const find = () => inventory.device(event.index, { fleetId: fleet });
+    if (device?.index !== event.index) device = await find();
     // Its batch may have been added since the start.
-    if ((await find()) === undefined) inventory = await openInventory(folder);
-    const { serial: serialNumber = null, mac = null, name = null } = (await find()) ?? {};
+    if (device === undefined) {
+      inventory = await openInventory(folder);
+      device = await find();
+    }
+    const { serial: serialNumber = null, mac = null, name = null } = device ?? {};
     yield `${safeJson({ ...event, fleet, serialNumber, mac, name })}\n`;
   }
 }
