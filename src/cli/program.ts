@@ -4,6 +4,7 @@ import { Command, CommanderError } from "commander";
 
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { packageVersion } from "../base/runtime/version.js";
+import { acceptFormerSpellings } from "./former-spellings.js";
 import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "./shared/command.js";
 
 /** Interface of a command group's file. */
@@ -192,7 +193,7 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
     .configureOutput({ outputError: () => undefined }) // `run` writes it, like every other error
     .hook("preSubcommand", async (_, called) => {
       const entry = groups.find(({ name }) => name === called.name());
-      if (entry !== undefined && called.commands.length === 0) (await loaded(entry.name, entry.load)).register(called);
+      if (entry !== undefined && called.commands.length === 0) await loadInto(called, entry);
       if (program.opts<GlobalOptions>().context === undefined && !process.env["SWARMKEEP_CONTEXT"]) return;
       await (await import("./use-context.js")).useContext(program, called);
     });
@@ -202,15 +203,19 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
   return program;
 }
 
+async function loadInto(group: Command, { name, load }: GroupEntry): Promise<void> {
+  (await loaded(name, load)).register(group);
+  acceptFormerSpellings(group);
+}
+
 /** Returns the command line with the commands of all groups whose packages are installed. */
 export async function wholeProgram(): Promise<Command> {
   const program = createProgram();
   for (const [i, entry] of GROUPS.entries()) {
-    const group = await loaded(entry.name, entry.load).catch((error: unknown) => {
+    await loadInto(program.commands[i] as Command, entry).catch((error: unknown) => {
       if (error instanceof SwarmkeepError && error.code === "package-missing") return undefined;
       throw error;
     });
-    group?.register(program.commands[i] as Command);
   }
   return program;
 }

@@ -7,7 +7,7 @@ import { type ChosenContext, OWN_MESH, chosen, findContext, readContext } from "
 /** Groups that have no use for a context, and have to work if the one in the environment is gone. */
 const WITHOUT = ["start", "context", "completion", "man"];
 /** Options that a command takes in place of `--mesh`. */
-const INSTEAD_OF_MESH = ["anchor", "file", "root"];
+const INSTEAD_OF_MESH = ["anchor", "file", "oneTimeRoot"];
 
 /**
  * Returns the context of `--context`, else that of SWARMKEEP_CONTEXT. The latter does not apply to a command that is given

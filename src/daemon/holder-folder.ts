@@ -60,7 +60,7 @@ export function checkedSettings(settings: HolderSettings): HolderSettings {
   throw new SwarmkeepError("a holder with a quota of 0 bytes cannot store shards", {
     kind: "usage",
     code: "bad-number",
-    advice: "Choose a larger --quota, or omit it.",
+    advice: "Choose a larger --capacity, or omit it.",
   });
 }
 

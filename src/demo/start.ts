@@ -127,7 +127,7 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
     command("devices/meter", "device", "show"),
     command("devices/lamp", "device", "reconstruct"),
     command("registrar", "shards", "check", "--fleet", "1"),
-    command("registrar", "revoke", "--index", "9"),
+    command("registrar", "revoke", "--device", "9"),
     command("customer", "keys", "show", "deploy"),
     `  curl --cacert ${shellWord(folder.file("operator", "root.pem"))} https://${String(running.validators[0]?.ready["est"])}/.well-known/est/cacerts`,
     command("registrar", "fleet", "provision", "second", "--identity-keys", "10", "--scope", "geo:u33"),

@@ -1,5 +1,5 @@
 /** `swarmkeep explorer`: a web interface to a mesh, from any node that serves its chain. */
-import type { Command } from "commander";
+import { Argument, type Command } from "commander";
 
 import { readAlerts } from "./alerts/file.js";
 import { startExplorer } from "./explorer.js";
@@ -24,7 +24,7 @@ interface ExplorerCommandOptions {
   readonly mesh?: string;
   readonly fromBlock?: string;
   readonly listen: string;
-  readonly memory?: boolean;
+  readonly inMemory?: boolean;
   readonly labels?: string;
   readonly alerts?: string;
   readonly metrics?: readonly string[];
@@ -36,15 +36,16 @@ export const DEFAULT_LISTEN = "127.0.0.1:8480";
 export function register(group: Command): void {
   group
     .description("show a mesh in a browser: health, committees, transactions, revocations, costs")
+    .addArgument(new Argument("[verb]", "`run`, as for every daemon; it may be omitted").choices(["run"]))
     .option("--rpc <url>", "a node of the mesh's chain, http(s) or ws(s)")
     .option("--anchor <address>", "the mesh's TrustAnchor")
     .option("--key-directory <address>", "the mesh's directory of custody keys (default: that of the mesh file)")
     .option("--attestation-log <address>", "the mesh's log of attestation records (default: that of the mesh file)")
     .option("--mesh <file>", "the mesh file (mesh.json), instead of --rpc and --anchor")
     .option("--ws <url>", "WebSocket that announces new blocks (default: the address of --rpc as WebSocket)")
-    .option("--from-block <n>", "first block to index (default: the mesh file's, else 0)")
+    .option("--from-block <number>", "first block to index (default: the mesh file's, else 0)")
     .option("--listen <host:port>", "address to listen on", DEFAULT_LISTEN)
-    .option("--memory", "keep the index in memory only")
+    .option("--in-memory", "keep the index in memory only")
     .option("--labels <file>", "JSON with your names for validators, tenants and fleets")
     .option("--metrics <url...>", "metrics of validators, for trends of certificate requests")
     .option("--alerts <file>", "JSON with rules of alerts, and the Alertmanager or webhook that receives them")
@@ -113,7 +114,7 @@ async function explore(context: CommandContext, options: ExplorerCommandOptions)
   const metrics = (options.metrics ?? []).map(checkedMetrics);
   const target = await targetOf(options);
   let folder: DataFolder | undefined;
-  if (options.memory !== true) folder = await openDataFolder(context.dataFolder(ROLE), ROLE);
+  if (options.inMemory !== true) folder = await openDataFolder(context.dataFolder(ROLE), ROLE);
   let told = "";
   const tell = ({ phase, problem }: IndexStatus): void => {
     if (phase === told) return;

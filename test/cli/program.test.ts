@@ -77,7 +77,7 @@ describe("the command line", () => {
     expectSentence(await swarmkeep(["beacon", "verify", "--file", file]), "refused", "no-beacon");
     // A mistyped key is reported before the ledger is read.
     const mistyped = await swarmkeep(["beacon", "verify", "--mesh", `${file}.none`, "--key", "xx"]);
-    expect(mistyped.stderr).to.include("--key");
+    expect(mistyped.stderr).to.include("--group-key");
     const both = await swarmkeep(["beacon", "verify", "--file", file, "--mesh", file]);
     expectSentence(both, "usage", "conflicting-options");
     await removeScratchFolders();

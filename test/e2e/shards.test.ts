@@ -88,7 +88,7 @@ describe("keys in shards in a swarm of processes", () => {
   it("a device signs once with each key, and seals and opens data", async () => {
     await writeFile(file("firmware"), "release 7");
     const signed = await succeed(own("sign", file("firmware"), "--out", file("signature"), "--offline"));
-    const root = /--root ([0-9a-f]{64})/.exec(signed)?.[1] ?? "";
+    const root = /--one-time-root ([0-9a-f]{64})/.exec(signed)?.[1] ?? "";
     const verify = ["shards", "verify", file("firmware"), "--signature", file("signature"), "--root", root];
     expect(await succeed(verify)).to.contain("key 0 of 4");
     const onMesh = await succeed([...verify.slice(0, -2), "--mesh", mesh.meshFile]);

@@ -48,7 +48,7 @@ export function register(group: Command): void {
     .description("prove that this machine has a credential, without a connection")
     .requiredOption("--session-key <hex>", `${SESSION_KEY}; for a contract, a new account`)
     .option("--challenge <hex>", `${CHALLENGE}; for a contract 32, by default zeros`)
-    .option("--audience <name>", "name of the verifier")
+    .option("--audience <text>", "name of the verifier")
     .option("--contract <address>", "make the presentation for this contract on the mesh's chain")
     .option("--out <file>", "write the presentation to this file instead of printing it")
     .action(action(present));
@@ -58,7 +58,7 @@ export function register(group: Command): void {
     .requiredOption("--policy <file>", "the appraisal policy")
     .requiredOption("--session-key <hex>", SESSION_KEY)
     .requiredOption("--challenge <hex>", CHALLENGE)
-    .option("--audience <name>", "name of this verifier")
+    .option("--audience <text>", "name of this verifier")
     .action(action(verify));
 }
 

@@ -82,7 +82,7 @@ export function register(group: Command): void {
     .description("verify a record offline; exits with 0 if the machine satisfied the policy, else 4")
     .argument("<record>", "the record; - is the standard input")
     .option("--policy <file>", "accept only records under this policy")
-    .option("--index <number>", "accept only records of this device")
+    .option("--device <index>", "accept only records of this device")
     .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
     .action(action(verify));
   registerClaims(group);
@@ -139,12 +139,12 @@ async function collect(context: CommandContext, options: EvidenceOptions & { rea
 
 interface VerifyOptions extends TrustOptions {
   readonly policy?: string;
-  readonly index?: string;
+  readonly device?: string;
   readonly log?: string;
 }
 
 async function verify(context: CommandContext, options: VerifyOptions, file?: string): Promise<void> {
-  const index = options.index === undefined ? undefined : parseCount(options.index, "--index");
+  const index = options.device === undefined ? undefined : parseCount(options.device, "--device");
   const encoded = await readObject(file as string);
   const { trust, checks, endpoints } = await commandTrust(context, options);
   const record = verifyAttestationRecord(encoded, trust, nowSeconds(), checks.bls);

@@ -27,7 +27,7 @@ export function registerClaims(group: Command): void {
     .description("verify a disclosure offline, and print its measurements")
     .argument("<disclosure>", "the disclosure; - is the standard input")
     .option("--policy <file>", "accept only measurements that were judged by this policy")
-    .option("--index <number>", "accept only measurements of this device")
+    .option("--device <index>", "accept only measurements of this device")
     .action(action(verify));
 }
 
@@ -40,10 +40,10 @@ async function disclose(context: CommandContext, { claim, out }: { claim: string
 
 async function verify(
   context: CommandContext,
-  options: TrustOptions & { readonly policy?: string; readonly index?: string },
+  options: TrustOptions & { readonly policy?: string; readonly device?: string },
   file?: string,
 ): Promise<void> {
-  const wanted = options.index === undefined ? undefined : parseCount(options.index, "--index");
+  const wanted = options.device === undefined ? undefined : parseCount(options.device, "--device");
   const encoded = await readObject(file as string);
   const { trust, checks } = await commandTrust(context, options);
   const { index, kind, policy, issued, expires, measurements } = verifyClaimDisclosure(

@@ -37,7 +37,7 @@ export function withEvidenceOptions(command: Command): Command {
       "registers of the TPM to quote besides those that the policy needs; for `attest evidence`, instead of those of the boot",
     )
     .option("--event-log <file>", "the firmware's log of measurements, instead of the kernel's copy")
-    .option("--file <path...>", "files to measure, for software evidence")
+    .option("--file <file...>", "files to measure, for software evidence")
     .option(
       "--collect <command>",
       "shell command that writes evidence for SWARMKEEP_NONCE to its working folder, instead of --evidence",

@@ -41,7 +41,7 @@ export function registerPolicyFiles(policy: Command): void {
   withMachineOptions(policy.command("init"))
     .description("make a policy from a machine that is known to be good")
     .option("--rules", "describe the boot by rules over the event log, instead of by final values of registers")
-    .option("--age <time>", "how long a record is valid", "24h")
+    .option("--lifetime <time>", "how long a record is valid", "24h")
     .option(
       "--endorsement-authority <file>",
       "certificate of an authority: accept each TPM that it certifies, instead of only this machine's",
@@ -70,7 +70,7 @@ export function registerPolicyFiles(policy: Command): void {
 interface InitOptions extends Consent {
   readonly from: readonly string[];
   readonly rules?: boolean;
-  readonly age: string;
+  readonly lifetime: string;
   readonly endorsementAuthority?: string;
   readonly out?: string;
 }
@@ -120,8 +120,8 @@ function cautions({ claims }: Machine, { kinds: [own] }: AttestationPolicy, hasR
 }
 
 async function init(context: CommandContext, options: InitOptions): Promise<void> {
-  const { from, rules = false, age, endorsementAuthority, out } = options;
-  const maximumAge = parseDuration(age, "--age", RECORD_AGE);
+  const { from, rules = false, lifetime, endorsementAuthority, out } = options;
+  const maximumAge = parseDuration(lifetime, "--lifetime", RECORD_AGE);
   const machine = await readMachine(from);
   const { kind, claims } = machine;
   const [authority, ...unused] =

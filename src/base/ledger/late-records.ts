@@ -154,7 +154,7 @@ export class LateRecords {
       const missing = isClosed ? 0n : revoked & ~revokedHere;
       const devices = devicesOf(word, holds & ~(missing | revokedHere | (this.#released.get(word) ?? 0n)));
       if (devices.length > 0) {
-        look.lost.push(`holds were not copied: their registrar runs \`revoke --hold --index ${devices.join(" ")}\``);
+        look.lost.push(`holds were not copied: their registrar runs \`revoke --hold --device ${devices.join(" ")}\``);
       }
       return missing !== 0n;
     });

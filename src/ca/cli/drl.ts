@@ -18,7 +18,7 @@ import { collectValidator, parseAlgorithm } from "../../cli/shared/options.js";
 import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../../cli/shared/trust.js";
 
 interface ProofOptions extends TrustOptions {
-  readonly index?: string;
+  readonly device?: string;
   readonly alg: string;
   readonly out?: string;
 }
@@ -53,13 +53,13 @@ export function register(group: Command): void {
 
   withTrustOptions(group.command("proof"))
     .description("fetch a device's revocation proof")
-    .option("--index <number>", "index of the device; by default this device")
+    .option("--device <index>", "index of the device; by default this device")
     .option("--alg <name>", "signature on the head: bls or ed25519", "bls")
     .option("--out <file>", "write the proof to this file")
     .action(
       action<ProofOptions>(async (context, options) => {
         const { trust, checks, memory, endpoints, index: own } = await commandTrust(context, options);
-        const index = options.index === undefined ? own : parseCount(options.index, "--index");
+        const index = options.device === undefined ? own : parseCount(options.device, "--device");
         if (index === undefined) throw indexMissing();
         const algorithm = parseAlgorithm(options.alg);
         const proof = await fetchFromAny(endpoints, `${CA_PATH.drlProof}/${index}?alg=${options.alg}`, (body) => {
@@ -91,6 +91,6 @@ function indexMissing(): SwarmkeepError {
   return new SwarmkeepError("no device was given", {
     kind: "usage",
     code: "index-missing",
-    advice: "Give its index with --index.",
+    advice: "Give its index with --device.",
   });
 }

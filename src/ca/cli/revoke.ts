@@ -20,8 +20,7 @@ import { type FoundDevice, deviceInWords } from "../client/registrar/answers/dev
 import { DEVICE, YES, confirmDevices, labelsOf, namedDevices } from "./fleet/named-devices.js";
 
 interface RevokeOptions {
-  readonly index?: readonly string[];
-  readonly device?: readonly string[];
+  readonly device: readonly string[];
   readonly yes?: boolean;
   readonly reason: string;
   readonly hold?: boolean;
@@ -34,8 +33,7 @@ const REASONS = Object.keys(REVOCATION_REASON).filter((name) => name !== "certif
 export function register(group: Command): void {
   group
     .description("permanently revoke devices of your fleets, or hold and release them")
-    .option("--device <device...>", `the devices, each by ${DEVICE}`)
-    .option("--index <device...>", "the same as --device")
+    .requiredOption("--device <device...>", `the devices, each by ${DEVICE}`)
     .option("--reason <reason>", REASONS.join(", "), "unspecified")
     .option("--hold", "refuse the devices until they are released")
     .option("--release", "end a hold")
@@ -44,15 +42,13 @@ export function register(group: Command): void {
 }
 
 async function revoke(context: CommandContext, options: RevokeOptions): Promise<void> {
-  const texts = [...(options.device ?? []), ...(options.index ?? [])];
-  if (texts.length === 0) throw usage("missing-mandatory-option-value", "--device is required");
   const reason = reasonOf(options.reason);
   if (options.hold === true && options.release === true) {
     throw usage("option-conflict", "--hold and --release exclude each other");
   }
   const kind = options.hold === true ? "hold" : options.release === true ? "release" : undefined;
   await withSharedRegistrar(context, async (registrar) => {
-    const devices = await namedDevices(context, registrar, texts);
+    const devices = await namedDevices(context, registrar, options.device);
     const indexes = devices.map(({ index }) => index);
     if (kind === undefined) await confirmDevices(context, "revoke permanently", devices, options.yes === true);
     await withLedger(registrar.mesh, (ledger) =>

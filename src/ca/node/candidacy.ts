@@ -83,7 +83,7 @@ function expectAllowed(projection: Projection, index: number, account: string, t
     throw refused(
       "no-candidate-left",
       `grant ${grantId} permits ${grant.candidates} candidates among its devices, and ${taken} have been admitted`,
-      "Ask the operators for a grant with more candidates: `swarmkeep mesh grant --candidates`.",
+      "Ask the operators for a grant with more candidates: `swarmkeep mesh grant --gateway-candidates`.",
     );
   }
   if (projection.member(account) !== undefined) {

@@ -30,7 +30,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
   },
   keys: {
     "Get a key:": ["init", "create", "import", "add", "identify"],
-    "Use it:": ["sign", "verify", "encrypt", "decrypt", "derive", "hmac", "agent"],
+    "Use it:": ["sign", "verify", "encrypt", "decrypt", "derive", "hmac", "run"],
     "Inspect it:": ["list", "show", "custodians", "explain", "audit"],
     "Change it:": ["approve", "rotate", "recovery", "delete"],
   },

@@ -24,7 +24,7 @@ const MAXIMUM_FILE = 1 << 26;
 interface VerifyOptions {
   readonly mesh?: string;
   readonly file?: string;
-  readonly key?: readonly string[];
+  readonly groupKey?: readonly string[];
   readonly out?: string;
 }
 
@@ -35,7 +35,7 @@ export function register(group: Command): void {
     .option("--mesh <file>", "mesh.json, to read the ledger; by default that of the operator's folder")
     .option("--file <file>", "a chain written by an earlier run; - is the standard input")
     .option(
-      "--key <hex...>",
+      "--group-key <hex...>",
       "expected group keys, 48 bytes each, in the order of their generations; by default those of the file or the ledger",
     )
     .option("--out <file>", "write the chain to this file, to verify it without the ledger")
@@ -44,7 +44,7 @@ export function register(group: Command): void {
 
 async function verify(context: CommandContext, options: VerifyOptions): Promise<void> {
   // Checked before any connection is made.
-  const expected = options.key?.map((key) => parseHex(key, "--key", 48));
+  const expected = options.groupKey?.map((key) => parseHex(key, "--group-key", 48));
   const chain = options.file === undefined ? await fromLedger(context, options) : await fromFile(options.file, options);
   if (expected !== undefined) expectBeaconKeys(chain, expected);
   verifyBeaconChain(chain, nobleBls);
@@ -60,8 +60,10 @@ async function verify(context: CommandContext, options: VerifyOptions): Promise<
     lastBeacon: last?.value ?? null,
     keys: keys.map(({ fromEpoch, blsKey }) => ({ fromEpoch, blsKey })),
   };
-  const isFileAlone = options.file !== undefined && options.key === undefined;
-  const signer = isFileAlone ? "the key in the file (compare it with a trust bundle, or give --key)" : "the swarm";
+  const isFileAlone = options.file !== undefined && options.groupKey === undefined;
+  const signer = isFileAlone
+    ? "the key in the file (compare it with a trust bundle, or give --group-key)"
+    : "the swarm";
   context.print(
     facts,
     last === undefined
@@ -84,7 +86,7 @@ async function fromFile(path: string, { mesh }: VerifyOptions): Promise<BeaconCh
     throw new SwarmkeepError("--file and --mesh exclude each other", {
       kind: "usage",
       code: "conflicting-options",
-      advice: "Give one of them; with --file, --key gives the expected group keys.",
+      advice: "Give one of them; with --file, --group-key gives the expected group keys.",
     });
   }
   const chain = parseBeaconChain(text(await readInput(path, MAXIMUM_FILE)));

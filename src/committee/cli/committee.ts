@@ -17,7 +17,7 @@ interface ShowOptions {
 
 interface ExplainOptions extends ShowOptions {
   readonly epoch: string;
-  readonly validator?: string;
+  readonly account?: string;
 }
 
 export function register(group: Command): void {
@@ -30,7 +30,7 @@ export function register(group: Command): void {
     .command("explain")
     .description("replay the draw of an epoch, and explain why each candidate was drawn or not")
     .requiredOption("--epoch <number>", "epoch of the drawn committee")
-    .option("--validator <address>", "explain this validator only")
+    .option("--account <address>", "explain this validator only")
     .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
     .action(action<ExplainOptions>(explain));
 }
@@ -88,7 +88,7 @@ async function show(context: CommandContext, options: ShowOptions): Promise<void
 
 async function explain(context: CommandContext, options: ExplainOptions): Promise<void> {
   const epoch = BigInt(parseCount(options.epoch, "--epoch"));
-  const validator = options.validator === undefined ? undefined : parseAddress(options.validator, "--validator");
+  const validator = options.account === undefined ? undefined : parseAddress(options.account, "--account");
   const inputs = drawInputsOf(await historyOf(context, options), epoch);
   const all = explainDraw(inputs);
   const asked = validator === undefined ? all : all.filter(({ account }) => account === validator);
@@ -96,7 +96,7 @@ async function explain(context: CommandContext, options: ExplainOptions): Promis
     throw new SwarmkeepError(`${validator} was not a candidate when epoch ${epoch} was drawn`, {
       kind: "usage",
       code: "no-candidate",
-      advice: "Run the command without --validator to list the candidates.",
+      advice: "Run the command without --account to list the candidates.",
       details: { validator, epoch: String(epoch) },
     });
   }

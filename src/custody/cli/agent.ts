@@ -1,4 +1,4 @@
-/** `keys agent`: an SSH agent, and optionally the transit API of HashiCorp Vault, for the keys of a folder. */
+/** `keys run`: an SSH agent, and optionally the transit API of HashiCorp Vault, for the keys of a folder. */
 import { resolve } from "node:path";
 
 import type { Command } from "commander";
@@ -21,16 +21,19 @@ const LOOK_MILLISECONDS = 1_800_000;
 
 interface AgentOptions extends TransitOptions {
   readonly socket?: string;
-  readonly key?: readonly string[];
+  readonly sshKey?: readonly string[];
   readonly certificate?: readonly string[];
 }
 
 export function registerAgent(group: Command): void {
   const command = group
-    .command("agent")
+    .command("run")
     .description("serve the keys of this folder to SSH, git and programs for HashiCorp Vault until stopped")
     .option("--socket <path>", "path of the SSH agent's socket (default: agent.sock in the data folder)")
-    .option("--key <name...>", "keys to offer to SSH, in this order (default: all that can sign, except transit keys)")
+    .option(
+      "--ssh-key <name...>",
+      "keys to offer to SSH, in this order (default: all that can sign, except transit keys)",
+    )
     .option(
       "--certificate <file...>",
       "SSH certificates of these keys to offer; the files are read again for each login",
@@ -40,7 +43,7 @@ export function registerAgent(group: Command): void {
       await using(context, async (access) => {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });
-        const offered = await offeredKeys(access, { names: options.key, certificates: options.certificate, log });
+        const offered = await offeredKeys(access, { names: options.sshKey, certificates: options.certificate, log });
         const path = resolve(options.socket ?? `${folder.path}/agent.sock`);
         const agent = await startSshAgent({ ...offered, path, log });
         const stops = [agent.stop.bind(agent)];

@@ -21,14 +21,14 @@ export function registerAudit(group: Command): void {
       "--since <time>",
       "only what was done since a date (2026-05-31, 2026-05-31T08:00Z) or in the last 24h, 7d, ...",
     )
-    .option("--anchor", "also put the state of the logs on the ledger, as `keys agent` does in each epoch")
+    .option("--to-ledger", "also put the state of the logs on the ledger, as `keys run` does in each epoch")
     .action(
-      action<{ readonly since?: string; readonly anchor?: boolean }>(async (context, options, name = "") => {
+      action<{ readonly since?: string; readonly toLedger?: boolean }>(async (context, options, name = "") => {
         const since = options.since === undefined ? 0 : parseSince(options.since);
         await using(context, async (access) => {
-          if (options.anchor === true) expectLedger(access);
+          if (options.toLedger === true) expectLedger(access);
           const record = await storedRecord(access.folder, name);
-          const { anchored } = options.anchor === true ? await anchorLogs(access, [name]) : { anchored: undefined };
+          const { anchored } = options.toLedger === true ? await anchorLogs(access, [name]) : { anchored: undefined };
           const audit = await auditKey(access, record);
           const events = audit.events.filter(({ time }) => time >= since);
           const { plan } = record;

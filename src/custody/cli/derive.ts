@@ -26,7 +26,7 @@ export function registerDerive(group: Command): void {
     .description("derive a secret key from a context; the same context always gives the same key")
     .argument("<name>", "a key of the kind prf")
     .argument("[context]", "any text, such as a tenant's name; without one, a new key is made and its context printed")
-    .option("--bytes <n>", `length of the derived key, ${minimum} to ${maximum}`, `${standard}`)
+    .option("--bytes <number>", `length of the derived key, ${minimum} to ${maximum}`, `${standard}`)
     .option("--out <file>", "write the derived key to a file that only its owner can read, and do not print it")
     .action(
       action<DeriveOptions>(async (context, options, name = "", given?: string) => {

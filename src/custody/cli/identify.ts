@@ -14,10 +14,10 @@ import { action, parseHex } from "../../cli/shared/command.js";
 import { missing } from "../../cli/shared/options.js";
 
 interface IdentifyOptions {
-  readonly device?: string;
+  readonly tlsFolder?: string;
   readonly account?: string;
   readonly until?: string;
-  readonly signature?: string;
+  readonly accountSignature?: string;
   readonly own?: boolean;
 }
 
@@ -26,33 +26,34 @@ export function registerIdentify(group: Command): void {
     .command("identify")
     .description("use keys as a device or an account, which policies can name; without options, show the user")
     .addOption(
-      new Option("--device <folder>", "folder to which `device run` writes its TLS files").conflicts([
+      new Option("--tls-folder <folder>", "folder to which `device run` writes its TLS files").conflicts([
         "account",
         "own",
       ]),
     )
     .addOption(new Option("--account <address>", "account that signs a grant for this client").conflicts("own"))
     .option("--until <date>", "end of the grant in UTC, within a year: 2027-05-31")
-    .option("--signature <hex>", "the account's signature; without it, prints the text to sign")
+    .option("--account-signature <hex>", "the account's signature; without it, prints the text to sign")
     .option("--own", "use keys under this client's own pin again")
     .action(
-      action<IdentifyOptions>(async (context, { device, account, until, signature, own }) => {
+      action<IdentifyOptions>(async (context, { tlsFolder, account, until, accountSignature: signature, own }) => {
         const path = context.dataFolder(KEYS_ROLE);
         const folder = await openKeys(path, await context.passphrase(path));
         const { pin } = folder.identity;
         const now = Math.floor(Date.now() / 1_000);
         let user: Pick<ClientSettings, "device" | "account"> | undefined = own === true ? {} : undefined;
-        if (device !== undefined) user = { device: resolve(device) };
+        if (tlsFolder !== undefined) user = { device: resolve(tlsFolder) };
         if (account !== undefined) {
           const address = getAddress(toHex0x(parseHex(account, "--account", 20)));
           const grant = { address, until: parseDate(until ?? missing("--until")) };
           expectValidGrant(grant, now);
           if (signature === undefined) {
             const text = grantText(pin, grant.until);
-            const next = "Have the account sign this line (personal_sign), and add --signature to the same command.";
+            const next =
+              "Have the account sign this line (personal_sign), and add --account-signature to the same command.";
             return context.print({ account: address, text }, `${text}\n${next}`);
           }
-          const signed = { ...grant, signature: toHex0x(parseHex(signature, "--signature", 65)) };
+          const signed = { ...grant, signature: toHex0x(parseHex(signature, "--account-signature", 65)) };
           expectGrantFor(pin, signed, now);
           user = { account: signed };
         }

@@ -53,16 +53,16 @@ export interface MandateOptions {
 export function withRules(command: Command): Command {
   return command
     .option("--hours <hours...>", 'when the key may be used, in UTC: "mon-fri 08:00-18:00"; `any` for always')
-    .option("--approvals <n>", "other users that have to approve each operation (`keys approve`)")
+    .option("--approvals <number>", "other users that have to approve each operation (`keys approve`)")
     .option(
       "--approver <user...>",
       "all others that decide on changes and deletions; a new key gets recovery files if too few",
     )
-    .option("--deletion-approvals <n>", "approvers that a deletion takes besides the customer (default: 1)")
-    .option("--change-approvals <n>", "approvers that a change takes besides the first (default: 1)")
+    .option("--deletion-approvals <number>", "approvers that a deletion takes besides the customer (default: 1)")
+    .option("--change-approvals <number>", "approvers that a change takes besides the first (default: 1)")
     .option("--standby <pin@host:port...>", "custodians that take the place of dishonest, revoked or silent ones")
-    .option("--silence <duration>", "time without an answer after which a custodian is replaced, from 1h (default: 1d)")
-    .option("--refresh <duration>", "how often custodians replace all shares by themselves; 0 for never");
+    .option("--silence <time>", "time without an answer after which a custodian is replaced, from 1h (default: 1d)")
+    .option("--refresh <time>", "how often custodians replace all shares by themselves; 0 for never");
 }
 
 /** The parts of a mandate that the options set. */
@@ -111,27 +111,27 @@ export interface NewKeyOptions extends PolicyOptions, MandateOptions, CandidateO
 export function withNewKeyOptions(command: Command): Command {
   const withPolicy = command
     .option("--custodian <pin@host:port...>", "custodians; a further `,2` gives one of them two shares")
-    .option("--custodians <n>", "number of custodians to choose among those that offer themselves on the ledger")
+    .option("--custodians <number>", "number of custodians to choose among those that offer themselves on the ledger")
     .addOption(
       candidatesOption("choose among the custodians in this file: pin@host:port and the operator on each line"),
     )
     .option("--attested <digest...>", "appraisal policies (`attest policy check`): trust machines that satisfy one")
-    .option("--shares <n>", "shares in all, divided among the custodians by trust (default: one for each)")
+    .option("--shares <number>", "shares in all, divided among the custodians by trust (default: one for each)")
     .option(
-      "--threshold <n>",
+      "--threshold <number>",
       "shares that an operation needs (default: more than half); ECDSA needs 2n - 1 (default: half)",
     )
     .option("--user <user...>", "others that may use the key: pins of clients, device:<index>, account:<address>")
     .option("--allow <operation...>", `what the key may sign: ${Object.keys(OPERATIONS).join(", ")}`, ["any"])
-    .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit", "0")
-    .option("--lifetime <duration>", "time after which the key does nothing (default: no end)")
+    .option("--daily <number>", "operations a day that each share takes part in; 0 for no limit", "0")
+    .option("--lifetime <time>", "time after which the key does nothing (default: no end)")
     .option("--recovery-to <folder...>", "a folder for each recovery file (default: recovery in the data folder)")
     .option(
       "--recovery-recipient <recipient...>",
       "encrypt the recovery files with age: a recipient for each, or one for all",
     )
     .option(
-      "--deletion-delay <duration>",
+      "--deletion-delay <time>",
       "time in which deletions and changes can be cancelled, from 1h",
       `${DELETION_DELAY.standard}s`,
     );

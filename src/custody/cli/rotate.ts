@@ -40,13 +40,13 @@ export function registerRotate(group: Command): void {
       .argument("<name>")
       .option("--without <pin...>", "custodians that are to have no share any more")
       .option("--custodian <pin@host:port...>", "new custodians")
-      .option("--shares <n>", "shares in all, divided among the custodians by today's trust")
-      .option("--threshold <n>", "a higher threshold")
+      .option("--shares <number>", "shares in all, divided among the custodians by today's trust")
+      .option("--threshold <number>", "a higher threshold")
       .option("--customer <pin>", "the client that takes the place of a lost or stolen one")
       .option("--user <user...>", "the others that may use the key from now on")
       .option("--allow <operation...>", "what the key may sign from now on")
-      .option("--daily <n>", "operations a day that each share takes part in; 0 for no limit")
-      .option("--deletion-delay <duration>", "time in which deletions and changes can be cancelled"),
+      .option("--daily <number>", "operations a day that each share takes part in; 0 for no limit")
+      .option("--deletion-delay <time>", "time in which deletions and changes can be cancelled"),
   )
     .option("--cancel", "cancel the changes that were requested")
     .option(...RECOVERY)

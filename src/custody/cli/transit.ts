@@ -1,4 +1,4 @@
-/** The options of `keys agent` for the transit API of HashiCorp Vault. */
+/** The options of `keys run` for the transit API of HashiCorp Vault. */
 import type { Command } from "commander";
 
 import { withCustodians } from "../client/choosing.js";

@@ -130,7 +130,7 @@ function readDevice(folder: string) {
         kind: "environment",
         code: "device-files",
         advice:
-          "Name the folder to which `swarmkeep device run` writes tls.crt and tls.key: `swarmkeep keys identify --device`.",
+          "Name the folder to which `swarmkeep device run` writes tls.crt and tls.key: `swarmkeep keys identify --tls-folder`.",
         details: { folder },
         cause,
       },

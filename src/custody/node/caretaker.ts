@@ -223,7 +223,7 @@ export class Caretaker {
     if (mandate.isListed && reasons.size === 0 && (await this.#awaitsListing(held.record))) {
       log.warn(
         { key: id },
-        "the refresh of a custody key waits until the customer has had older shares erased (`swarmkeep keys agent`)",
+        "the refresh of a custody key waits until the customer has had older shares erased (`swarmkeep keys run`)",
       );
       return;
     }

@@ -149,7 +149,7 @@ export class AgentRequests {
 }
 
 function unknownKey(): SwarmkeepError {
-  return refusal("the agent does not offer this key", "See `ssh-add -L`, and `keys agent --key`.");
+  return refusal("the agent does not offer this key", "See `ssh-add -L`, and `keys run --ssh-key`.");
 }
 
 function refusal(problem: string, advice: string): SwarmkeepError {

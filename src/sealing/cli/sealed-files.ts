@@ -10,17 +10,17 @@ import { readPieces } from "../../shards/cli/read-pieces.js";
 import { parseHex } from "../../cli/shared/command.js";
 
 export interface ContextOptions {
-  readonly domain: string;
+  readonly sealDomain: string;
   readonly associatedData?: string;
 }
 
 export function contextOptions(command: Command): Command {
   return command
-    .option("--domain <text>", "domain separation for the application", DEFAULT_DOMAIN)
+    .option("--seal-domain <text>", "domain separation for the application", DEFAULT_DOMAIN)
     .option("--associated-data <hex>", "data to authenticate that is not part of the output");
 }
 
-export function dataContextOf({ domain, associatedData = "" }: ContextOptions): DataContext {
+export function dataContextOf({ sealDomain: domain, associatedData = "" }: ContextOptions): DataContext {
   return { domain, associatedData: parseHex(associatedData, "--associated-data") };
 }
 

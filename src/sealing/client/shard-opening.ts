@@ -54,7 +54,7 @@ export interface SealingMasterOptions {
 }
 
 /**
- * Opens the master in a registrar's folder, also while `shards serve` runs there.
+ * Opens the master in a registrar's folder, also while `shards run` runs there.
  * @throws SwarmkeepError `no-registrar`, `wrong-passphrase`, `no-shard-master`, and those of the token
  * @example
  * ```ts

@@ -68,7 +68,7 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
           { index, count, root, file: out },
           [
             `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
-            `without the mesh, and so without a check of the signer: ${verify} --root ${name}`,
+            `without the mesh, and so without a check of the signer: ${verify} --one-time-root ${name}`,
           ].join("\n"),
         );
       }),

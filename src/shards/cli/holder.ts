@@ -37,7 +37,7 @@ import {
 interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly listen?: string;
   readonly endpoint?: string;
-  readonly quota?: string;
+  readonly capacity?: string;
   readonly customer?: readonly string[];
   readonly region?: string;
   readonly attestation?: string;
@@ -66,7 +66,7 @@ export function registerHolder(group: Command, { name, serves, expect }: HolderK
       )
       .option("--listen <host:port>", "address to listen on; required in the first run")
       .option("--endpoint <host:port>", "public address, for the ledger (default: the listening address)")
-      .option("--quota <bytes>", `maximum size of the stored shards (default: ${DEFAULT_QUOTA_BYTES})`)
+      .option("--capacity <bytes>", `maximum size of the stored shards (default: ${DEFAULT_QUOTA_BYTES})`)
       .addOption(customerOption())
       .option("--region <name>", "where it is, so that clients can spread the shares of a key")
       .option("--attestation <file>", "record of `attest` about this machine, for clients that choose custodians"),
@@ -76,11 +76,12 @@ export function registerHolder(group: Command, { name, serves, expect }: HolderK
       action<InitOptions>(async (context, options) => {
         const path = context.dataFolder(HOLDER_ROLE);
         const before = await settingsBefore(() => readHolderSettings(path));
-        const { quota, customer, region = before?.region, attestation = before?.attestation } = options;
+        const { capacity, customer, region = before?.region, attestation = before?.attestation } = options;
         const customers = before?.customers;
         const settings = checkedSettings({
           ...addressesOf(options, before),
-          quotaBytes: quota === undefined ? (before?.quotaBytes ?? DEFAULT_QUOTA_BYTES) : parseCount(quota, "--quota"),
+          quotaBytes:
+            capacity === undefined ? (before?.quotaBytes ?? DEFAULT_QUOTA_BYTES) : parseCount(capacity, "--capacity"),
           ...ipfsSettings(options, before?.ipfs),
           ...(customers === undefined ? {} : { customers }),
           ...customersOf(customer),

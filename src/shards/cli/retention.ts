@@ -1,4 +1,4 @@
-/** The option and the warnings of `shards generate` and `shards serve` about the retention of keys. */
+/** The option and the warnings of `shards generate` and `shards run` about the retention of keys. */
 import { parseDuration } from "../../base/runtime/option-values.js";
 import type { CommandContext } from "../../cli/shared/command.js";
 import type { RetentionEnding } from "../client/registrar/shard-retention.js";

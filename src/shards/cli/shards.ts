@@ -45,7 +45,7 @@ interface OrderOptions {
   readonly replicas?: string;
   readonly oneTimeKeys?: string;
   readonly oneTimeType?: string;
-  readonly valid?: string;
+  readonly lifetime?: string;
   readonly grace?: string;
   readonly retain?: string;
 }
@@ -61,7 +61,7 @@ export function registerGeneratorCommands(group: Command): void {
       .description("create the next version of a fleet's shards; repeat the command to continue after an interruption"),
   ).action(action(generate));
   orderOptions(
-    group.command("serve").description("rotate a fleet's shards on schedule and monitor their holders, until stopped"),
+    group.command("run").description("rotate a fleet's shards on schedule and monitor their holders, until stopped"),
   )
     .option("--interval <time>", "interval between checks", "30s")
     .action(action(serve));
@@ -84,7 +84,7 @@ export function registerGeneratorCommands(group: Command): void {
     .description("shorten the validity of a version of a fleet's shards")
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--version <number>", "version of the shards")
-    .requiredOption("--valid <time>", "remaining validity from now on, such as 15m")
+    .requiredOption("--lifetime <time>", "remaining validity from now on, such as 15m")
     .option("--grace <time>", "grace period after that; by default none")
     .action(action(shorten));
   group
@@ -125,13 +125,13 @@ function orderOptions(command: Command): Command {
     .option("--replicas <number>", `number of holders for each shard; ${kept(FIRST_ORDER.replicas)}`)
     .option("--one-time-keys <number>", `one-time keys for each device; ${kept(FIRST_ORDER.oneTimeKeys)}`)
     .option("--one-time-type <type>", `type of the one-time keys: ed25519 or p256; ${kept("ed25519")}`)
-    .option("--valid <time>", `validity of the version; ${kept("24h")}`)
+    .option("--lifetime <time>", `validity of the version; ${kept("24h")}`)
     .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`)
     .option("--retain <time>", `time after the version's end for which its sealed data opens, or 0; ${kept("90d")}`);
 }
 
 function changesOf(options: OrderOptions): OrderChanges {
-  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, valid, grace, retain } = options;
+  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, lifetime, grace, retain } = options;
   return {
     fleetId: parseCount(options.fleet, "--fleet"),
     ...(scheme !== undefined && { scheme: choose(SCHEME, scheme, "--scheme") }),
@@ -140,7 +140,7 @@ function changesOf(options: OrderOptions): OrderChanges {
     ...(replicas !== undefined && { replicas: parseCount(replicas, "--replicas", 16) }),
     ...(oneTimeKeys !== undefined && { oneTimeKeys: parseCount(oneTimeKeys, "--one-time-keys", 16_384) }),
     ...(oneTimeType !== undefined && { oneTimeType: parseKeyType(oneTimeType, "--one-time-type") }),
-    ...(valid !== undefined && { validSeconds: parseDuration(valid, "--valid") }),
+    ...(lifetime !== undefined && { validSeconds: parseDuration(lifetime, "--lifetime") }),
     ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace") }),
     ...(retain !== undefined && { retainSeconds: parseRetention(retain) }),
   };
@@ -367,10 +367,10 @@ async function invalidate(context: CommandContext, options: VersionOptions): Pro
 
 async function shorten(
   context: CommandContext,
-  options: VersionOptions & { readonly valid: string; readonly grace?: string },
+  options: VersionOptions & { readonly lifetime: string; readonly grace?: string },
 ): Promise<void> {
   const name = nameOf(options);
-  const seconds = parseDuration(options.valid, "--valid");
+  const seconds = parseDuration(options.lifetime, "--lifetime");
   const grace = options.grace === undefined ? 0 : parseDuration(options.grace, "--grace");
   await withRegistrarOnLedger(context, async (on) => {
     const until = (await blockTime(on.ledger.endpoint)) + seconds;

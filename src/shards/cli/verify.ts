@@ -27,7 +27,7 @@ interface VerifyOptions {
   readonly device?: string;
   readonly fleet?: string;
   readonly scope?: string;
-  readonly root?: string;
+  readonly oneTimeRoot?: string;
   readonly used?: string;
 }
 
@@ -49,20 +49,23 @@ export function registerVerify(group: Command): void {
     .option("--device <index>", "with --mesh: accept only this device")
     .option("--fleet <number>", "with --mesh: accept only devices of this fleet")
     .option("--scope <scope>", "with --mesh: scope in the device's certificate, if a part of its fleet is limited")
-    .option("--root <hex>", "instead of --mesh, offline: root of the one-time keys; proves nothing about their device")
+    .option(
+      "--one-time-root <hex>",
+      "instead of --mesh, offline: root of the one-time keys; proves nothing about their device",
+    )
     .option("--used <file>", "file that records used keys, to refuse a second use")
     .action(action(verify));
 }
 
 async function verify(context: CommandContext, options: VerifyOptions, file = ""): Promise<void> {
-  const { mesh, root, used } = options;
+  const { mesh, oneTimeRoot: root, used } = options;
   const expected = expectationsOf(options);
   const signed = decodeOneTimeSignature(await readLimited(options.signature, MAXIMUM_SIGNATURE_BYTES));
   const digest = await messageDigest(createReadStream(file) as AsyncIterable<Uint8Array>).catch((cause: unknown) => {
     throw unreadable(file, cause);
   });
   const signer = mesh === undefined ? undefined : await signerOf(signed, digest, mesh, expected);
-  const tree = signer?.root ?? parseHex(root ?? "", "--root", 32);
+  const tree = signer?.root ?? parseHex(root ?? "", "--one-time-root", 32);
   const seen = used === undefined ? undefined : await readUsed(used);
   const name = bytesToHex(tree);
   const indexes = new Set(seen?.[name] ?? []);
@@ -102,11 +105,11 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
 }
 
 /** @throws SwarmkeepError `option-conflict` */
-function expectationsOf({ mesh, root, device, fleet, scope }: VerifyOptions): SignerOptions {
+function expectationsOf({ mesh, oneTimeRoot: root, device, fleet, scope }: VerifyOptions): SignerOptions {
   const isBare = root !== undefined && [mesh, device, fleet, scope].every((one) => one === undefined);
   if (!isBare && (mesh === undefined || root !== undefined)) {
     throw new SwarmkeepError(
-      "either --mesh or --root is required, and only --mesh can check a device, fleet or scope",
+      "either --mesh or --one-time-root is required, and only --mesh can check a device, fleet or scope",
       {
         kind: "usage",
         code: "option-conflict",

@@ -258,7 +258,8 @@ function noEntry(): SwarmkeepError {
   return new SwarmkeepError("the signature does not name its device and version", {
     kind: "refused",
     code: "no-entry",
-    advice: "Have the device sign again with this release, or verify with --root, which does not check the signer.",
+    advice:
+      "Have the device sign again with this release, or verify with --one-time-root, which does not check the signer.",
   });
 }
 

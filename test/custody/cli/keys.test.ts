@@ -65,7 +65,7 @@ describe("swarmkeep keys", () => {
     await writeFile(join(folder, "allowed"), `me@example.org ${ssh}\n`);
     await writeFile(join(folder, "release"), "a release");
 
-    // The agent of `keys agent`, in this process.
+    // The agent of `keys run`, in this process.
     client = await openKeysClient(join(folder, "client"), PASSPHRASE);
     socket = join(folder, "agent.sock");
     agent = await startSshAgent({

@@ -83,7 +83,7 @@ interface EnrollOptions extends CertificateOptions, EvidenceOptions {
 }
 
 interface RecoverOptions extends DiscoverOptions {
-  readonly certificate: string;
+  readonly fingerprint: string;
   readonly validator?: readonly string[];
   readonly bundle?: string;
 }
@@ -173,7 +173,7 @@ export function register(group: Command): void {
   withDiscoverOption(group.command("recover"))
     .description("accept recovered group keys that the root CA certified, after the old ones were lost or compromised")
     .requiredOption(
-      "--certificate <sha256>",
+      "--fingerprint <sha256>",
       "fingerprint of the new keys' certificate, as `swarmkeep mesh certify` printed it",
     )
     .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)
@@ -187,7 +187,7 @@ export function register(group: Command): void {
 
   withDiscoverOption(group.command("revoke"))
     .description("revoke this device permanently")
-    .requiredOption("--reason <name>", "keyCompromise, cessationOfOperation, superseded, unspecified, ...")
+    .requiredOption("--reason <reason>", "keyCompromise, cessationOfOperation, superseded, unspecified, ...")
     .action(
       action<DiscoverOptions & { reason: string }>(async (context, { reason, ...options }) => {
         const code = parseReason(reason);
@@ -260,7 +260,7 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
 }
 
 async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
-  const certificate = parseHex(options.certificate.replaceAll(":", ""), "--certificate", 32);
+  const certificate = parseHex(options.fingerprint.replaceAll(":", ""), "--fingerprint", 32);
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
   await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
     const taken =

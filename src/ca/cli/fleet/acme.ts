@@ -15,7 +15,7 @@ import { DEVICE, namedDevice } from "./named-devices.js";
 interface AcmeOptions {
   readonly device: string;
   readonly scope?: string;
-  readonly expires: string;
+  readonly lifetime: string;
 }
 
 export function registerAcme(group: Command): void {
@@ -26,7 +26,7 @@ export function registerAcme(group: Command): void {
     .requiredOption("--device <device>", `device whose quota and revocation apply to the certificates: ${DEVICE}`)
     .option("--scope <scope>", "scope below whose domain the names are; by default that of the batch")
     .option(
-      "--expires <time>",
+      "--lifetime <time>",
       "time in which the credential creates accounts; they last until the device is revoked",
       "365d",
     )
@@ -34,7 +34,7 @@ export function registerAcme(group: Command): void {
 }
 
 async function acme(context: CommandContext, options: AcmeOptions, name = ""): Promise<void> {
-  const lifetimeSeconds = parseDuration(options.expires, "--expires");
+  const lifetimeSeconds = parseDuration(options.lifetime, "--lifetime");
   if (options.scope !== undefined) checkedScope(options.scope);
   const { scope: wanted } = options;
   await withRegistrar(context, (registrar) =>

@@ -53,7 +53,7 @@ function revocationInWords(revocation: Revocation | null, index: number, now: nu
   const since = `${moment(revocation.time, now)}, block ${revocation.block}`;
   return {
     revoked: `revoked ${since}; reason ${revocation.reason}`,
-    held: `held since ${since}; to end it: swarmkeep revoke --release --index index:${index}`,
+    held: `held since ${since}; to end it: swarmkeep revoke --release --device index:${index}`,
     "held-for-attestation": `held since ${since}, until it passes an attestation`,
   }[revocation.kind];
 }

@@ -65,7 +65,7 @@ export function register(group: Command): void {
     .command("export")
     .description("write the provisioning files of some devices of a registered batch")
     .argument("<name>", "name of the batch")
-    .requiredOption("--index <device...>", `the devices, each by ${DEVICE}`)
+    .requiredOption("--device <device...>", `the devices, each by ${DEVICE}`)
     .action(action(exportDevices));
   group
     .command("code")
@@ -79,7 +79,7 @@ export function register(group: Command): void {
       "certificate request (PKCS#10) or public key that the code is for; by default the manifest's key",
     )
     .option("--scope <scope>", "scope of the device's certificate; by default that of the batch")
-    .option("--expires <time>", "validity of the code", "24h")
+    .option("--lifetime <time>", "validity of the code", "24h")
     .option("--out <file>", "write the code to this file, readable by its owner only, instead of the standard output")
     .action(action(code));
   registerAcme(group);
@@ -96,12 +96,12 @@ async function code(
     readonly device: string;
     readonly csr?: string;
     readonly scope?: string;
-    readonly expires: string;
+    readonly lifetime: string;
     readonly out?: string;
   },
   name = "",
 ): Promise<void> {
-  const lifetimeSeconds = parseDuration(options.expires, "--expires");
+  const lifetimeSeconds = parseDuration(options.lifetime, "--lifetime");
   if (options.scope !== undefined) checkedScope(options.scope);
   const key =
     options.csr === undefined ? undefined : await readKeyToCertify(await readInput(options.csr, 1 << 16), options.csr);
@@ -159,14 +159,14 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
 
 async function exportDevices(
   context: CommandContext,
-  options: { readonly index: readonly string[] },
+  options: { readonly device: readonly string[] },
   name = "",
 ): Promise<void> {
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
       const { base, count } = batch.facts;
-      const indexes = (await namedDevices(context, registrar, options.index, name)).map(({ index }) => index);
+      const indexes = (await namedDevices(context, registrar, options.device, name)).map(({ index }) => index);
       const outside = indexes.find((index) => index < base || index >= base + count);
       if (outside !== undefined) {
         throw new SwarmkeepError(`the batch has devices ${base} to ${base + count - 1}, not ${outside}`, {

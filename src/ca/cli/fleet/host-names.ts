@@ -15,7 +15,7 @@ import { type CommandContext, action } from "../../../cli/shared/command.js";
 import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
 
 interface HostNameOptions {
-  readonly allow?: readonly string[];
+  readonly allowName?: readonly string[];
   readonly pattern?: readonly string[] | false;
   readonly drop?: boolean;
   readonly refuse?: boolean;
@@ -29,7 +29,7 @@ export function registerHostNames(group: Command): void {
     )
     .argument("<fleet>", "number of the fleet")
     .option(
-      "--allow <pattern...>",
+      "--allow-name <pattern...>",
       "certify matching names below the device's own name: lamp-*.local gives lamp-7.local.<own name>",
     )
     .option(
@@ -44,7 +44,7 @@ export function registerHostNames(group: Command): void {
 
 async function hostNames(context: CommandContext, options: HostNameOptions, fleet = ""): Promise<void> {
   const fleetId = parseCount(fleet, "<fleet>");
-  const { allow = [], drop = false, refuse = false } = options;
+  const { allowName: allow = [], drop = false, refuse = false } = options;
   const allowed = allow.map((pattern) => pattern.toLowerCase());
   expectPatterns(allowed);
   const patterns = options.pattern === undefined ? undefined : checkedPatterns(options.pattern || []);
@@ -96,7 +96,7 @@ function expectPatterns(patterns: readonly string[]): void {
   const bad = patterns.find((pattern) => !isNamePattern(pattern));
   if (bad === undefined && patterns.length <= MAXIMUM_PATTERNS) return;
   const problem = bad === undefined ? `${patterns.length} patterns` : `${JSON.stringify(bad)} is not a valid pattern`;
-  throw new SwarmkeepError(`--allow accepts up to ${MAXIMUM_PATTERNS} patterns of host names: ${problem}`, {
+  throw new SwarmkeepError(`--allow-name accepts up to ${MAXIMUM_PATTERNS} patterns of host names: ${problem}`, {
     kind: "usage",
     code: "bad-pattern",
     advice:

@@ -108,7 +108,7 @@ export async function giveCode(
   const { base, deviceClass } = batch.facts;
   const { index, lifetimeSeconds } = order;
   if (lifetimeSeconds > MAXIMUM_CODE_LIFETIME) {
-    throw usage("bad-expiry", "a one-time code is valid for at most 30 days", "Choose a shorter --expires.");
+    throw usage("bad-expiry", "a one-time code is valid for at most 30 days", "Choose a shorter --lifetime.");
   }
   const { fleetId, scope } = await expectX509Device(ledger, batch, order);
   const key = order.key ?? decodeRecord(await batch.records(), index - base).key;

@@ -65,7 +65,7 @@ export function register(group: Command): void {
       "member.json of each validator, in the order of seats: committee first, then reserves",
     )
     .option(
-      "--registrar <file...>",
+      "--initial-grant <file...>",
       "initial grants: JSON with account, scopes, indexes, expiry, and optionally candidates",
     )
     .option("--own-node", "trust a single endpoint, because it is your own node")
@@ -154,7 +154,7 @@ interface DeployOptions {
   readonly rpc: readonly string[];
   readonly chainId: string;
   readonly member: readonly string[];
-  readonly registrar?: readonly string[];
+  readonly initialGrant?: readonly string[];
   readonly ownNode?: boolean;
   readonly confirmations: string;
 }
@@ -173,7 +173,7 @@ async function deploy(context: CommandContext, options: DeployOptions): Promise<
   const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
   const members = await Promise.all(options.member.map(async (path) => parseMember(await read(path), path)));
   const registrars = await Promise.all(
-    (options.registrar ?? []).map(async (path) => parseRegistrar(await read(path), path)),
+    (options.initialGrant ?? []).map(async (path) => parseRegistrar(await read(path), path)),
   );
   await withOperator(context, async (operator) => {
     const { mesh, addresses } = await foundMesh(operator, {

@@ -10,7 +10,7 @@ import { asValidator } from "../../../cli/shared/sessions.js";
 
 interface ApplyOptions {
   readonly mesh: string;
-  readonly device: string;
+  readonly deviceFolder: string;
   readonly devicePassphraseFile?: string;
 }
 
@@ -19,12 +19,12 @@ export function registerApply(group: Command): void {
     .command("apply")
     .description("request admission of this validator as a gateway's candidate, with the gateway's certificate")
     .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
-    .requiredOption("--device <folder>", "data folder of the enrolled gateway")
+    .requiredOption("--device-folder <folder>", "data folder of the enrolled gateway")
     .option("--device-passphrase-file <file>", "passphrase of that folder; by default that of the validator's folder")
     .action(
       action<ApplyOptions>(async (context, options) => {
         await asValidator(context, options, async (ledger, sender) => {
-          const { device, devicePassphraseFile: file } = options;
+          const { deviceFolder: device, devicePassphraseFile: file } = options;
           const passphrase =
             file === undefined ? await context.passphrase(device) : await readPassphrase({ file }, device);
           const { agent } = await openDevice(device, passphrase);

@@ -11,7 +11,7 @@ import { action } from "../../../cli/shared/command.js";
 import { FORMER, type MemberOptions, asValidator, meshFileOf } from "../../../cli/shared/sessions.js";
 
 interface HistoryOptions {
-  readonly validator: string;
+  readonly account: string;
   readonly mesh?: string;
 }
 
@@ -19,11 +19,11 @@ export function registerRewards(group: Command): void {
   group
     .command("history")
     .description("show a validator's quality, reputation, epochs in office, rewards and slashes")
-    .requiredOption("--validator <address>", "account of the validator")
+    .requiredOption("--account <address>", "account of the validator")
     .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
     .action(
       action<HistoryOptions>(async (context, options) => {
-        const account = parseAddress(options.validator, "--validator");
+        const account = parseAddress(options.account, "--account");
         const mesh = await meshFileOf(context, options.mesh);
         const history = validatorHistory(await withLedger(mesh, readRotationHistory), account);
         context.print(history, describeHistory(history));

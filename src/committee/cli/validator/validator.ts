@@ -109,7 +109,7 @@ export function register(group: Command): void {
       .option("--no-announce", "stop answering multicast DNS, as by default")
       .option("--side-port <port>", "loopback port of /health and /metrics")
       .option("--crl-listen <host:port>", "address for certificate revocation lists over plain HTTP")
-      .option("--post-every <n>", "post every n-th scheduled revocation head to the ledger; 0 for none")
+      .option("--post-every <number>", "post every n-th scheduled revocation head to the ledger; 0 for none")
       .option("--max-fee <gwei>", "highest price per gas for its transactions (default: 500)")
       .addOption(customerOption()),
   )

@@ -271,11 +271,11 @@ export class ProposalKind<
 }
 
 /** Option of most kinds: validity of the statement on the ledger. */
-export const EXPIRES_IN = ["--expires-in <time>", "period in which the ledger accepts it", "7d"] as const;
+export const LIFETIME = ["--lifetime <time>", "period in which the ledger accepts it", "7d"] as const;
 
 /** Seconds since 1970. @throws SwarmkeepError `bad-duration` */
-export function expiryOf({ expiresIn }: { readonly expiresIn: string }): bigint {
-  return BigInt(Math.floor(Date.now() / 1000) + parseDuration(expiresIn, "--expires-in"));
+export function expiryOf({ lifetime }: { readonly lifetime: string }): bigint {
+  return BigInt(Math.floor(Date.now() / 1000) + parseDuration(lifetime, "--lifetime"));
 }
 
 /** @param options required options for creating a proposal */

@@ -295,7 +295,7 @@ function shards({ shards: all, now, labels }: Facts): Finding | undefined {
       level: "warning",
       ...place,
       detail: `The next version of the shards of ${fleets} is overdue.`,
-      remedy: "Check whether `swarmkeep shards serve` runs.",
+      remedy: "Check whether `swarmkeep shards run` runs.",
     };
   }
   const over = all.filter(({ current, turn }) => current === undefined && turn?.kind !== "begins");

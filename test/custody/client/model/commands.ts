@@ -220,7 +220,7 @@ export function veto(world: World, { before }: Step<"veto">): Promise<void> {
   return asApprover(world, world.owner, 2, (access, record) => cancel(access, record, before));
 }
 
-/** One look of `keys agent`, after all blocks have become final. Like the agent, it goes on after an error. */
+/** One look of `keys run`, after all blocks have become final. Like the agent, it goes on after an error. */
 export async function agent(world: World): Promise<void> {
   if (world.hasMesh) await world.ledger.finalise();
   await world.owner.command(keepUp).catch(ignore);

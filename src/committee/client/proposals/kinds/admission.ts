@@ -1,7 +1,7 @@
 /** Admissions: an account may register as a validator. */
 import { when } from "../../../../base/statements/time.js";
 import { parseMember } from "../../mesh/genesis.js";
-import { EXPIRES_IN, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
+import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface AdmissionFields {
   /** The candidate. */
@@ -16,7 +16,7 @@ export type AdmissionProposal = Proposal<"Admission", AdmissionFields>;
 
 interface AdmitOptions {
   readonly member?: string;
-  readonly expiresIn: string;
+  readonly lifetime: string;
 }
 
 export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOptions>({
@@ -25,7 +25,7 @@ export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOpt
   command: {
     name: "admit",
     description: "propose to admit a validator; with --statement, collect the swarm's signature and submit it",
-    options: [["--member <file>", "member.json of the candidate, as `swarmkeep validator init` wrote it"], EXPIRES_IN],
+    options: [["--member <file>", "member.json of the candidate, as `swarmkeep validator init` wrote it"], LIFETIME],
   },
   async propose(_, options, read) {
     if (options.member === undefined) throw optionMissing("admit", "--member");

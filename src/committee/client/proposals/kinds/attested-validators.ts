@@ -5,7 +5,7 @@ import { parseCount } from "../../../../base/runtime/option-values.js";
 import { deviceOfOperator } from "../../../../base/statements/device-operator.js";
 import { when } from "../../../../base/statements/time.js";
 import { type MeshLedger, acceptingAddress } from "../../ledger.js";
-import { EXPIRES_IN, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
+import { LIFETIME, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
 
 interface AttestedValidatorsFields {
   /** 0 if validators need not be attested. */
@@ -19,7 +19,7 @@ interface AttestedValidatorsFields {
 interface AttestedValidatorsOptions {
   readonly fleet?: string;
   readonly none?: boolean;
-  readonly expiresIn: string;
+  readonly lifetime: string;
 }
 
 /** Limit of fleets and decisions; exact in JSON. */
@@ -43,7 +43,7 @@ export const ATTESTED_VALIDATORS = new ProposalKind<
     options: [
       ["--fleet <number>", "validators have to be gateways of this fleet that satisfy its appraisal policy"],
       ["--none", "validators need not be attested any longer"],
-      EXPIRES_IN,
+      LIFETIME,
     ],
   },
   async propose(ledger, options) {

@@ -37,8 +37,8 @@ interface GrantOptions {
   readonly scope?: readonly string[];
   readonly domain?: readonly string[];
   readonly indexes?: string;
-  readonly candidates: string;
-  readonly expiresIn: string;
+  readonly gatewayCandidates: string;
+  readonly lifetime: string;
 }
 
 /** Limit of one grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol); each domain or range counts as a scope. */
@@ -72,12 +72,16 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       ["--scope <scope...>", "scopes, such as geo:u33d or grp:plant/line-2"],
       ["--domain <name...>", "DNS domains and IP ranges that the root CA permits; alone, it needs no --indexes"],
       ["--indexes <number>", "number of devices that it may register"],
-      ["--candidates <number>", "number of gateways among them that may become candidates for the committee", "0"],
-      ["--expires-in <time>", "period in which it may register them, and has the names", "365d"],
+      [
+        "--gateway-candidates <number>",
+        "number of gateways among them that may become candidates for the committee",
+        "0",
+      ],
+      ["--lifetime <time>", "period in which it may register them, and has the names", "365d"],
     ],
   },
   async propose(ledger, options) {
-    const { scope = [], domain = [], candidates } = options;
+    const { scope = [], domain = [], gatewayCandidates } = options;
     // The ledger has no grant without an index.
     const { indexes = scope.length === 0 ? "1" : undefined } = options;
     if (options.registrar === undefined || scope.length + domain.length === 0 || indexes === undefined) {
@@ -97,7 +101,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       registrar,
       scopes,
       indexes: BigInt(parseCount(indexes, "--indexes", MAXIMUM_INDEXES)),
-      candidates: BigInt(parseCount(candidates, "--candidates", MAXIMUM_CANDIDATES)),
+      candidates: BigInt(parseCount(gatewayCandidates, "--gateway-candidates", MAXIMUM_CANDIDATES)),
       expiry: expiryOf(options),
       salt: toHex0x(randomBytes(32)),
     };

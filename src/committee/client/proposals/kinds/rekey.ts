@@ -2,7 +2,7 @@
 import { RELEASES } from "../../../../base/ledger/release.js";
 import { when } from "../../../../base/statements/time.js";
 import type { MeshLedger } from "../../ledger.js";
-import { EXPIRES_IN, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
+import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
 
 interface RekeyFields {
   /** The next generation. */
@@ -21,7 +21,7 @@ export type RekeyProposal = Proposal<"Rekey" | "RekeyAfter", RekeyFields>;
 /** Limit of generations; exact in JSON. */
 const MAXIMUM_GENERATION = 2 ** 32;
 
-export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { readonly expiresIn: string }>({
+export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { readonly lifetime: string }>({
   name: "rekey",
   statements: ["Rekey", "RekeyAfter"],
   whileMoving: true,
@@ -29,7 +29,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
   command: {
     name: "rekey",
     description: "propose new group keys; with --statement, collect the swarm's signature and start the ceremony",
-    options: [EXPIRES_IN],
+    options: [LIFETIME],
   },
   async propose(ledger, options) {
     return {

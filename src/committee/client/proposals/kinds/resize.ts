@@ -11,7 +11,7 @@ import {
 } from "../../../../base/statements/quorum.js";
 import { when } from "../../../../base/statements/time.js";
 import type { MeshLedger } from "../../ledger.js";
-import { EXPIRES_IN, type Proposal, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
+import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
 
 interface ResizeFields {
   /** Seats of each committee from the next draw on. */
@@ -29,7 +29,7 @@ export type ResizeProposal = Proposal<"Resize" | "CommitteeResize", ResizeFields
 
 interface ResizeOptions {
   readonly seats?: string;
-  readonly expiresIn: string;
+  readonly lifetime: string;
 }
 
 /** Limit of decisions; exact in JSON. */
@@ -43,7 +43,7 @@ export const RESIZE = new ProposalKind<"Resize" | "CommitteeResize", ResizeField
     name: "resize",
     description:
       "propose the number of seats of committees; with --statement, collect the swarm's signature and submit it",
-    options: [["--seats <number>", `${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE}, from the next draw on`], EXPIRES_IN],
+    options: [["--seats <number>", `${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE}, from the next draw on`], LIFETIME],
   },
   async propose(ledger, options) {
     if (options.seats === undefined) throw optionMissing("resize", "--seats");

@@ -9,7 +9,7 @@ import { readMeshFile } from "../../../../base/runtime/mesh-file.js";
 import { when } from "../../../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../ledger.js";
 import { type MeshParameters, formatParameters, parametersAt, parseParameters } from "../../mesh/parameters.js";
-import { EXPIRES_IN, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
+import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface SuccessorFields {
   /** Chain of the successor. */
@@ -26,7 +26,7 @@ export type SuccessorProposal = Proposal<"Successor", SuccessorFields>;
 
 interface SucceedOptions {
   readonly successor?: string;
-  readonly expiresIn: string;
+  readonly lifetime: string;
 }
 
 export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedOptions>({
@@ -36,7 +36,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
   command: {
     name: "succeed",
     description: "propose the mesh's successor; with --statement, collect the swarm's signature and submit it",
-    options: [["--successor <file>", "mesh.json of the mesh that replaces this one"], EXPIRES_IN],
+    options: [["--successor <file>", "mesh.json of the mesh that replaces this one"], LIFETIME],
   },
   async propose({ mesh, addresses }, options) {
     if (options.successor === undefined) throw optionMissing("succeed", "--successor");
