@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 
 import { type GasRow, type OffchainRow, goalText, meetsGoal } from "./figure.js";
 import { reasonForMiss } from "./misses.js";
+import { OFFCHAIN } from "./offchain.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows } from "./results.js";
 
 export const FIGURES = new URL("../docs/figures.md", import.meta.url);
@@ -37,7 +38,7 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Programs", /^(firstStart|agent|validator|idle|flooded)/],
   [
     "Certificates",
-    /certificate|^(drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|revo|postHead|registerFleet)/i,
+    /certificate|^(burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|revo|postHead|registerFleet)/i,
   ],
   ["Committee", /./],
 ];
@@ -78,10 +79,13 @@ export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainR
     ]);
     return `## ${title}\n\n${table(["figure", "value", "goal", "best published elsewhere", "commit"], cells)}`;
   });
+  const unmeasured = OFFCHAIN.filter(({ operation }) => !rows.some((row) => row.operation === operation)).map(
+    (figure) => `\`${figure.operation}\` (goal ${goalText(figure)})`,
+  );
   const summary = `${missed.length} of the ${withGoal.length} rows with a goal miss it. The tables below mark each with its reason.`;
   return [
     `# Figures\n\n${table(["", "value", "goal", "row"], headlines)}`,
-    `${summary}\n`,
+    `${summary}${unmeasured.length === 0 ? "" : ` Not measured yet: ${unmeasured.join(", ")}.`}\n`,
     `${METHOD}\n`,
     ...parts,
   ].join("\n");

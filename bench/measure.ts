@@ -1,10 +1,10 @@
 /**
  * Measures one figure in a separate process, with the JavaScript of the package: `node dist/bench/measure.js
- * <operation>` prints the value.
+ * <operation> [size]` prints the value.
  */
 import { OFFCHAIN } from "./offchain.js";
 
-const [, , operation] = process.argv;
+const [, , operation, size] = process.argv;
 const figure = OFFCHAIN.find((one) => one.operation === operation);
 if (figure === undefined) throw new Error(`unknown figure off the ledger: ${operation}`);
-process.stdout.write(`${JSON.stringify(await figure.measure())}\n`);
+process.stdout.write(`${JSON.stringify(await figure.measure(size === undefined ? undefined : Number(size)))}\n`);

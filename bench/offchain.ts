@@ -31,6 +31,7 @@ import { issuedOverCfssl } from "./offchain/issuedOverCfssl.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
 import { p256Sign } from "./offchain/p256Sign.js";
 import { p256TwinOverPlain } from "./offchain/p256TwinOverPlain.js";
+import { burstLostOf10000, overloadOverPeak } from "./offchain/overload.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
 import { renewedPerSecondOverBareSign } from "./offchain/renewedPerSecondOverBareSign.js";
@@ -76,6 +77,8 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   x509IssuedOverCfsslAllCores,
   ...issuedOverCfssl,
   ...estOverCfssl,
+  burstLostOf10000,
+  overloadOverPeak,
   p256TwinOverPlain,
   ...acmeOrders,
   mutualTlsHandshakesOverPlain,

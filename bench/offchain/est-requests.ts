@@ -1,4 +1,5 @@
 /** Enrolments by EST, each over a TLS connection of its own. */
+import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
 
@@ -6,7 +7,8 @@ import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x5
 import { pem } from "../../src/base/encoding/pem.js";
 import { softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
-import { provisionDevices } from "./provisioned-devices.js";
+import { RemoteError } from "../../src/base/net/error-body.js";
+import { type ProvisionedDevice, provisionDevices } from "./provisioned-devices.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 
 export interface EstPort {
@@ -18,8 +20,20 @@ export interface EstPort {
 
 /** Returns functions that each get a certificate for another device. */
 export async function estRequests(local: LocalMesh, count: number): Promise<((port: EstPort) => Promise<void>)[]> {
+  return estRequestsOf(local, await provisionDevices(local, count));
+}
+
+/** Returns a loopback address for each client, since validators limit the requests of one. */
+export function addressOf(client: number): string {
+  return `127.${1 + (client >> 15)}.${(client >> 7) & 255}.${1 + (client & 127)}`;
+}
+
+/** The functions throw a RemoteError for a response without a certificate. */
+export function estRequestsOf(
+  local: LocalMesh,
+  devices: readonly ProvisionedDevice[],
+): Promise<((port: EstPort) => Promise<void>)[]> {
   const { validators } = local.running;
-  const devices = await provisionDevices(local, count);
   return Promise.all(
     devices.map(async ({ privateKey, provisioning }, position) => {
       const { key, sign } = softwareIdentity(privateKey);
@@ -30,22 +44,32 @@ export async function estRequests(local: LocalMesh, count: number): Promise<((po
         method: "POST",
         headers: { "content-type": "application/pkcs10" },
         agent: false,
-        // Validators limit the requests of one address.
-        localAddress: `127.0.2.${position + 1}`,
+        localAddress: addressOf(position),
+        timeout: 60_000,
       };
       const ask = async ({ name, root }: EstPort): Promise<void> => {
         const url = `https://${String(validators[position % validators.length]?.ready[name])}/.well-known/est/simpleenroll`;
-        const { status, body } = await new Promise<{ status: number | undefined; body: string }>((resolve, reject) => {
+        const { response, body } = await new Promise<{ response: IncomingMessage; body: string }>((resolve, reject) => {
           const outgoing = request(url, { ...sent, ca: pem("CERTIFICATE", root) });
           outgoing
             .on("error", (cause) => reject(failed(cause.message)))
-            .once("response", (response) => {
-              text(response).then((answer) => resolve({ status: response.statusCode, body: answer }), reject);
+            .once("timeout", () => outgoing.destroy(new Error("no response in time")))
+            .once("response", (given) => {
+              text(given).then((answer) => resolve({ response: given, body: answer }), reject);
             });
           outgoing.end(Buffer.from(csr).toString("base64"));
         });
+        const { statusCode: status = 0, headers } = response;
         if (status === 200) return;
-        throw failed(`${status}: ${body}`);
+        const { message, kind, code, advice } = failed(`${status}: ${body}`);
+        const retryAfter = headers["retry-after"];
+        throw new RemoteError(message, {
+          status,
+          kind,
+          code,
+          advice,
+          ...(retryAfter && { retryAfter: Number(retryAfter) }),
+        });
       };
       return ask;
     }),

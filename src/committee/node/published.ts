@@ -20,10 +20,11 @@ export { pollMembers } from "./network/polling.js";
 export { expectOfRegistrar, recover } from "./network/registrar-message.js";
 export { type Committee, officeName, seatOf } from "./office/committee.js";
 export { formerKeys, successionsOf } from "./office/generations.js";
+export { notInOffice } from "./office/not-in-office.js";
 export type { InOfficeParts, TermHooks } from "./office/office.js";
 export { rotationPhase } from "./office/rotation.js";
 export type { CommitteeTerm } from "./office/term.js";
-export { type FinalisedBlock, type SigningStatus, notInOffice } from "./signing-status.js";
+export type { FinalisedBlock, SigningStatus } from "./signing-status.js";
 export {
   type FrostOrder,
   type FrostSigning,

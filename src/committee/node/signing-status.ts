@@ -6,6 +6,7 @@ import type { Office, Projection } from "../../base/ledger/projection.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { Committee } from "./office/committee.js";
+import { notInOffice } from "./office/not-in-office.js";
 import type { Signer } from "./signing/signer.js";
 
 /** The last finalised block, with the state root for proofs. */
@@ -67,13 +68,5 @@ function silent(code: string, why: string): SwarmkeepError {
     kind: "network",
     code,
     advice: "Use another validator, or try again in a moment.",
-  });
-}
-
-export function notInOffice(): SwarmkeepError {
-  return new SwarmkeepError("this validator has no share of the group keys now", {
-    kind: "network",
-    code: "not-in-office",
-    advice: "Use the members of the committee list; if this validator is in it, get a newer trust bundle.",
   });
 }

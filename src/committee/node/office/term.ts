@@ -18,7 +18,8 @@ import type { RepairHelper } from "./repair-helper.js";
 import type { OwnRepair } from "./repair.js";
 import { Rota } from "../signing/rota.js";
 import type { Signer } from "../signing/signer.js";
-import { type SigningStatus, notInOffice } from "../signing-status.js";
+import type { SigningStatus } from "../signing-status.js";
+import { notInOffice } from "./not-in-office.js";
 import { type VoteRecord, Voting } from "../signing/voting.js";
 
 export interface CommitteeTermOptions {

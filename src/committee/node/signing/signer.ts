@@ -15,7 +15,7 @@ import type { CommitmentAnswer, FrostSignRequest, PartialAnswer, ShareAnswer } f
 import { coseStatementDigest, evidenceDigest, frostDigest } from "../../core/evidence.js";
 import { SessionBook } from "../../core/sessions.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { notInOffice } from "../signing-status.js";
+import { notInOffice } from "../office/not-in-office.js";
 import { NonceSeries } from "./nonce-series.js";
 
 /**

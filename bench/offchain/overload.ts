@@ -1,0 +1,137 @@
+/** Devices that all ask four validators for a certificate at once, as after a power cut, and follow Retry-After. */
+import { randomInt } from "node:crypto";
+
+import { createClient } from "../../src/base/net/client.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
+import { HttpError } from "../../src/base/net/error-body.js";
+import { inParallel } from "../../src/base/runtime/in-parallel.js";
+import { retry } from "../../src/base/runtime/retry.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { SwarmkeepError } from "../../src/base/statements/errors.js";
+import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
+import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import type { Transport } from "../../src/ca/client/device/transport.js";
+import { createAgent } from "../../src/device/agent.js";
+import { initDevice, loadChecks } from "../../src/device/open.js";
+import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
+import type { OffchainFigure } from "../figure.js";
+import { addressOf, estRequestsOf } from "./est-requests.js";
+import { withMesh } from "./local-mesh.js";
+import { type ProvisionedDevice, provisionDevices } from "./provisioned-devices.js";
+
+type Enrol = () => Promise<unknown>;
+
+const VALIDATORS = 4;
+/** A device without a certificate after this time counts as lost. */
+const LONGEST_MILLISECONDS = 3_600_000;
+/** Clients that keep the validators busy without filling a queue. */
+const CLIENTS_AT_PEAK = 32;
+/** Share of a crowd after which fewer are left than the validators could serve. */
+const CROWDED = 0.9;
+
+/** Repeats a request as a well-behaved EST client does: after Retry-After, or some seconds after a failed connection. */
+function followingRetryAfter(enrol: Enrol, signal: AbortSignal): Promise<unknown> {
+  const delayAfter = (error: unknown): number | undefined => {
+    if (!(error instanceof HttpError)) return randomInt(2_000, 10_000);
+    return error.retryAfter === undefined ? undefined : 1000 * error.retryAfter + randomInt(1_000);
+  };
+  return retry(enrol, { signal, delayAfter });
+}
+
+async function estClients(local: LocalMesh, devices: readonly ProvisionedDevice[]): Promise<Enrol[]> {
+  const port = { name: "est", root: local.operator.root.certificate } as const;
+  return (await estRequestsOf(local, devices)).map((ask) => () => ask(port));
+}
+
+/** Returns the enrolment of a device by the agent. It runs again after a network error, as a service manager would do. */
+async function agentOf(
+  { workspace }: LocalMesh,
+  device: ProvisionedDevice,
+  localAddress: string,
+): Promise<(signal: AbortSignal) => Promise<unknown>> {
+  const { privateKey, provisioning } = device;
+  const path = workspace.folder.file(`device-${provisioning.index}`);
+  await initDevice(path, workspace.passphrase, provisioning, { kind: "key", privateKey }, { cost: LIGHT_KDF });
+  const store = await openDeviceStore(path);
+  const keystore = await openSealedKeystore(store.folder, workspace.passphrase);
+  const transport: Transport = (endpoint, trust, credentials) =>
+    createClient({
+      endpoint: Object.assign(parseEndpoint(endpoint), { localAddress }),
+      trust,
+      ...(credentials && { credentials }),
+    });
+  const agent = await createAgent({ store, keystore, transport, checks: await loadChecks() });
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof SwarmkeepError && error.kind === "network" ? randomInt(10_000, 60_000) : undefined;
+  return (signal) => retry(() => agent.enrol({ signal }), { signal, delayAfter }).finally(() => agent.close());
+}
+
+export const burstLostOf10000: OffchainFigure = {
+  operation: "burstLostOf10000",
+  unit: "of 10,000 devices that come at once and follow Retry-After get no certificate: half by EST, half by the agent, 4 validators",
+  goal: 0,
+  best: undefined,
+  source: undefined,
+  isUnmeasured: true,
+
+  measure: (count = 10_000) =>
+    withMesh(
+      {},
+      async (local) => {
+        const devices = await provisionDevices(local, 1 + count);
+        const [first, ...byEst] = await estClients(local, devices.slice(0, 1 + count / 2));
+        const agents: Awaited<ReturnType<typeof agentOf>>[] = [];
+        for (const device of devices.slice(1 + byEst.length)) {
+          agents.push(await agentOf(local, device, addressOf(1 + byEst.length + agents.length)));
+        }
+        await patiently(first as Enrol);
+        const [begun, signal] = [performance.now(), AbortSignal.timeout(LONGEST_MILLISECONDS)];
+        const endings = await Promise.allSettled([
+          ...byEst.map((enrol) => followingRetryAfter(enrol, signal)),
+          ...agents.map((enrol) => enrol(signal)),
+        ]);
+        const lost = endings.filter((ending) => ending.status === "rejected");
+        console.error(`${count} devices in ${Math.round((performance.now() - begun) / 1000)} s`);
+        for (const reason of new Set(lost.slice(0, 20).map((ending) => String(ending.reason)))) console.error(reason);
+        return lost.length;
+      },
+      VALIDATORS,
+    ),
+};
+
+export const overloadOverPeak: OffchainFigure = {
+  operation: "overloadOverPeak",
+  unit: `certificates a second while 2,000 EST devices wait, for each one with ${CLIENTS_AT_PEAK} clients at a time: 4 validators`,
+  goal: 0.9,
+  atLeast: true,
+  best: undefined,
+  source: undefined,
+  isUnmeasured: true,
+
+  measure: (count = 2_000) =>
+    withMesh(
+      {},
+      async (local) => {
+        const clients = await estClients(local, await provisionDevices(local, 2 * count));
+        const signal = AbortSignal.timeout(LONGEST_MILLISECONDS);
+        async function perSecond(number: number, atOnce: number): Promise<number> {
+          const [begun, ends] = [performance.now(), [] as number[]];
+          await inParallel(clients.splice(0, number), atOnce, async (enrol) => {
+            await followingRetryAfter(enrol, signal);
+            ends.push(performance.now());
+          });
+          const counted = Math.floor(CROWDED * number);
+          return (1000 * counted) / ((ends[counted - 1] as number) - begun);
+        }
+        await patiently(clients.shift() as Enrol);
+        // The first ones are warm-up. The peak is the better of the turns before and after the crowd.
+        await perSecond(count / 2 - 1, CLIENTS_AT_PEAK);
+        const before = await perSecond(count / 4, CLIENTS_AT_PEAK);
+        const crowded = await perSecond(count, count);
+        const after = await perSecond(count / 4, CLIENTS_AT_PEAK);
+        console.error(`a second: ${[before, crowded, after].map((rate) => rate.toFixed(1)).join(", ")}`);
+        return crowded / Math.max(before, after);
+      },
+      VALIDATORS,
+    ),
+};
