@@ -15,6 +15,7 @@ import { issuerKeyTargets } from "./ca/core/issuer/key-fuzz-targets.js";
 import { drawBytes, mutate, numbers } from "./fuzz-inputs.js";
 import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
 import { protocolTargets } from "./committee/core/fuzz-targets.js";
+import { recordTargets } from "./ca/record/fuzz-targets.js";
 import { shardTargets } from "./shards/keys/fuzz-targets.js";
 import { textTargets } from "./text-targets.js";
 
@@ -82,6 +83,7 @@ describe("decoders with hostile inputs", () => {
       ...issuerKeyTargets,
       ...custodyTargets,
       ...ecdsaTargets(),
+      ...recordTargets(),
       ...shardTargets,
       ...credentialTargets,
       ...attestationTargets(),

@@ -21,7 +21,6 @@ import { TokenBuckets } from "../../src/base/net/token-buckets.js";
 import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
-import { openJournal } from "../../src/base/runtime/journal.js";
 import { COSE_ALG, JOIN_METHOD } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
 import { IssuanceQueue } from "../../src/ca/node/issuing/queue.js";
@@ -106,12 +105,12 @@ export async function openIssuingValidator(requests: number, x509Names?: readonl
     expectSpeaking: () => undefined,
   });
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
-  const journal = await openJournal(join(folder, "issued"));
+  const issued = await IssuedBook.open(join(folder, "issued"));
   const options: IssuingOptions = {
     context,
     signingStatus,
-    issued: await IssuedBook.open(journal),
-    inheritance: { expectKnown: () => undefined },
+    issued,
+    inheritance: { learn: async () => undefined },
     prover: new WordProver(provenReader, signingStatus, () => NOW),
     checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),
@@ -130,7 +129,7 @@ export async function openIssuingValidator(requests: number, x509Names?: readonl
     renewals: () =>
       Promise.all(members.map((member) => signedRenewal(member, tree, groupSecret(keys), context.separators.anchor))),
     async close() {
-      await journal.close();
+      await issued.close();
       await rm(folder, { recursive: true });
     },
   };

@@ -24,7 +24,7 @@ import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
 import { routesWithCaller } from "../ca/node/callers.js";
 import { waysOf } from "../committee/node/network/caller.js";
-import { memberConnections } from "../committee/node/network/peers.js";
+import { memberConnections, registeredPeers } from "../committee/node/network/peers.js";
 import { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { ValidatorSettings } from "./settings.js";
 import { openValidatorShards } from "../shards/node/index.js";
@@ -135,8 +135,9 @@ async function openCore(
   const inheritance = new Inheritance({
     signingStatus,
     issued,
-    channel,
+    connect: (accounts, seat) => registeredPeers(projection, accounts, seat, channel),
     account,
+    meshId: mesh.meshId,
     path: folder.file("inherited"),
     clock,
     log,

@@ -33,6 +33,36 @@ export function merkleRoot(hash: Hash, leaves: readonly Uint8Array[]): Uint8Arra
   return level[0] as Uint8Array;
 }
 
+/** Computes the root of `merkleRoot` from one leaf at a time, with memory for one node of each height. */
+export class MerkleStream {
+  readonly #hash: Hash;
+  /** Roots of the complete subtrees, the highest first. */
+  readonly #peaks: Uint8Array[] = [];
+  #count = 0;
+
+  constructor(hash: Hash) {
+    this.#hash = hash;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  add(leaf: Uint8Array): void {
+    let node = leaf;
+    for (let left = this.#count++; left % 2 === 1; left = (left - 1) / 2) {
+      node = merkleNode(this.#hash, this.#peaks.pop() as Uint8Array, node);
+    }
+    this.#peaks.push(node);
+  }
+
+  /** @throws CryptoError `seats` if there are no leaves */
+  root(): Uint8Array {
+    if (this.#count === 0) throw new CryptoError("seats", "a Merkle tree has at least one leaf");
+    return this.#peaks.reduceRight((right, left) => merkleNode(this.#hash, left, right));
+  }
+}
+
 /** Siblings of leaf `position`, bottom-up; a promoted node has none. */
 export function merklePath(hash: Hash, leaves: readonly Uint8Array[], position: number): Uint8Array[] {
   if (!Number.isInteger(position) || position < 0 || position >= leaves.length) {

@@ -66,6 +66,8 @@ export interface Exchange {
   readonly authorization: string | undefined;
   /** The header `client-cert` (RFC 9440), unchanged. Any client can send any certificate in it. */
   readonly clientCert: string | undefined;
+  /** The header `via` (RFC 9110), in which a gateway names the protocol of its client. Any client can send it. */
+  readonly via?: string | undefined;
   /** Conditions of a conditional request. */
   readonly conditions: { readonly ifNoneMatch: string | undefined; readonly ifModifiedSince: string | undefined };
   readonly peer: Peer;
@@ -333,6 +335,7 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
       const answer = await route.handle({
         authorization: request.headers.authorization,
         clientCert: request.headers["client-cert"]?.toString(),
+        via: request.headers.via,
         conditions: {
           ifNoneMatch: request.headers["if-none-match"],
           ifModifiedSince: request.headers["if-modified-since"],

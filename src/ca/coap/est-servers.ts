@@ -142,7 +142,7 @@ export class EstServers implements EstUpstream {
 
   async #ask(endpoint: Endpoint, { path, posted, current }: Asked): Promise<Uint8Array> {
     const headers = {
-      ...(posted !== undefined && { "content-type": posted.type }),
+      ...(posted !== undefined && { "content-type": posted.type, via: "CoAP/1 gateway" }),
       ...(current !== undefined && { "client-cert": clientCertHeader(current) }),
     };
     const answer = await httpRequest(`https://${formatEndpoint(endpoint)}`, {

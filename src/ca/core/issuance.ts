@@ -4,7 +4,7 @@
  * here, none is copied from the request.
  */
 import { verifyAttestationRecord } from "./attestation-record.js";
-import { type CertificateTrust, certificatePayload, certificateToSign } from "./certificate.js";
+import { type CertificateFields, type CertificateTrust, certificatePayload, certificateToSign } from "./certificate.js";
 import { type RequestMemory, checkRequest } from "./request-check.js";
 import { type EnrolRequest, REQUEST_KIND, decodeRequest } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
@@ -37,6 +37,7 @@ export interface RequestChannel {
 export interface IssuanceOrder {
   readonly serial: DeviceSerial;
   readonly algorithm: GroupAlgorithm;
+  readonly fields: CertificateFields;
   /** The claims set. */
   readonly payload: Uint8Array;
   /** The bytes to sign. */
@@ -103,6 +104,7 @@ export function judgeIssuance(
   return {
     serial: { index: request.index, period: request.period, k: request.k },
     algorithm: request.algorithm,
+    fields: certificate,
     payload,
     message: certificateToSign(request.algorithm, trust.externalAad, payload),
     x509: x509Names && deviceCertificateToSign({ ...certificate, ownNames }, requested, meshAuthority(trust)),

@@ -1,9 +1,7 @@
 /**
- * Report of a former committee to the next one: the (device, period, k) for which it has signed certificates, so that a
+ * Report of a former committee to the next one, in the form of the releases: the (device, period, k) for which it has signed certificates, so that a
  * handover does not allow more certificates than the quota (docs/protocol.md, section 13.5).
  */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 import type { DeviceSerial } from "./issuance-rules.js";
@@ -15,8 +13,8 @@ export interface IssuedRecord extends DeviceSerial {
 
 /** Maximum number of records in one response, some 50 bytes each. */
 export const MAXIMUM_SERIALS = 16_384;
-/** Maximum number of records in all responses of one report. */
-export const MAXIMUM_REPORTED = 1 << 20;
+/** Maximum number of records in all responses of one report: a member of a release needs 4 GB for so many. */
+export const MAXIMUM_REPORTED = 1 << 23;
 /** Maximum length of a response in bytes. */
 export const MAXIMUM_SERIALS_BYTES = 1 << 20;
 
@@ -73,42 +71,15 @@ export function decodeSerialsAnswer(encoded: Uint8Array): SerialsAnswer {
   return readAnswer(decodeCbor(encoded, "countersAnswer", LARGE), "countersAnswer");
 }
 
-/** A member's report about one committee. */
-export interface SerialsReport {
-  readonly records: readonly IssuedRecord[];
-  readonly known: string | null;
-}
-
 /**
  * Returns whether enough members of a committee knew all earlier records: then more than f honest ones report the
  * records that it took over. Otherwise the committee before that one is asked as well, and so on. @param names of that
  * committee's term, and of later ones
  */
-export function isChainWhole(reports: readonly SerialsReport[], names: ReadonlySet<string>, f: number): boolean {
+export function isChainWhole(
+  reports: readonly Pick<SerialsAnswer, "known">[],
+  names: ReadonlySet<string>,
+  f: number,
+): boolean {
   return reports.filter(({ known }) => known !== null && names.has(known)).length > 2 * f;
-}
-
-/**
- * Returns the serials that a committee's reports show as used: those that more than f of its members report for the
- * same bytes. Of the t members behind a certificate, at least t - f > f are neither corrupt nor unavailable, and report
- * it; f dishonest members can neither free nor block a serial.
- */
-export function inheritedSerials(reports: readonly (readonly IssuedRecord[])[], f: number): IssuedRecord[] {
-  const counts = new Map<string, { readonly record: IssuedRecord; count: number }>();
-  // A record in more than f reports is in one of all but the f longest: dishonest members cannot enlarge these.
-  const ascending = reports.toSorted((a, b) => a.length - b.length);
-  for (const [position, report] of ascending.entries()) {
-    const isLong = position >= reports.length - f;
-    const seen = new Set<string>();
-    for (const record of report) {
-      const name = `${record.index}/${record.period}/${record.k}/${bytesToHex(record.digest)}`;
-      const found = counts.get(name);
-      // A member counts once for a record, however often it repeats it.
-      if ((found === undefined && isLong) || seen.has(name)) continue;
-      seen.add(name);
-      if (found === undefined) counts.set(name, { record, count: 1 });
-      else found.count += 1;
-    }
-  }
-  return [...counts.values()].filter(({ count }) => count > f).map(({ record }) => record);
 }

@@ -5,6 +5,7 @@ import { indexParameter } from "../../base/net/parameters.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
 import { type CommitmentAnswer, PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
+import { END_OF_INDEXES } from "../record/entries.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -22,7 +23,7 @@ import { knownAuthority } from "./issuing/authority.js";
 import { decodeRequest } from "../core/request.js";
 import { isRefusal } from "./issuing/collecting.js";
 import { currentBundle } from "./issuing/bundle.js";
-import { type IssuingHost, issue } from "./issuing/issuing.js";
+import { type IssuingHost, issue, noteRefusal } from "./issuing/issuing.js";
 import { signedRoute } from "./issuing/late-repeats.js";
 import { coSignCandidacy } from "./candidacy.js";
 import type { FleetIssuers } from "./issuer/fleet-issuers.js";
@@ -106,13 +107,19 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
       path: CA_PATH.issue,
       handle: async ({ body, peer, query, signal }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        const issued = () => issue(named, body, { binding: peer.channelBinding, device }, query.get(AHEAD), signal);
-        const answer = await issued().catch(async (error: unknown) => {
-          // A member that took office later may lack the fleet's patterns.
-          const isNamed = isRefusal(error, "name-not-allowed");
-          if (isNamed && (await est.naming.learn(decodeRequest(body).request.index, signal))) return issued();
-          throw error;
-        });
+        const channel = { binding: peer.channelBinding, device };
+        const issued = () => issue(named, body, channel, query.get(AHEAD), signal);
+        const answer = await issued()
+          .catch(async (error: unknown) => {
+            // A member that took office later may lack the fleet's patterns.
+            const isNamed = isRefusal(error, "name-not-allowed");
+            if (isNamed && (await est.naming.learn(decodeRequest(body).request.index, signal))) return issued();
+            throw error;
+          })
+          .catch((error: unknown) => {
+            noteRefusal(issuing, error, body, channel);
+            throw error;
+          });
         return { body: answer, headers: { ...fleetIssuers.headersFor(body), ...est.naming.headersFor(body) } };
       },
     },
@@ -172,11 +179,11 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
     {
       method: "GET",
       path: CA_PATH.log,
-      handle: ({ query }) => {
+      handle: async ({ query }) => {
         // Its records may be incomplete if another process signed.
         signingStatus.expectPlace();
         return {
-          body: health.statement(indexParameter(query.get("period")), nowSeconds()),
+          body: await health.statement(indexParameter(query.get("period")), nowSeconds()),
           maximumAge: 1,
         };
       },
@@ -184,9 +191,13 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
     {
       method: "GET",
       path: CA_PATH.logEntries,
-      handle: (exchange) => {
+      handle: async (exchange) => {
         limited(exchange);
-        return { body: signedDigests(issuing.issued, indexParameter(exchange.query.get("period"))) };
+        const { query } = exchange;
+        const [from = 0, to = END_OF_INDEXES, count] = ["from", "to", "count"].map((name) =>
+          query.has(name) ? Math.min(indexParameter(query.get(name)), END_OF_INDEXES) : undefined,
+        );
+        return { body: await signedDigests(issuing.issued, indexParameter(query.get("period")), { from, to }, count) };
       },
     },
     { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.placeOf("ed25519")) }) },

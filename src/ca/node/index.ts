@@ -15,6 +15,7 @@ import {
 import { EstService } from "./est/service.js";
 import { FleetIssuers } from "./issuer/fleet-issuers.js";
 import { RevokedBook } from "./revocation/revoked-book.js";
+import { recordRoute } from "./record/routes.js";
 import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
 import { type MemberCertificates, memberTopic } from "./issuing/member-certificates.js";
@@ -116,6 +117,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     routes: member.withCaller([
       ...deviceRoutes(member, { ...stores, revoking, est, acme, fleetIssuers, identity, rootCertificate }),
       ...inTerm.routes,
+      recordRoute({ ...issuing, inheritance, account: member.account, separator: context.separators.fleets }),
       ...records.routes,
       ...fleetIssuers.routes(member.limited),
     ]),
@@ -126,6 +128,11 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
       const periodSeconds = Number(projection.genesis?.parameters.certificatePeriodSeconds ?? Infinity);
       await issued.forgetBefore(Math.floor((finalised.timestamp - CLOCK_SKEW_SECONDS) / periodSeconds) - 1);
       signed.set(issued.count);
+      if (periodSeconds === Infinity) return;
+      // By the earlier of two clocks, so that one that jumps ahead deletes nothing.
+      issued.tidy(Math.min(finalised.timestamp, nowSeconds()), { meshId, periodSeconds }).catch((error: unknown) => {
+        if (!signal.aborted) host.log.warn({ error }, "old records of certificates were not deleted");
+      });
     },
   };
 }

@@ -1,7 +1,6 @@
 /** Persistent state of the CA in a validator: the records of its certificates, and copies of signed objects. */
 import type { Projection } from "../../base/ledger/projection.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
-import { openJournal } from "../../base/runtime/journal.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { IssuedBook } from "./issuing/issued-book.js";
 import { PskStore } from "./issuing/psk-store.js";
@@ -34,12 +33,12 @@ export interface Stores {
 /** @throws SwarmkeepError naming the damaged file */
 export async function openStores(options: StoresOptions): Promise<Stores> {
   const { folder, sealer, context, projection, atEnd } = options;
-  const issuedJournal = await openJournal(await folder.folder("issued"));
-  atEnd(() => issuedJournal.close());
+  const issued = await IssuedBook.open(await folder.folder("issued"));
+  atEnd(() => issued.close());
   const psk = await PskStore.open(await folder.folder("psk"), sealer, context);
   atEnd(() => psk.wipe());
   return {
-    issued: await IssuedBook.open(issuedJournal),
+    issued,
     psk,
     heads: await HeadStore.open(folder.file("head.cbor"), projection),
     files: await X509Files.open(folder),

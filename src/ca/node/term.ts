@@ -117,6 +117,11 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
           return { body: inheritance.answer(body, account) };
         },
       },
+      {
+        method: "POST",
+        path: CA_PATH.records,
+        handle: ({ body }, caller) => ({ body: inheritance.answerRange(body, expectValidator(caller).account) }),
+      },
     ],
     async advance(finalised) {
       if (signingStatus.committee !== undefined) void learning.keepUp(signingStatus.committee.accounts);

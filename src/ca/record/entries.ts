@@ -92,6 +92,7 @@ export function certificateEntry({ index, notBefore, expires, serial, key, way }
   return digits(index, 6) + times + serial + key + digits(WAYS.indexOf(way), 1);
 }
 
+export const expiryOf = (entry: Entry): number => numberAt(entry, 11, 5);
 export const serialOf = (entry: Entry): string => entry.slice(32, 64);
 export const isMark = (entry: Entry): boolean => entry.endsWith("04") || entry.endsWith("05");
 /** Returns the fields that a certificate has in common with its marks. */
@@ -101,7 +102,7 @@ export function certificateOf(entry: Entry): CertificateEntry {
   return {
     index: deviceOf(entry),
     notBefore: timeOf(entry),
-    expires: numberAt(entry, 11, 5),
+    expires: expiryOf(entry),
     serial: serialOf(entry),
     key: entry.slice(64, 128),
     way: wayAt(entry, 64),

@@ -59,18 +59,23 @@ export class RecordReader {
     const missing = new Map<string, unknown>();
     const first = await this.#ask(sources, { from, to }, options, missing);
     const ends = first.map(({ end }) => end).toSorted((a, b) => a - b);
-    const end = ends[Math.min(options.f, ends.length - 1)] ?? to;
-    const short = new Map(first.filter((report) => report.end < end).map((report) => [report.name, report]));
+    const goal = ends[Math.min(options.f, ends.length - 1)] ?? to;
+    const short = new Map(first.filter((report) => report.end < goal).map((report) => [report.name, report]));
     const continued = sources.flatMap((source): RecordSource[] => {
       const begun = short.get(source.name);
-      return begun ? [{ name: source.name, read: (_, signal) => readOn(source, begun, end, signal) }] : [];
+      return begun ? [{ name: source.name, read: (_, signal) => readOn(source, begun, goal, signal) }] : [];
     });
-    const rest = await this.#ask(continued, { from, to: end }, { ...options, needed: 0, isUrgent: false }, missing);
+    const rest = await this.#ask(continued, { from, to: goal }, { ...options, needed: 0, isUrgent: false }, missing);
+    const whole = [...first.filter(({ name }) => !short.has(name)), ...rest];
+    // A shorter round is better than one with too few reports.
+    const isEnough = whole.length >= Math.min(options.needed, first.length);
+    if (!isEnough) for (const name of short.keys()) missing.delete(name);
+    const end = isEnough ? goal : (ends[0] ?? to);
     const limit = digits(end, 6);
-    const reports = [...first.filter(({ name }) => !short.has(name)), ...rest].map((report) =>
+    const reports = (isEnough ? whole : first).map((report) =>
       report.end === end ? report : { ...report, end, entries: report.entries.filter((entry) => entry < limit) },
     );
-    for (const { name } of reports) if (first.length === sources.length) this.#late.delete(name);
+    for (const { name } of reports) this.#late.delete(name);
     return { end, reports, missing };
   }
 

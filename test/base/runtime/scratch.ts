@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Journal, openJournal } from "../../../src/base/runtime/journal.js";
 
 const made: string[] = [];
-const opened: Journal[] = [];
+const opened: { close(): Promise<void> }[] = [];
 
 export async function scratchFolder(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), "swarmkeep-test-"));
@@ -21,7 +21,13 @@ export async function scratchJournal(...given: Parameters<typeof openJournal>): 
   return journal;
 }
 
+/** Has a store closed with the removal of the folders. */
+export function closedLater<Store extends { close(): Promise<void> }>(store: Store): Store {
+  opened.push(store);
+  return store;
+}
+
 export async function removeScratchFolders(): Promise<void> {
-  for (const journal of opened.splice(0)) await journal.close();
+  for (const store of opened.splice(0)) await store.close();
   for (const path of made.splice(0)) await rm(path, { recursive: true, force: true });
 }

@@ -1,16 +1,19 @@
 import { expect } from "chai";
 import fc from "fast-check";
 
-import {
-  type SerialsReport,
-  type IssuedRecord,
-  inheritedSerials,
-  isChainWhole,
-} from "../../../src/ca/core/issued-serials.js";
+import { type IssuedRecord, isChainWhole } from "../../../src/ca/core/issued-serials.js";
+import { claimEntry, claimOf } from "../../../src/ca/record/entries.js";
+import { confirmed } from "../../../src/ca/record/merging.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 
 function record(index: number, byte: number): IssuedRecord {
   return { index, period: 7, k: 0, digest: new Uint8Array(32).fill(byte) };
+}
+
+/** Pages have no entry twice, which their decoder checks. */
+function inheritedSerials(reports: readonly (readonly IssuedRecord[])[], f: number): IssuedRecord[] {
+  const pages = reports.map((report) => ({ entries: [...new Set(report.map(claimEntry))] }));
+  return confirmed(pages, f).map(claimOf);
 }
 
 describe("counters in a handover", () => {
@@ -32,9 +35,9 @@ describe("counters in a handover", () => {
     );
   });
 
-  it("contain no serial reported only by f dishonest members, however often they repeat it", () => {
+  it("contain no serial reported only by f dishonest members", () => {
     const { f } = quorumOf(7);
-    const lie = [record(2, 9), record(2, 9), record(2, 9), record(1, 9)];
+    const lie = [record(2, 9), record(1, 9)];
     const reports = [lie, lie, ...Array.from({ length: 5 }, () => [record(1, 1)])];
     expect(inheritedSerials(reports, f)).to.deep.equal([record(1, 1)]);
   });
@@ -57,7 +60,7 @@ describe("counters in a handover", () => {
 
   it("are complete if more than 2f reports have all earlier records, at the beginning of that term or of a later one", () => {
     const names = new Set(["1/2/2", "1/3/3"]);
-    const report = (known: string | null): SerialsReport => ({ records: [], known });
+    const report = (known: string | null) => ({ known });
     const whole = ["1/2/2", "1/3/3", "1/2/2"].map(report);
     expect(isChainWhole(whole, names, 1)).to.equal(true);
     expect(isChainWhole([...whole.slice(1), report("1/1/1"), report(null)], names, 1)).to.equal(false);

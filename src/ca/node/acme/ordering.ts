@@ -79,6 +79,12 @@ export class Ordering {
     }
   }
 
+  /** Records the error with which a request of an account ends, for the registrar of its device. */
+  noteRefusal({ index }: Pick<Subscriber, "index">, error: unknown): void {
+    const { issued, nowSeconds } = this.#options;
+    issued.refusals.note(error, "acme", nowSeconds(), () => ({ index, isProven: true }));
+  }
+
   /** Checks the names of an order, before its client answers challenges. @throws Refusal `name-not-allowed` */
   expectNames(subscriber: Subscriber, names: readonly string[]): void {
     this.#options.proofs.namesEnd(subscriber, names);
@@ -209,6 +215,7 @@ export class Ordering {
       .catch((error: unknown) => {
         if (isAwaited) throw error;
         order.error = typed(error);
+        this.noteRefusal(subscriber, error);
       })
       .finally(() => (order.isWorking = false));
     if (!isAwaited) return;

@@ -22,6 +22,7 @@ import { nameRightsOf, neededAuthority } from "../issuing/authority.js";
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import type { FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
 import { FORM, claimCertificate } from "../issuing/issued-book.js";
+import type { CertificateFacts } from "../record/certificate-log.js";
 import type { ChallengeVerifier } from "./challenges.js";
 import { namesInRequest } from "./identifiers.js";
 import { accountIn, badRequest, canonicalKeyOf, isSignedBy, parseJson, parseJws } from "./jws.js";
@@ -102,11 +103,11 @@ export class Proofs {
     return async ({ request }): Promise<FrostTopicAnswer> => {
       const { signingStatus, prover, devices, issued, inheritance } = this.#options;
       const order = decodeAcmeOrder(request ?? new Uint8Array());
-      const { subscriber, names, message } = this.#judge(order);
+      const { subscriber, names, message, facts } = this.#judge(order);
       const { index } = subscriber;
       const serial = { index, period: order.period, k: order.k };
       expectToken(devices.take(String(index)), `for device ${index}`);
-      inheritance.expectKnown(order.period);
+      await inheritance.learn(serial);
       await prover.prove(index, signingStatus.inOffice().finalised);
       issued.expectFree(serial, message, FORM.x509);
       return {
@@ -114,7 +115,7 @@ export class Proofs {
         asker: `device ${index}`,
         claimsLate: true,
         claim: async () => {
-          await claimCertificate(issued, serial, message)();
+          await claimCertificate(issued, serial, message, facts)();
           // Prevents: another member that repeats the request until the quota is used up.
           const end = this.checks.now + USED_SECONDS;
           for (const name of names) {
@@ -126,7 +127,12 @@ export class Proofs {
     };
   }
 
-  #judge(order: AcmeOrder): { subscriber: Subscriber; names: readonly string[]; message: Uint8Array } {
+  #judge(order: AcmeOrder): {
+    subscriber: Subscriber;
+    names: readonly string[];
+    message: Uint8Array;
+    facts: CertificateFacts;
+  } {
     const { context, signingStatus, nowSeconds } = this.#options;
     const subscriber = expectSubscriber(order.account, this.checks);
     const csr = this.requestOf(order.request, subscriber);
@@ -158,7 +164,7 @@ export class Proofs {
       names,
       authority,
     );
-    return { subscriber, names, message };
+    return { subscriber, names, message, facts: { way: "acme", serial, key: csr.key, notBefore, expires } };
   }
 
   /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`, `account-unknown`, `bad-csr` */

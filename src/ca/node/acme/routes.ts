@@ -131,18 +131,25 @@ function orderRoutes(requests: Requests, orders: Orders, options: AcmeOptions): 
     return orderAnswer(orders.create(subscriber, { names, replaces, ...validity, ...existing }), 201);
   }
 
+  const noted = <T>(subscriber: Signed["subscriber"], work: Promise<T>): Promise<T> =>
+    work.catch((error: unknown) => {
+      ordering.noteRefusal(subscriber, error);
+      throw error;
+    });
+
   return [
-    requests.signed("new-order", create, { isDecisive: true }),
+    requests.signed("new-order", (signed) => noted(signed.subscriber, create(signed)), { isDecisive: true }),
     requests.signed("order/:id", (signed, { parameters }) =>
       orderAnswer(orders.find(parameters["id"], reader(signed))),
     ),
     requests.signed("finalize/:id", async ({ subscriber, body }, { parameters, log }) => {
       const order = orders.find(parameters["id"], subscriber);
-      await ordering.finalize(order, subscriber, body, options.signal, (issued) => {
+      const signing = ordering.finalize(order, subscriber, body, options.signal, (issued) => {
         renewals
           .announce(issued, order.replaces?.request ?? null)
           .catch((error: unknown) => log.warn({ error }, "a certificate was not recorded for renewals"));
       });
+      await noted(subscriber, signing);
       return orderAnswer(order);
     }),
     requests.signed("certificate/:id", async (signed, { parameters, signal }) => {
@@ -199,7 +206,9 @@ function authorizationRoutes(requests: Requests, orders: Orders, { ordering, sig
         throw badRequest("the authorization is deactivated");
       if (payload !== undefined && authorization.chosen === undefined) {
         authorization.chosen = type;
-        void ordering.authorize(order, authorization, signal);
+        void ordering
+          .authorize(order, authorization, signal)
+          .then(() => ordering.noteRefusal(subscriber, authorization.error));
       }
       const link = `<${requests.url(`authorization/${authorization.id}`)}>;rel="up"`;
       return json(challengeOf(authorization, type), { headers: { link, "retry-after": "1" } });

@@ -11,6 +11,7 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import { judgedCertificate } from "../../core/issuer/twin.js";
 import { decodeDeviceCertificate } from "../../core/x509/x509-leaf.js";
 import type { HostNameRule } from "../../core/est/host-name-rule.js";
 import type { SerialPage } from "../../core/names/serial-page.js";
@@ -32,6 +33,7 @@ import { collectCertificate, isRefusal, withQuotaRetry } from "../issuing/collec
 import { type IssuingOptions, issuanceLedger } from "../issuing/issuing.js";
 import { type Judged, expectSignedInTime, isUntimely, judgeAlsoLate } from "../issuing/late-repeats.js";
 import type { IssuanceLedger } from "../../core/issuance-rules.js";
+import { estRequesterOf } from "../record/requesters.js";
 import type { CodeBook, OpenCode } from "./code-book.js";
 import type { Forwarded, Naming } from "./naming.js";
 import type { RuleBook } from "./rule-book.js";
@@ -63,7 +65,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
       const members = () => options.office().signing;
       await expectSignedInTime(issued, members, { serial, messages: [message], lateness, ledger });
     }
-    inheritance.expectKnown(serial.period);
+    await inheritance.learn(serial);
     await prover.prove(serial.index, signingStatus.inOffice().finalised);
     issued.expectFree(serial, message, FORM.x509);
     terms.remember(order.identity, decoded, nowSeconds());
@@ -74,7 +76,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
       async claim() {
         // A used code must not cost a serial, nor a taken serial the code.
         expectUnused(uses, order, rule, nowSeconds());
-        await claimCertificate(issued, serial, message)();
+        await claimCertificate(issued, serial, message, { ...order.fields, way: "est" })();
         await recordUse(uses, order, rule, nowSeconds());
         await naming.take(decoded);
       },
@@ -170,6 +172,19 @@ export class EstEnrolment {
     const isKept = recent !== undefined && recent.until > nowSeconds();
     const certificate = isKept ? recent.certificate : await this.#inTurn(csr, accepted, signal);
     if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
+    return certificate;
+  }
+
+  /** Adds the outcome of a client's request to the registrar's record: a refusal, or that a gateway has forwarded it. */
+  async noted(way: "est" | "coap", csr: Uint8Array, proofs: EstProof, work: Promise<Uint8Array>): Promise<Uint8Array> {
+    const { issued, nowSeconds } = this.#options;
+    const certificate = await work.catch((error: unknown) => {
+      issued.refusals.note(error, way, nowSeconds(), () => estRequesterOf(csr, proofs, rulesOf(this.#options)));
+      throw error;
+    });
+    if (way === "est") return certificate;
+    const fields = decodeDeviceCertificate(judgedCertificate(certificate));
+    issued.certificates.mark(fields.index, { ...fields, way });
     return certificate;
   }
 

@@ -60,6 +60,7 @@ export interface EstOptions {
     proofs: EstProof,
     signal: AbortSignal,
     issuer: IssuerLabel | undefined,
+    way?: "est" | "coap",
   ) => Promise<Uint8Array>;
   /**
    * Returns an identifier for a client that has proven its identity; undefined for others. By default no client is
@@ -88,7 +89,7 @@ export function estRoutes(options: EstOptions): Route[] {
   const attributes = encodeCsrAttributes(WANTED_ATTRIBUTES);
 
   async function enrol(exchange: Exchange, { issuer, inLines }: Label, renews: boolean): Promise<Answer> {
-    const { peer, authorization, clientCert, body, signal } = exchange;
+    const { peer, authorization, clientCert, via, body, signal } = exchange;
     const address = addressKey(peer.address);
     const wait = asking.take(address);
     // Many devices can be behind one address, such as those of a gateway.
@@ -104,7 +105,8 @@ export function estRoutes(options: EstOptions): Route[] {
       const current = clientCert === undefined ? presented : judgedCertificate(certificateOfHeader(clientCert));
       const handshake = renews && clientCert === undefined && name !== undefined ? peer.handshake?.() : undefined;
       const proofs = { certificate: current, code, ...(handshake && { handshake }) };
-      const certificate = await options.enrol(parseBase64Body(body), proofs, signal, issuer);
+      const way = via?.startsWith("CoAP/") === true ? "coap" : "est";
+      const certificate = await options.enrol(parseBase64Body(body), proofs, signal, issuer, way);
       return estAnswer(encodeCertsOnly([certificate]), EST_TYPE.certsOnly, inLines);
     } catch (error) {
       const isUnproven = error instanceof SwarmkeepError && error.code === "no-proof";

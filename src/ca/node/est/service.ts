@@ -142,8 +142,10 @@ export class EstService {
             ...(issuer === "p256" ? [] : this.#authorities()),
             ...(issuer === "ed25519" ? [] : twinAuthorities(this.#expectTwins().source)),
           ],
-          enrol: (csr, proofs, signal, issuer = own) =>
-            (issuer === "ed25519" ? this.enrol : this.#expectTwins()[issuer])(csr, proofs, signal),
+          enrol: (csr, proofs, signal, issuer = own, way = "est") => {
+            const enrol = issuer === "ed25519" ? this.enrol : this.#expectTwins()[issuer];
+            return this.#enrolment.noted(way, csr, proofs, enrol(csr, proofs, signal));
+          },
           nameOf: (proofs) => this.#enrolment.nameOf(proofs),
         }),
         ...routes,

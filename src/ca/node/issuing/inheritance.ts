@@ -1,56 +1,42 @@
 /**
- * Handover of records of issued certificates (docs/protocol.md, section 13.5). A new committee signs nothing for a
- * period for which the previous one could sign until it knows the issued serials: each member asks all previous
- * members, who answer once they have left office, and takes over the records that more than f of them report.
+ * Handover of records of issued certificates (docs/protocol.md, section 13.5). For a period for which the previous
+ * committee could sign, a new member signs nothing for a device until it knows the device's serials: it asks all
+ * previous members, who answer once they have left office, and takes over the records that more than f of them report.
  */
-import { ZeroAddress } from "ethers";
-
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { malformed } from "../../../base/encoding/refusal.js";
 import type { Office } from "../../../base/ledger/projection.js";
-import { CA_PATH } from "../../core/paths.js";
-import {
-  type SerialsReport,
-  type IssuedRecord,
-  MAXIMUM_SERIALS,
-  MAXIMUM_SERIALS_BYTES,
-  MAXIMUM_REPORTED,
-  decodeSerialsAnswer,
-  decodeSerialsRequest,
-  encodeSerialsAnswer,
-  encodeSerialsRequest,
-  inheritedSerials,
-  isChainWhole,
-} from "../../core/issued-serials.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
-import type { Clock } from "../../../base/runtime/clock.js";
+import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
+import { retry } from "../../../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { quorumOf } from "../../../base/statements/quorum.js";
-import {
-  type MemberChannel,
-  type Peers,
-  type SigningStatus,
-  officeName,
-  pollMembers,
-  registeredPeers,
-  seatOf,
-} from "../../../committee/node/published.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { type SigningStatus, officeName } from "../../../committee/node/published.js";
+import type { DeviceSerial } from "../../core/issuance-rules.js";
+import { MAXIMUM_SERIALS, decodeSerialsRequest, encodeSerialsAnswer } from "../../core/issued-serials.js";
+import { END_OF_INDEXES, type Entry, claimEntry, claimOf } from "../../record/entries.js";
+import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRecordPage } from "../../record/pages.js";
+import { Handover, type HandoverOptions, firstPeriodAt } from "./handover.js";
 import type { IssuedBook } from "./issued-book.js";
+import { removeReports } from "./previous-members.js";
 
-/** Milliseconds that remaining members have to answer once n - f have. */
-const GRACE_MILLISECONDS = 4_000;
 const RETRY = 200;
+/** Milliseconds after which a handover that failed, as on a full disk, is continued. */
+const AFTER_FAILURE = 5_000;
+/** Milliseconds for which a request waits for the claims of its device: less than its sender does. */
+const LOOKUP_MILLISECONDS = 1_500;
+/** Number of devices that are remembered as taken over before their turn. */
+const LOOKED_UP = 16_384;
 
 export interface InheritanceOptions {
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedBook;
-  readonly channel: MemberChannel;
+  readonly connect: HandoverOptions["connect"];
   /** Account of this member. */
   readonly account: string;
-  /** File with the name of the last committee term before which all records are known. */
+  readonly meshId: Uint8Array;
+  /** File with the name of the last committee term before which all claims are known. */
   readonly path: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -68,11 +54,17 @@ interface Pending {
   /** Last period for which the previous committee can have signed. */
   readonly lastPeriod: number;
   readonly stop: AbortController;
+  readonly lookedUp: BoundedMap<number, true>;
+  /** Undefined until this validator knows whether its own records count. */
+  handover?: Handover;
 }
 
-/** A report that another validator reads in pages: records deleted in the meantime must not shift later pages. */
-interface Reading extends SerialsReport {
+/** The position of a member of a release in a report, which it knows only as a number of records. */
+interface Reading {
   readonly ceremony: number;
+  readonly offset: number;
+  readonly last: Entry;
+  readonly known: string | null;
 }
 
 /** Reports that are read at the same time; the oldest is dropped first. */
@@ -83,8 +75,10 @@ export class Inheritance {
   /** By the reader's account, the oldest first. */
   readonly #readings = new BoundedMap<string, Reading>(MAXIMUM_READINGS);
   #pending: Pending | undefined;
-  /** Name of the committee term at whose beginning this validator knew all earlier records. */
+  /** Name of the committee term at whose beginning this validator knew all earlier claims. */
   #known: string | undefined;
+  /** First period for which the committee in office can sign. */
+  #firstPeriod = 0;
   /** Whether records are missing because another process signed for this validator. */
   #isDisputed = false;
 
@@ -99,28 +93,60 @@ export class Inheritance {
    */
   async begin(office: Office, before: Before | undefined, time: number, holdsSeat: boolean): Promise<void> {
     this.close();
-    const { path, signingStatus } = this.#options;
+    const { path, signingStatus, issued, clock, log } = this.#options;
     const { parameters } = signingStatus.projection.genesis ?? {};
-    const done = await lastDone(path);
+    const [done, name] = [await lastDone(path), officeName(office)];
     this.#known = done;
     this.#isDisputed = before?.isDisputed === true;
-    if (done === officeName(office) || !holdsSeat || parameters === undefined) return;
+    if (parameters === undefined) return;
+    const periodSeconds = Number(parameters.certificatePeriodSeconds);
+    this.#firstPeriod = firstPeriodAt(time, periodSeconds);
+    if (issued.state.known === undefined) {
+      // The folder of a release has the serials of two periods, and there is nothing more to take over.
+      const begins = Math.max(0, firstPeriodAt(seconds(clock), periodSeconds) - 1) * periodSeconds;
+      await issued.remember(done === undefined ? { known: null } : { known: done, begins });
+    }
+    if (!holdsSeat || (done === name && issued.state.known === name)) return;
     if (before === undefined) {
+      await issued.remember({ known: name, through: time, begins: office.generation === 1n ? 0 : time });
       await this.#write(office);
       return;
     }
-    const lastPeriod = Math.floor((time + CLOCK_SKEW_SECONDS) / Number(parameters.certificatePeriodSeconds));
-    const pending = { office, lastPeriod, stop: new AbortController() };
+    const lastPeriod = Math.floor((time + CLOCK_SKEW_SECONDS) / periodSeconds);
+    const pending = {
+      office,
+      lastPeriod,
+      stop: new AbortController(),
+      lookedUp: new BoundedMap<number, true>(LOOKED_UP),
+    };
     this.#pending = pending;
-    const patience = 1000 * Number(parameters.phaseSeconds);
-    this.#inherit(pending, before, patience).catch((error: unknown) => {
-      if (!pending.stop.signal.aborted) this.#options.log.error({ error }, "counters were not taken over");
-    });
+    const delayAfter = (error: unknown): number => {
+      if (!pending.stop.signal.aborted) log.error({ error }, "counters were not taken over");
+      return AFTER_FAILURE;
+    };
+    const times = { time, periodSeconds, patience: 1000 * Number(parameters.phaseSeconds) };
+    const { signal } = pending.stop;
+    retry(() => this.#inherit(pending, before, times), { delayAfter, clock, signal }).catch(() => undefined);
   }
 
-  /** @throws SwarmkeepError `counters-pending` while earlier records of this period are not known */
-  expectKnown(period: number): void {
-    if (this.#pending === undefined || period > this.#pending.lastPeriod) return;
+  /**
+   * Resolves once this validator knows the serials that earlier committees signed for a device in a period.
+   * @throws SwarmkeepError `counters-pending` if they do not answer in time
+   */
+  async learn({ index, period }: Omit<DeviceSerial, "k">): Promise<void> {
+    const pending = this.#pending;
+    if (pending === undefined || period > pending.lastPeriod) return;
+    const { office, handover, lookedUp, stop } = pending;
+    const isKnown = (): boolean =>
+      this.#known === officeName(office) || index < (handover?.reached.claims ?? 0) || lookedUp.get(index) === true;
+    if (isKnown()) return;
+    if (handover !== undefined) {
+      const over = new AbortController();
+      const found = handover.lookUp(index).then((isFound) => isFound && lookedUp.set(index, true));
+      await Promise.race([found, pause(LOOKUP_MILLISECONDS, over.signal, this.#options.clock)]);
+      over.abort();
+      if (isKnown() && (!stop.signal.aborted || this.#known === officeName(office))) return;
+    }
     throw new SwarmkeepError("this validator does not know yet which certificates the previous committee signed", {
       kind: "network",
       code: "counters-pending",
@@ -129,30 +155,74 @@ export class Inheritance {
     });
   }
 
+  /** Whether records of the previous committee are still being taken over. */
+  get isPending(): boolean {
+    return this.#pending !== undefined;
+  }
+
+  /** The index below which this validator has taken over the certificates of all devices. */
+  get recordReaches(): number {
+    if (this.#options.issued.state.lacksSerials) return 0;
+    return this.isPending ? (this.#pending?.handover?.reached.certificates ?? 0) : END_OF_INDEXES;
+  }
+
   /**
    * Answers a validator that takes over records.
    * @param reader its account
-   * @throws SwarmkeepError `statement-unknown` until this validator has read of the new committee; `place-in-doubt` if its own records are
-   * incomplete; `report-over` for a later page without the first one
+   * @throws SwarmkeepError `statement-unknown` until this validator has read of the new committee; `place-in-doubt` if its
+   * own records are incomplete; `not-a-member` for certificates and refusals if the reader has no seat
+   */
+  answerRange(body: Uint8Array, reader: string): Uint8Array {
+    const request = decodeHandoverRequest(body);
+    const { committee } = this.#expectLeft(request.ceremony);
+    if (request.table !== "claims" && !committee.some((member) => member.toLowerCase() === reader.toLowerCase())) {
+      throw refused(
+        "not-a-member",
+        `${reader} has no seat in the committee, which alone takes over the record of certificates`,
+        "Request it after taking office.",
+      );
+    }
+    return encodeRecordPage(this.#page(request));
+  }
+
+  #page({ table, since, ...range }: HandoverRequest): RecordPage {
+    const { issued } = this.#options;
+    const { known = null, begins } = issued.state;
+    if (table === "claims") return { ...issued.page(range, since), known: this.#known ?? null, begins };
+    return { ...issued[table].page(range, since), known, begins };
+  }
+
+  /**
+   * Answers a validator of a release, which reads all claims that it can need in one report.
+   * @throws as `answerRange`; SwarmkeepError `report-over` for a page that does not follow the reader's last one
    */
   answer(body: Uint8Array, reader: string): Uint8Array {
-    const request = decodeSerialsRequest(body);
-    const { signingStatus, issued } = this.#options;
+    const { ceremony, offset } = decodeSerialsRequest(body);
+    this.#expectLeft(ceremony);
+    const reading =
+      offset === 0 ? { ceremony, offset, last: "", known: this.#known ?? null } : this.#readings.get(reader);
+    if (reading?.ceremony !== ceremony || reading.offset !== offset) throw reportOver(offset);
+    const entries = this.#options.issued.after(reading.last, MAXIMUM_SERIALS, this.#firstPeriod);
+    const next = entries.length < MAXIMUM_SERIALS ? null : offset + entries.length;
+    const records = entries.map(claimOf);
+    const last = records.at(-1);
+    this.#readings.delete(reader);
+    // A copy of the entry, which would keep the text of the whole page in memory.
+    if (next !== null && last !== undefined)
+      this.#readings.set(reader, { ...reading, offset: next, last: claimEntry(last) });
+    return encodeSerialsAnswer({ records, next, known: reading.known });
+  }
+
+  /** Returns the office that a ceremony began, once this validator signs nothing more for the one before. */
+  #expectLeft(ceremony: number): Office {
+    const { signingStatus } = this.#options;
     const { office } = signingStatus.projection;
     const isFollowed = signingStatus.committee?.epoch === Number(office?.epoch);
     // The records of an old folder are incomplete.
     signingStatus.expectPlace();
-    if (office?.ceremony !== BigInt(request.ceremony) || !isFollowed) throw unknownYet(request.ceremony);
+    if (office?.ceremony !== BigInt(ceremony) || !isFollowed) throw unknownYet(ceremony);
     if (this.#isDisputed) throw notWhole();
-    const { ceremony, offset } = request;
-    const first = { ceremony, records: issued.records, known: this.#known ?? null };
-    const reading = offset === 0 ? first : this.#readings.get(reader);
-    if (reading?.ceremony !== ceremony) throw reportOver(offset);
-    const records = reading.records.slice(offset, offset + MAXIMUM_SERIALS);
-    const next = records.length < MAXIMUM_SERIALS ? null : offset + records.length;
-    this.#readings.delete(reader);
-    if (next !== null) this.#readings.set(reader, reading);
-    return encodeSerialsAnswer({ records, next, known: reading.known });
+    return office;
   }
 
   close(): void {
@@ -161,96 +231,45 @@ export class Inheritance {
     this.#pending = undefined;
   }
 
-  /**
-   * Takes over records from the previous committee, and if too few of its members had all, from earlier ones: a member
-   * that returned too late to take over records in its own term has signed nothing that others could have, and reports
-   * that.
-   */
-  async #inherit(pending: Pending, before: Before, patience: number): Promise<void> {
+  async #inherit(
+    pending: Pending,
+    before: Before,
+    times: { readonly time: number; readonly periodSeconds: number; readonly patience: number },
+  ): Promise<void> {
     const { issued, signingStatus, clock, log } = this.#options;
     const { office, stop } = pending;
     // Its own records count as its report, unless another process signed for it, which it may have to find out first.
     while (signingStatus.doubts() !== undefined && !signingStatus.isDisputed) await clock.sleep(RETRY, stop.signal);
     const isOwnWhole = !before.isDisputed && !signingStatus.isDisputed;
-    const names = new Set([officeName(office)]);
-    let [reports, serials] = [0, 0];
-    for (let from: Office | undefined = before.office; from !== undefined && !names.has(officeName(from));) {
-      names.add(officeName(from));
-      // The members of a committee that was removed from office may be permanently unavailable.
-      const isGone = office.ceremony < from.ceremony;
-      const told = await this.#reportsOf(from, pending, isOwnWhole, isGone ? patience : undefined);
-      const { f } = quorumOf(from.committee.length);
-      const records = inheritedSerials(
-        told.map(({ records: all }) => all),
-        f,
-      );
-      failpoint("inheritance.before-write");
-      await issued.inherit(records);
-      [reports, serials] = [reports + told.length, serials + records.length];
-      if (isGone || isChainWhole(told, names, f)) break;
-      from = signingStatus.projection.takeoverOf(from)?.before;
+    const own = isOwnWhole ? (request: HandoverRequest) => this.#page(request) : undefined;
+    const over = new AbortController();
+    const signal = AbortSignal.any([stop.signal, over.signal]);
+    const handover = new Handover({ ...this.#options, ...times, office, before: before.office, own, signal });
+    await removeReports(issued.store);
+    pending.handover = handover;
+    try {
+      if (this.#known !== officeName(office)) {
+        await handover.takeOver("claims");
+        await this.#write(office);
+        failpoint("inheritance.after-write");
+        log.info({ slots: handover.taken.claims, offices: handover.offices }, "counters taken over");
+      }
+      const isWhole = await handover.takeOverCertificates();
+      if (!isWhole) log.warn({}, "too few previous members reported their certificates: the record may lack some");
+      await handover.takeOver("refusals");
+      log.info({ certificates: handover.taken.certificates }, "record of certificates taken over");
+    } finally {
+      over.abort();
+      handover.close();
     }
-    await this.#write(office);
-    failpoint("inheritance.after-write");
     stop.signal.throwIfAborted();
-    this.#pending = undefined;
-    log.info({ reports, slots: serials, offices: names.size - 1 }, "counters taken over");
+    await removeReports(issued.store);
+    if (this.#pending === pending) this.#pending = undefined;
   }
 
   async #write(office: Office): Promise<void> {
     await writeAtomically(this.#options.path, `${officeName(office)}\n`);
     this.#known = officeName(office);
-  }
-
-  /** Returns the reports of n - f members of a committee including this one; of fewer after `patience`, if given. */
-  async #reportsOf(
-    from: Office,
-    { office, stop }: Pending,
-    isOwnWhole: boolean,
-    patience: number | undefined,
-  ): Promise<readonly SerialsReport[]> {
-    const { issued, account, signingStatus, clock, channel } = this.#options;
-    const accounts = new Map(
-      from.committee.flatMap((member, i) => (member === ZeroAddress ? [] : [[i + 1, member] as const])),
-    );
-    const own = seatOf(accounts, account);
-    const counts = own !== undefined && isOwnWhole;
-    const { n, f } = quorumOf(from.committee.length);
-    const peers = registeredPeers(signingStatus.projection, accounts, own, channel);
-    try {
-      // A member is unavailable, or still in office according to the blocks that it has read, until it answers.
-      const reports = await pollMembers({
-        seats: peers.seats,
-        ask: (seat, signal) => this.#report(peers, seat, Number(office.ceremony), signal),
-        needed: n - f - (counts ? 1 : 0),
-        graceMilliseconds: GRACE_MILLISECONDS,
-        ...(patience === undefined ? {} : { patienceMilliseconds: patience }),
-        clock,
-        signal: stop.signal,
-      });
-      if (!counts) return reports;
-      return [...reports, { records: issued.records, known: this.#known ?? null }];
-    } finally {
-      peers.close();
-    }
-  }
-
-  async #report(peers: Peers, seat: number, ceremony: number, signal: AbortSignal): Promise<SerialsReport> {
-    const records: IssuedRecord[] = [];
-    let known: string | null = null;
-    for (let offset: number | null = 0; offset !== null;) {
-      const from: number = offset;
-      const body = encodeSerialsRequest({ ceremony, offset: from });
-      const answer = decodeSerialsAnswer(
-        await peers.post(seat, CA_PATH.counters, body, signal, { maximumAnswerBytes: MAXIMUM_SERIALS_BYTES }),
-      );
-      for (const record of answer.records) records.push(record);
-      ({ next: offset, known } = answer);
-      const goesOn = offset === null || (answer.records.length === MAXIMUM_SERIALS && offset === records.length);
-      if (!goesOn) throw malformed("countersAnswer.next", `is ${offset} after ${records.length} records`);
-      if (records.length > MAXIMUM_REPORTED) throw malformed("countersAnswer.records", `are ${records.length} by now`);
-    }
-    return { records, known };
   }
 }
 

@@ -1,16 +1,32 @@
 /**
  * Records of signed certificates: this validator signs at most one certificate of each form for (device, period, k) and
  * for (member, period, k). A record is on disk before the signature is sent, so that neither a crash nor a second
- * request leads to another signature. Records taken over from the previous committee have the same effect.
+ * request leads to another signature. Records taken over from the previous committee have the same effect. They are in
+ * a database, beside the registrars' record of certificates, and memory does not grow with their number.
  */
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 
-import { equalBytes } from "../../../base/crypto/bytes.js";
-import type { IssuedRecord } from "../../core/issued-serials.js";
-import type { DeviceSerial } from "../../core/issuance-rules.js";
-import type { Journal } from "../../../base/runtime/journal.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
+import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { certificateSerial } from "../../core/certificate.js";
+import type { DeviceSerial } from "../../core/issuance-rules.js";
+import {
+  type Entry,
+  byDevice,
+  bytesOf,
+  certificateEntry,
+  claimOf,
+  digits,
+  hexOf,
+  serialOf,
+} from "../../record/entries.js";
+import type { DeviceRange } from "../../record/pages.js";
+import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
+import { ALL_DEVICES, EntryTable, type Filter, type Slice, given, inSlices, keyOf } from "../record/entry-table.js";
+import { RefusalLog } from "../record/refusal-log.js";
+import { type JournalSlice, migrateJournal } from "./issued-journal.js";
 
 /** Two forms of one certificate: each serial has one of each. */
 export const FORM = { compact: 0, x509: 1 } as const;
@@ -24,196 +40,277 @@ export const MEMBER_SERIALS = 2 ** 47;
 
 /** In records, the first bit of k is the form: quotas are below 2^16. */
 const X509_BIT = 2 ** 31;
+/** Digits of an entry before its digest. */
+const SERIAL_DIGITS = 32;
+/** Seconds between two passes that delete old certificates and refusals. */
+const SWEEP_SECONDS = 6 * 3_600;
 
-/** u48 index | u48 period | u32 k | SHA-256 of the signed bytes; one more byte if it was taken over */
-const RECORD_LENGTH = 6 + 6 + 4 + 32;
+/** `own` numbers this validator's signatures in a period from 1, and is 0 for a record that was taken over. */
+const SCHEMA = `CREATE TABLE IF NOT EXISTS claims (entry BLOB PRIMARY KEY, own INTEGER NOT NULL DEFAULT 0) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS periods (period INTEGER PRIMARY KEY, signed INTEGER NOT NULL);
+  CREATE TABLE IF NOT EXISTS state (name TEXT PRIMARY KEY, value TEXT NOT NULL);
+  ${CertificateLog.SCHEMA}; ${RefusalLog.SCHEMA}`;
 
-interface StoredRecord extends IssuedRecord {
-  readonly inherited: boolean;
+/** Values that last across restarts. */
+export interface BookState {
+  /** Claims of earlier periods no longer count. */
+  readonly firstPeriod: number;
+  /** Claims of periods before this one are deleted. */
+  readonly sweptPeriod: number;
+  /** Time of the last pass over certificates and refusals. */
+  readonly swept: number;
+  readonly recentFrom: number;
+  /** Whether there are claims of a release whose serials are not yet among the certificates. */
+  readonly lacksSerials: boolean;
+  /** Name of the committee term at whose beginning it had all earlier certificates; undefined before its first term. */
+  readonly known?: string | null;
+  /** Time at which it last took over all certificates. */
+  readonly through: number;
+  /** Time from which the certificates are complete. */
+  readonly begins: number | null;
 }
 
-function encodeRecord({ index, period, k, digest, inherited }: StoredRecord): Uint8Array {
-  const record = Buffer.alloc(RECORD_LENGTH + (inherited ? 1 : 0));
-  record.writeUIntBE(index, 0, 6);
-  record.writeUIntBE(period, 6, 6);
-  record.writeUInt32BE(k, 12);
-  record.set(digest, 16);
-  return record;
+const FRESH: BookState = {
+  firstPeriod: 0,
+  sweptPeriod: 0,
+  swept: 0,
+  recentFrom: 0,
+  lacksSerials: false,
+  through: 0,
+  begins: null,
+};
+
+/** The values of a mesh from which serials follow. */
+export interface SerialRules {
+  readonly meshId: Uint8Array;
+  readonly periodSeconds: number;
 }
 
-function decodeRecord(bytes: Uint8Array): StoredRecord {
-  const inherited = bytes.length === RECORD_LENGTH + 1;
-  if (bytes.length !== RECORD_LENGTH && !inherited) {
-    throw new SwarmkeepError(
-      `a record of an issued certificate has ${bytes.length} bytes instead of ${RECORD_LENGTH}`,
-      {
-        kind: "environment",
-        code: "journal-damaged",
-        advice: "Restore the folder `issued` from a backup of this validator, or stop it until the next period.",
-      },
-    );
-  }
-  const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  return {
-    index: record.readUIntBE(0, 6),
-    period: record.readUIntBE(6, 6),
-    k: record.readUInt32BE(12),
-    digest: Uint8Array.from(bytes.subarray(16, RECORD_LENGTH)),
-    inherited,
-  };
-}
-
-function digestOf(message: Uint8Array): Uint8Array {
-  return Uint8Array.from(createHash("sha256").update(message).digest());
-}
-
-interface Claim {
-  readonly digest: Uint8Array;
-  /** Signed by members of the previous committee, and possibly not by this one. */
-  readonly inherited: boolean;
-  /** Resolves when the record is on disk. */
-  readonly stored: Promise<unknown>;
-}
-
-/** Records of one device in one period, by k. */
-type Serials = Map<number, Claim>;
+const digestOf = (message: Uint8Array): string => hexOf(createHash("sha256").update(message).digest());
+const serialDigits = ({ index, period, k }: DeviceSerial, form: Form): string =>
+  digits(index, 6) + digits(period, 6) + digits(k + form * X509_BIT, 4);
+/** The least and the greatest key with a prefix. */
+const around = (prefix: string): Uint8Array[] => [bytesOf(prefix), bytesOf(prefix.padEnd(98, "f"))];
+const periodsFrom = (period: number): Filter => ({ where: "substr(entry, 7, 6) >= ?", values: [keyOf(period)] });
 
 export class IssuedBook {
-  readonly #journal: Journal;
-  readonly #periods = new Map<number, Map<number, Serials>>();
-  /** The first record of each period, which determines the records that can be deleted. */
-  readonly #begins = new Map<number, number>();
-  /** All records in order of arrival. */
-  #order: IssuedRecord[] = [];
-  #count = 0;
+  /** Writes to further tables share the synchronisation of a claim. */
+  readonly store: SqliteStore;
+  readonly certificates: CertificateLog;
+  readonly refusals: RefusalLog;
+  readonly #claims: EntryTable;
+  /** Claims that wait for their transaction. */
+  readonly #waiting = new Set<DeviceSerial>();
+  #state: BookState;
+  #tidying: Promise<void> | undefined;
 
-  private constructor(journal: Journal) {
-    this.#journal = journal;
+  private constructor(store: SqliteStore) {
+    this.store = store;
+    const rows = store.statement("SELECT name, value FROM state").all() as { name: string; value: string }[];
+    this.#state = { ...FRESH, ...Object.fromEntries(rows.map(({ name, value }) => [name, JSON.parse(value)])) };
+    this.#claims = new EntryTable(store, "claims", "claims");
+    this.certificates = new CertificateLog(store, this.#state.recentFrom);
+    this.refusals = new RefusalLog(store);
   }
 
-  static async open(journal: Journal): Promise<IssuedBook> {
-    const book = new IssuedBook(journal);
-    for await (const { sequence, payload } of journal.replay()) {
-      const { digest, inherited, ...serial } = decodeRecord(payload);
-      book.#begin(serial.period, sequence);
-      book.#serials(serial).set(serial.k, { digest, inherited, stored: Promise.resolve() });
-      book.#order.push({ ...serial, digest });
-      if (!inherited) book.#count += 1;
-    }
-    return book;
+  /** Opens the records in a folder, and migrates the journal of a release. @throws SwarmkeepError naming the damaged file */
+  static open(folder: string): Promise<IssuedBook> {
+    const path = join(folder, "issued.sqlite");
+    return migrateJournal(
+      folder,
+      path,
+      async () => new IssuedBook(await SqliteStore.open(path, SCHEMA)),
+      (book, records) => book.#copy(records),
+    );
+  }
+
+  async #copy(records: JournalSlice): Promise<void> {
+    if (!this.#state.lacksSerials) await this.remember({ lacksSerials: true });
+    await this.store.write(() => {
+      for (const { entry, isOwn } of records) if (this.#taken(entry) === undefined) this.#insert(entry, isOwn);
+    });
+  }
+
+  close(): Promise<void> {
+    return this.store.close();
+  }
+
+  get state(): BookState {
+    return this.#state;
+  }
+
+  /** Changes values of `state`, durably. */
+  async remember(changed: Partial<BookState>): Promise<void> {
+    await this.store.write(() => {
+      const statement = this.store.statement("INSERT OR REPLACE INTO state VALUES (?, ?)");
+      for (const [name, value] of Object.entries(changed)) statement.run(name, JSON.stringify(value));
+    });
+    this.#state = { ...this.#state, ...changed };
   }
 
   /** Number of stored certificates that this validator helped to sign. */
   get count(): number {
-    return this.#count;
+    return this.#signed(this.#state.firstPeriod, Number.MAX_SAFE_INTEGER);
+  }
+
+  /** Returns the number of this validator's signatures in a stored period. */
+  countOf(period: number): number {
+    return this.#signed(Math.max(period, this.#state.firstPeriod), period);
+  }
+
+  #signed(first: number, last: number): number {
+    const sql = "SELECT coalesce(sum(signed), 0) AS signed FROM periods WHERE period BETWEEN ? AND ?";
+    return (this.store.statement(sql).get(first, last) as { signed: number }).signed;
   }
 
   /**
-   * Claims the serial for `message`, durably. A repeated claim for the same bytes succeeds. @throws SwarmkeepError
-   * `serial-taken` with the next free k
+   * Claims the serial for `message`, durably. A repeated claim for the same bytes succeeds.
+   * @param facts of a device's or a server's certificate, for its registrar
+   * @throws SwarmkeepError `serial-taken` with the next free k
    */
-  async claim(given: DeviceSerial, message: Uint8Array, form: Form = FORM.compact): Promise<void> {
-    const serial = { ...given, k: given.k + form * X509_BIT };
-    const digest = digestOf(message);
-    const serials = this.#serials(serial);
-    const taken = serials.get(serial.k);
-    if (taken !== undefined) {
-      if (!equalBytes(taken.digest, digest)) throw serialTaken(given, nextOf(serials));
-      await taken.stored;
-      return;
-    }
-    await this.#take(serial, digest, false);
+  async claim(
+    serial: DeviceSerial,
+    message: Uint8Array,
+    form: Form = FORM.compact,
+    facts?: CertificateFacts,
+  ): Promise<void> {
+    const entry = serialDigits(serial, form) + digestOf(message);
+    const listed = facts === undefined ? [] : [entryOfFacts(serial.index, facts)];
+    const waiting = { ...serial };
+    failpoint("issued.before-append");
+    this.#waiting.add(waiting);
+    await this.store
+      .write(() => {
+        if (!this.#isClaimed(serial, entry)) this.#insert(entry, true);
+        this.certificates.add(listed);
+      })
+      .finally(() => this.#waiting.delete(waiting));
+    failpoint("issued.after-append");
   }
 
   /** Checks that `claim` would succeed now, and records nothing. @throws SwarmkeepError `serial-taken` with the next free k */
   expectFree(serial: DeviceSerial, message: Uint8Array, form: Form = FORM.compact): void {
-    const serials = this.#periods.get(serial.period)?.get(serial.index);
-    const taken = serials?.get(serial.k + form * X509_BIT);
-    if (serials && taken && !equalBytes(taken.digest, digestOf(message))) throw serialTaken(serial, nextOf(serials));
+    this.#isClaimed(serial, serialDigits(serial, form) + digestOf(message));
   }
 
-  /** Takes over records of the previous committee, durably. Serials that are already claimed do not change. */
-  async inherit(records: readonly IssuedRecord[]): Promise<void> {
-    const added = records.filter((record) => !this.#serials(record).has(record.k));
-    await Promise.all(added.map(({ digest, ...serial }) => this.#take(serial, digest, true)));
+  /** @throws SwarmkeepError `serial-taken` if the serial stands for other bytes */
+  #isClaimed(serial: DeviceSerial, entry: Entry): boolean {
+    const taken = this.#taken(entry);
+    if (taken === undefined || taken === entry) return taken === entry;
+    throw serialTaken(serial, this.nextSerial(serial.index, serial.period));
+  }
+
+  /** Returns the stored entry with the same serial and form. */
+  #taken(entry: Entry): Entry | undefined {
+    return this.#lastWith(entry.slice(0, SERIAL_DIGITS));
+  }
+
+  #lastWith(prefix: string): Entry | undefined {
+    const sql = "SELECT lower(hex(entry)) AS found FROM claims WHERE entry BETWEEN ? AND ? ORDER BY entry DESC LIMIT 1";
+    return (this.store.statement(sql).get(...around(prefix)) as { found: Entry } | undefined)?.found;
+  }
+
+  #insert(entry: Entry, isOwn: boolean): void {
+    const counting = "INSERT INTO periods VALUES (?, 1) ON CONFLICT DO UPDATE SET signed = signed + 1 RETURNING signed";
+    const period = Number.parseInt(entry.slice(12, 24), 16);
+    const own = isOwn ? (this.store.statement(counting).get(period) as { signed: number }).signed : 0;
+    this.store.statement("INSERT INTO claims VALUES (?, ?)").run(bytesOf(entry), own);
   }
 
   /**
-   * All records. Positions in this array never change: later ones are appended, and `forgetBefore` creates a new array.
+   * Takes over claims of the previous committee, durably. Serials that are already claimed do not change.
+   * @param entries ascending
    */
-  get records(): readonly IssuedRecord[] {
-    return this.#order;
+  inherit(entries: readonly Entry[]): Promise<void> {
+    const firsts = entries.filter((entry, i) => !entries[i - 1]?.startsWith(entry.slice(0, SERIAL_DIGITS)));
+    const next = "(SELECT substr(entry, 1, 16) FROM claims WHERE entry > substr(one, 1, 16) ORDER BY entry LIMIT 1)";
+    const sql = `${given("claims")} INSERT INTO claims (entry) SELECT one FROM given WHERE ${next} IS NOT substr(one, 1, 16)`;
+    return inSlices(this.store, firsts, (slice) => void this.store.statement(sql).run(bytesOf(slice.join(""))));
   }
 
-  async #take(serial: DeviceSerial, digest: Uint8Array, inherited: boolean): Promise<void> {
-    const serials = this.#serials(serial);
-    failpoint("issued.before-append");
-    // Recorded in memory first, so that a second request cannot claim the serial while the disk is busy.
-    const stored = this.#journal.append(encodeRecord({ ...serial, digest, inherited }));
-    serials.set(serial.k, { digest, inherited, stored });
-    try {
-      this.#begin(serial.period, await stored);
-    } catch (error) {
-      serials.delete(serial.k);
-      throw error;
-    }
-    this.#order.push({ ...serial, digest });
-    if (!inherited) this.#count += 1;
-    failpoint("issued.after-append");
+  /** Returns the claims of the first devices of a range, own ones and those taken over, from a period on. */
+  page(range: DeviceRange, period: number): Slice {
+    return this.#claims.page(range, periodsFrom(Math.max(period, this.#state.firstPeriod)));
+  }
+
+  /** Returns up to `limit` claims from a period on that follow `entry`, which may be empty. */
+  after(entry: Entry, limit: number, period: number): readonly Entry[] {
+    return this.#claims.after(entry, limit, periodsFrom(Math.max(period, this.#state.firstPeriod)));
   }
 
   /** Returns whether this validator has signed `message` for the device in a stored period, with any serial. */
   hasSigned(index: number, message: Uint8Array): boolean {
-    const digest = digestOf(message);
-    for (const devices of this.#periods.values()) {
-      for (const claim of devices.get(index)?.values() ?? []) {
-        if (!claim.inherited && equalBytes(claim.digest, digest)) return true;
-      }
-    }
-    return false;
+    const sql = "SELECT 1 FROM claims WHERE entry >= ? AND entry < ? AND own > 0 AND substr(entry, 17) = ? LIMIT 1";
+    const from = bytesOf(digits(index, 6) + digits(this.#state.firstPeriod, 6));
+    return this.store.statement(sql).get(from, keyOf(index + 1), bytesOf(digestOf(message))) !== undefined;
   }
 
-  /** Returns the first k of a device in a period for which no certificate of either form is recorded. */
+  /** Returns the first k of a device in a period from which no certificate of either form is recorded. */
   nextSerial(index: number, period: number): number {
-    const taken = this.#periods.get(period)?.get(index)?.keys() ?? [];
-    return [...taken].reduce((next, k) => Math.max(next, (k % X509_BIT) + 1), 0);
+    let next = 0;
+    for (const form of Object.values(FORM)) {
+      // The first two bytes of k have only the form.
+      const last = this.#lastWith(serialDigits({ index, period, k: 0 }, form).slice(0, -4));
+      if (last !== undefined) next = Math.max(next, (claimOf(last).k % X509_BIT) + 1);
+    }
+    for (const one of this.#waiting) if (one.index === index && one.period === period) next = Math.max(next, one.k + 1);
+    return next;
   }
 
-  /** Deletes periods before `period`, on disk as well: nothing more is signed for them. */
+  /**
+   * Yields SHA-256 of the first `count` messages that this validator signed in a period, as hexadecimal text in order of
+   * device and k. Later signatures do not change the result.
+   */
+  async *digests(period: number, count: number, range = ALL_DEVICES): AsyncGenerator<readonly string[]> {
+    if (count === 0 || this.countOf(period) === 0) return;
+    const filter = { where: "substr(entry, 7, 6) = ? AND own BETWEEN 1 AND ?", values: [keyOf(period), count] };
+    for await (const entries of this.#claims.pages(range, filter)) yield entries.map((one) => one.slice(SERIAL_DIGITS));
+  }
+
+  /** Ends the periods before `period`, for which nothing more is signed. `tidy` deletes their rows. */
   async forgetBefore(period: number): Promise<void> {
-    let forgotten = false;
-    for (const old of this.#periods.keys()) forgotten = (old < period && this.#periods.delete(old)) || forgotten;
-    if (!forgotten) return;
-    for (const old of this.#begins.keys()) if (old < period) this.#begins.delete(old);
-    this.#order = this.#order.filter((record) => record.period >= period);
-    await this.#journal.prune(Math.min(this.#journal.nextSequence, ...this.#begins.values()));
+    if (period > this.#state.firstPeriod) await this.remember({ firstPeriod: period });
   }
 
-  /** Returns SHA-256 of the messages that this validator signed in a period, in order of device and k. */
-  digests(period: number): Uint8Array[] {
-    return [...(this.#periods.get(period) ?? [])]
-      .toSorted(([a], [b]) => a - b)
-      .flatMap(([, serials]) => [...serials].toSorted(([a], [b]) => a - b).map(([, claim]) => claim))
-      .filter(({ inherited }) => !inherited)
-      .map(({ digest }) => digest);
+  /** Does the work that is due: lists the serials of a release, and deletes what is no longer kept. One run at a time. */
+  tidy(now: number, rules: SerialRules): Promise<void> {
+    return (this.#tidying ??= this.#tidy(now, rules).finally(() => (this.#tidying = undefined)));
   }
 
-  #begin(period: number, sequence: number): void {
-    this.#begins.set(period, Math.min(sequence, this.#begins.get(period) ?? Infinity));
+  async #tidy(now: number, rules: SerialRules): Promise<void> {
+    const { firstPeriod, sweptPeriod, swept, lacksSerials } = this.#state;
+    await this.certificates.forgetRecent(now, (recentFrom) => this.remember({ recentFrom }));
+    if (lacksSerials) {
+      for await (const entries of this.#claims.pages(ALL_DEVICES)) await this.listSerials(entries, rules);
+      await this.remember({ lacksSerials: false });
+    }
+    if (sweptPeriod < firstPeriod) {
+      await this.#claims.removeAll({ where: "substr(entry, 7, 6) < ?", values: [keyOf(firstPeriod)] });
+      await this.store.write(() => this.store.statement("DELETE FROM periods WHERE period < ?").run(firstPeriod));
+      await this.remember({ sweptPeriod: firstPeriod });
+    }
+    if (Math.abs(now - swept) < SWEEP_SECONDS) return;
+    await this.certificates.forget(now);
+    await this.refusals.forget(now);
+    await this.remember({ swept: now });
   }
 
-  #serials({ index, period }: DeviceSerial): Serials {
-    let devices = this.#periods.get(period);
-    if (devices === undefined) this.#periods.set(period, (devices = new Map()));
-    let serials = devices.get(index);
-    if (serials === undefined) devices.set(index, (serials = new Map()));
-    return serials;
+  /** Adds the serials of claims that a release made to the certificates, without details. @param claims ascending */
+  async listSerials(claims: readonly Entry[], { meshId, periodSeconds }: SerialRules): Promise<void> {
+    const list = (own: readonly Entry[]): void => {
+      const records = own.map(claimOf).filter(({ index }) => index < MEMBER_SERIALS);
+      const listed = new Set(records[0] && this.certificates.ofDevice(records[0].index).map(serialOf));
+      const entries = records.flatMap(({ index, period, k }) => {
+        const serial = hexOf(certificateSerial({ meshId, index, period, k: k % X509_BIT }));
+        const times = { notBefore: period * periodSeconds, expires: (period + 1) * periodSeconds };
+        return listed.has(serial)
+          ? []
+          : certificateEntry({ index, ...times, serial, key: digits(0, 32), way: "unknown" });
+      });
+      this.certificates.add(entries);
+    };
+    await Promise.all(byDevice(claims).map((own) => this.store.write(() => list(own))));
   }
-}
-
-/** Returns the next k that is free in both forms. */
-function nextOf(serials: Serials): number {
-  return Math.max(...[...serials.keys()].map((k) => k % X509_BIT)) + 1;
 }
 
 /**
@@ -235,6 +332,11 @@ function serialTaken({ index, period, k }: DeviceSerial, next: number): Swarmkee
 }
 
 /** Claims the serial of an X.509 certificate, permanently. */
-export function claimCertificate(issued: IssuedBook, serial: DeviceSerial, tbs: Uint8Array): () => Promise<void> {
-  return () => issued.claim(serial, tbs, FORM.x509);
+export function claimCertificate(
+  issued: IssuedBook,
+  serial: DeviceSerial,
+  tbs: Uint8Array,
+  facts?: CertificateFacts,
+): () => Promise<void> {
+  return () => issued.claim(serial, tbs, FORM.x509, facts);
 }

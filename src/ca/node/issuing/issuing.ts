@@ -29,6 +29,7 @@ import {
 } from "../../../committee/node/published.js";
 import { type Judged, expectSignedInTime, judgeAlsoLate } from "./late-repeats.js";
 import type { IssuanceQueue } from "./queue.js";
+import { requesterOf } from "../record/requesters.js";
 import type { WordProver } from "./word-prover.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -85,7 +86,7 @@ export interface IssuingOptions {
   readonly context: MeshContext;
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedBook;
-  readonly inheritance: Pick<Inheritance, "expectKnown">;
+  readonly inheritance: Pick<Inheritance, "learn">;
   readonly prover: WordProver;
   readonly checks: SignatureChecks;
   /** Nodes of manifests that devices have presented. */
@@ -164,6 +165,23 @@ export async function issue(
   });
 }
 
+/** Records the error with which a request of `CA_PATH.issue` ends, for the device's registrar. */
+export function noteRefusal(
+  options: IssuingOptions,
+  error: unknown,
+  request: Uint8Array,
+  channel: RequestChannel,
+): void {
+  const { context, signingStatus, issued, checks, nowSeconds } = options;
+  issued.refusals.note(error, "own", nowSeconds(), () => {
+    const { committee, projection, finalised } = signingStatus.inOffice();
+    const { generation, keys } = committee;
+    const former = formerKeys(projection, generation, nowSeconds());
+    const trust = { externalAad: context.separators.anchor, meshId: context.meshId, generation, keys, former };
+    return requesterOf(request, channel, { trust, ledger: issuanceLedger(projection, finalised), checks });
+  });
+}
+
 /** Records and signs a certificate that was judged in the term of `signer`. */
 async function sign(
   { signingStatus, issued, inheritance, prover }: IssuingOptions,
@@ -171,11 +189,11 @@ async function sign(
   order: IssuanceOrder,
   sessions: readonly FrostSignRequest[] | undefined,
 ): Promise<Uint8Array> {
-  inheritance.expectKnown(order.serial.period);
+  await inheritance.learn(order.serial);
   // At the newest block: the device may have been revoked while it waited.
   await prover.prove(order.serial.index, signingStatus.inOffice().finalised);
   await Promise.all([
-    issued.claim(order.serial, order.message),
+    issued.claim(order.serial, order.message, FORM.compact, { ...order.fields, way: "own" }),
     order.x509 === undefined ? undefined : issued.claim(order.serial, order.x509, FORM.x509),
   ]);
   // A member that left office in the meantime has reported its records to the next committee, and signs nothing more.

@@ -77,10 +77,10 @@ export function memberTopic(options: {
   readonly signingStatus: SigningStatus;
   readonly meshId: Uint8Array;
   readonly issued: IssuedBook;
-  readonly inheritance: Pick<Inheritance, "expectKnown">;
+  readonly inheritance: Pick<Inheritance, "learn">;
   readonly nowSeconds: () => number;
 }): FrostTopic {
-  return ({ seat, tlsKey, request }: FrostOrder) => {
+  return async ({ seat, tlsKey, request }: FrostOrder) => {
     const { signingStatus, meshId, issued, inheritance } = options;
     const { projection, committee, finalised } = signingStatus.inOffice();
     const terms = decodeMemberRequest(request ?? new Uint8Array());
@@ -99,8 +99,8 @@ export function memberTopic(options: {
     }
     const times = { blockTime: finalised.timestamp, certificatePeriodSeconds: periodSeconds(projection) };
     checkTerms(terms, MEMBER_CERTIFICATE, times, options.nowSeconds());
-    inheritance.expectKnown(period);
     const { scope, hosts, position } = fields;
+    await inheritance.learn({ index: MEMBER_SERIALS + position, period });
     const { generation } = committee;
     const serial = memberSerial(meshId, account, period, k);
     const certificate = { account, generation, scope, hosts, serial, notBefore, expires, key: keyOf(tlsKey) };

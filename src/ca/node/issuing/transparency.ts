@@ -3,55 +3,138 @@
  * certificates that it helped to sign, in a statement signed with its registered TLS key. A certificate can be traced
  * to its signers, and one without signers is detected (docs/protocol.md, section 9).
  */
-import { sha256 } from "@noble/hashes/sha2.js";
+import { createHash } from "node:crypto";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { MerkleStream } from "../../../base/crypto/merkle.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytesToSign, encodeSignedObject } from "../../../base/encoding/cose.js";
-import { merkleRoot } from "../../../base/crypto/merkle.js";
+import { HttpError } from "../../../base/net/error-body.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { bytesOf } from "../../record/entries.js";
+import type { DeviceRange } from "../../record/pages.js";
 import type { IssuedBook } from "./issued-book.js";
 
 const KIND = { typ: COSE_TYP.healthStatement, algorithm: COSE_ALG.es256 } as const;
-const EMPTY_ROOT = new Uint8Array(32);
 
-/**
- * Seconds for which a statement is reused: hashing a period of a large fleet takes time, and any client may request it.
- */
+/** Least number of seconds for which a statement is reused, since any client may request it. */
 const KEPT_SECONDS = 30;
-/** Maximum number of stored statements, including those of periods without data. */
+/** Signatures for which it is reused a second longer: hashing then takes some 2 % of a processor at any size. */
+const SIGNATURES_PER_SECOND = 5_000;
+/** Most signatures that are hashed while the client waits. */
+const AWAITED = 200_000;
+/** Maximum number of stored statements. */
 const KEPT_STATEMENTS = 64;
+/** Maximum number of digests in one answer. */
+export const MAXIMUM_DIGESTS = 32_768;
+
+type Signatures = Pick<IssuedBook, "countOf" | "digests">;
+
+interface Tree {
+  readonly count: number;
+  readonly root: Uint8Array;
+  /** Seconds since 1970 at which there were `count` signatures. */
+  readonly time: number;
+}
+
+const sha256 = (bytes: Uint8Array): Uint8Array => createHash("sha256").update(bytes).digest();
 
 /** Health statements: COSE_Sign1 over CBOR [period, count, root, time]; root is zero if nothing was signed. */
 export class HealthStatements {
-  readonly #issued: IssuedBook;
+  readonly #issued: Signatures;
   readonly #identity: TlsIdentity;
   readonly #externalAad: Uint8Array;
-  readonly #kept = new BoundedMap<number, { readonly time: number; readonly statement: Uint8Array }>(KEPT_STATEMENTS);
+  readonly #kept = new BoundedMap<number, Tree & { readonly statement: Uint8Array }>(KEPT_STATEMENTS);
+  /** By period. Only stored periods have signatures. */
+  readonly #hashing = new Map<number, Promise<Uint8Array>>();
 
   /** @param externalAad separator of the TrustAnchor. */
-  constructor(issued: IssuedBook, identity: TlsIdentity, externalAad: Uint8Array) {
+  constructor(issued: Signatures, identity: TlsIdentity, externalAad: Uint8Array) {
     this.#issued = issued;
     this.#identity = identity;
     this.#externalAad = externalAad;
   }
 
-  /** Returns the statement of a period, at most half a minute old. */
-  statement(period: number, now: number): Uint8Array {
+  /**
+   * Returns a recent statement of a period. A large period is hashed in the background, and its previous statement is
+   * returned meanwhile. @throws HttpError `statement-pending` (503) if there is none
+   */
+  async statement(period: number, now: number): Promise<Uint8Array> {
     const known = this.#kept.get(period);
-    if (known !== undefined && Math.abs(now - known.time) < KEPT_SECONDS) return known.statement;
-    const digests = this.#issued.digests(period);
-    const root = digests.length === 0 ? EMPTY_ROOT : merkleRoot(sha256, digests);
-    const payload = encodeCbor([period, digests.length, root, now]);
-    const signature = signWithTlsKey(this.#identity, bytesToSign(KIND, this.#externalAad, payload));
-    const statement = encodeSignedObject({ ...KIND, payload, signature });
-    this.#kept.set(period, { time: now, statement });
+    const seconds = Math.max(KEPT_SECONDS, (known?.count ?? 0) / SIGNATURES_PER_SECOND);
+    if (known !== undefined && Math.abs(now - known.time) < seconds) return known.statement;
+    const count = this.#issued.countOf(period);
+    // Not stored: requests for other periods would displace the statements that took time.
+    if (count === 0) return this.#sign(period, { count, root: new Uint8Array(32), time: now });
+    if (count === known?.count) return this.#keep(period, { ...known, time: now });
+    let hashing = this.#hashing.get(period);
+    if (hashing === undefined) {
+      hashing = this.#hash(period, count, now).finally(() => this.#hashing.delete(period));
+      this.#hashing.set(period, hashing);
+    }
+    if (count <= AWAITED) return hashing;
+    hashing.catch(() => undefined);
+    if (known !== undefined) return known.statement;
+    throw statementPending(period, count);
+  }
+
+  async #hash(period: number, count: number, time: number): Promise<Uint8Array> {
+    const tree = new MerkleStream(sha256);
+    for await (const digests of this.#issued.digests(period, count)) {
+      const all = bytesOf(digests.join(""));
+      for (let at = 0; at < all.length; at += 32) tree.add(all.subarray(at, at + 32));
+    }
+    // The period was deleted meanwhile.
+    if (tree.count !== count) throw statementPending(period, count);
+    return this.#keep(period, { count, root: Uint8Array.from(tree.root()), time });
+  }
+
+  #keep(period: number, tree: Tree): Uint8Array {
+    const statement = this.#sign(period, tree);
+    this.#kept.set(period, { ...tree, statement });
     return statement;
+  }
+
+  #sign(period: number, { count, root, time }: Tree): Uint8Array {
+    const payload = encodeCbor([period, count, root, time]);
+    const signature = signWithTlsKey(this.#identity, bytesToSign(KIND, this.#externalAad, payload));
+    return encodeSignedObject({ ...KIND, payload, signature });
   }
 }
 
-/** Returns the digests of a period in the order of the tree: CBOR array of 32-byte strings. */
-export function signedDigests(issued: IssuedBook, period: number): Uint8Array {
-  return encodeCbor(issued.digests(period));
+function statementPending(period: number, count: number): HttpError {
+  return new HttpError(`this validator is hashing its ${count} signatures of period ${period}`, {
+    status: 503,
+    kind: "network",
+    code: "statement-pending",
+    advice: "Request the statement again after the time in Retry-After.",
+    retryAfter: Math.ceil(count / AWAITED),
+  });
+}
+
+/**
+ * Returns the digests of a range of devices in a period, in the order of the tree: CBOR array of 32-byte strings.
+ * @param count that of a statement, to leave out later signatures
+ * @throws SwarmkeepError `too-many-digests`
+ */
+export async function signedDigests(
+  issued: Signatures,
+  period: number,
+  range: DeviceRange,
+  count = issued.countOf(period),
+): Promise<Uint8Array> {
+  const found: Uint8Array[] = [];
+  for await (const digests of issued.digests(period, count, range)) {
+    if (found.length + digests.length > MAXIMUM_DIGESTS) {
+      throw new SwarmkeepError(`the requested devices have more than ${MAXIMUM_DIGESTS} digests in period ${period}`, {
+        kind: "usage",
+        code: "too-many-digests",
+        advice: "Request fewer devices at a time, with the parameters `from` and `to`.",
+      });
+    }
+    for (const digest of digests) found.push(bytesOf(digest));
+  }
+  return encodeCbor(found);
 }

@@ -17,7 +17,6 @@ import { type Exchange, type RunningServer, startServer } from "../../../../src/
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
-import { type Journal, openJournal } from "../../../../src/base/runtime/journal.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { CREDENTIAL_FORM, derivedSecret } from "../../../../src/ca/core/acme/credential.js";
@@ -74,7 +73,7 @@ export interface Validator extends AcmeServer {
   readonly service: AcmeService;
   readonly folder: string;
   readonly server: RunningServer;
-  readonly journal: Journal;
+  readonly issued: IssuedBook;
 }
 
 /** Returns the records of one validator whose fellow members all fail. */
@@ -236,13 +235,13 @@ export class AcmeMesh {
       clock: systemClock,
       log: silentLogger,
     });
-    const journal = await openJournal(join(folder, "issued"));
+    const issued = await IssuedBook.open(join(folder, "issued"));
     const revoked = { has: (serial: Uint8Array) => this.revoked.has(Buffer.from(serial).toString("hex")) };
     const service = new AcmeService({
       ...issuing,
       signingStatus,
       records,
-      issued: await IssuedBook.open(journal),
+      issued,
       devices: new TokenBuckets({ perSecond: 100, burst: 100 }),
       revoking: { ...issuing, signingStatus, bls: blstBls, revoked },
       settings: { acmeResolvers: [this.names.endpoint] },
@@ -279,7 +278,7 @@ export class AcmeMesh {
       service,
       folder,
       server,
-      journal,
+      issued,
       directory,
       publish,
       agent: this.agent,
@@ -287,8 +286,8 @@ export class AcmeMesh {
   }
 
   async #close(number: number): Promise<void> {
-    const { service, server, records, journal } = this.at(number);
+    const { service, server, records, issued } = this.at(number);
     service.close();
-    await Promise.all([server.close(0), records.close(), journal.close()]);
+    await Promise.all([server.close(0), records.close(), issued.close()]);
   }
 }

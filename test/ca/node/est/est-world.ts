@@ -28,7 +28,6 @@ import { type EstRequest, decodeEstRequest } from "../../../../src/ca/core/est/e
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
-import { openJournal } from "../../../../src/base/runtime/journal.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
@@ -190,7 +189,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
   };
   const path = await scratchFolder();
   const folder = await openDataFolder(join(path, "validator"), "validator");
-  const journal = await openJournal(await folder.folder("issued"));
+  const issued = await IssuedBook.open(await folder.folder("issued"));
   const peers = {
     seats: [2, 3, 4],
     async post(_seat: number, _path: string, body: Uint8Array) {
@@ -213,8 +212,8 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
   const issuing: IssuingOptions = {
     context,
     signingStatus,
-    issued: await IssuedBook.open(journal),
-    inheritance: { expectKnown: () => undefined } as unknown as Inheritance,
+    issued,
+    inheritance: { learn: async () => undefined } as unknown as Inheritance,
     prover: { prove: async () => undefined } as unknown as WordProver,
     checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),
@@ -245,7 +244,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
     },
     async close() {
       await service.close();
-      await journal.close();
+      await issued.close();
       await folder.close();
     },
   });

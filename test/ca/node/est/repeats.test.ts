@@ -6,7 +6,6 @@ import { expect } from "chai";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
 import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
-import { openJournal } from "../../../../src/base/runtime/journal.js";
 import { type EstProof, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
 import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
@@ -42,8 +41,7 @@ describe("a repeated request of an EST client", () => {
   async function start(seat: number): Promise<void> {
     await opened.get(seat)?.close();
     const own = await openDataFolder(join(folder, String(seat)), "validator");
-    const journal = await openJournal(await own.folder("issued"));
-    const issued = await IssuedBook.open(journal);
+    const issued = await IssuedBook.open(await own.folder("issued"));
     const service = await EstService.open({
       ...world.issuing,
       issued,
@@ -57,7 +55,7 @@ describe("a repeated request of an EST client", () => {
     member(seat).topics = { [FROST_KIND.est]: service.topic };
     member(seat).routes = [signedRoute(issued)];
     const close = async (): Promise<void> => {
-      for (const part of [service, journal, own]) await part.close();
+      for (const part of [service, issued, own]) await part.close();
     };
     opened.set(seat, { service, issued, close });
   }

@@ -1,198 +1,211 @@
-/** Records that a committee takes over from earlier ones, even if one of them could not do so in time. */
+/** Claims that a committee takes over from earlier ones, of this version and of the releases. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { hexlify } from "ethers";
 
-import type { Office, Projection } from "../../../../src/base/ledger/projection.js";
-import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
-import { MemberServers } from "../../../../src/ca/client/member-servers.js";
-import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import {
   type IssuedRecord,
   MAXIMUM_SERIALS,
   decodeSerialsAnswer,
+  decodeSerialsRequest,
   encodeSerialsAnswer,
   encodeSerialsRequest,
 } from "../../../../src/ca/core/issued-serials.js";
-import { systemClock } from "../../../../src/base/runtime/clock.js";
-import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
-import { silentLogger } from "../../../../src/base/runtime/log.js";
-import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
-import { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
-import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
-import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
-import { eventually } from "../../../e2e/waiting.js";
-import { closeAll, serve } from "../../../base/net/server-fixture.js";
-import { removeScratchFolders, scratchFolder, scratchJournal } from "../../../base/runtime/scratch.js";
-import { address } from "../../../committee/node/addresses.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { END_OF_INDEXES, claimEntry, claimOf, hexOf } from "../../../../src/ca/record/entries.js";
+import { decodeHandoverRequest, encodeHandoverRequest, encodeRecordPage } from "../../../../src/ca/record/pages.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import {
+  type Member,
+  PERIOD,
+  PERIOD_SECONDS,
+  RecordMesh,
+  down,
+  factsOf,
+  notFound,
+  until,
+} from "../record/record-mesh.js";
 
-const PERIOD = 3_600;
-const NOW = 1_900_000_000;
-const MEMBERS = [1, 2, 3, 4].map((number) => address(number));
-const OWN = address(9);
-const office = (ceremony: number, committee = MEMBERS): Office =>
-  ({ generation: 1n, epoch: BigInt(ceremony), ceremony: BigInt(ceremony), committee }) as unknown as Office;
-const [FIRST, SECOND, THIRD] = [office(1), office(2), office(3, [OWN, ...MEMBERS.slice(0, 3)])];
-const nameOf = ({ ceremony }: Office): string => `1/${ceremony}/${ceremony}`;
-const record = (index: number): IssuedRecord => ({
+const record = (index: number, period = PERIOD): IssuedRecord => ({
   index,
-  period: Math.floor(NOW / PERIOD),
+  period,
   k: 0,
   digest: new Uint8Array(32).fill(index),
 });
+const devicesAt = ({ issued }: Member): number[] => issued.after("", 100_000, 0).map((entry) => claimOf(entry).index);
+const many = (count: number): IssuedRecord[] => Array.from({ length: count }, (_, index) => record(index));
 
-interface Answer {
-  readonly known: Office | null;
-  readonly records: readonly IssuedRecord[];
-  /** Position at which the response continues. */
-  readonly next?: number;
+/** Answers like a member of a release: only the whole report, in order of arrival. */
+function released(records: readonly IssuedRecord[], known: string | null = "1/1/1"): Member["answer"] {
+  return async (path, body) => {
+    if (path !== CA_PATH.counters) throw notFound();
+    const { offset } = decodeSerialsRequest(body);
+    const page = records.slice(offset, offset + MAXIMUM_SERIALS);
+    return encodeSerialsAnswer({
+      records: page,
+      next: page.length < MAXIMUM_SERIALS ? null : offset + page.length,
+      known,
+    });
+  };
 }
 
-describe("counters taken over by a committee", function () {
-  afterEach(closeAll);
-  after(removeScratchFolders);
+describe("counters taken over by a committee", () => {
+  afterEach(removeScratchFolders);
 
-  /**
-   * This validator in the third committee, with the given responses of earlier members; undefined for an unavailable
-   * one.
-   */
-  async function world(answers: readonly (Answer | undefined)[]) {
-    const contacts = new Map<string, object>();
-    /** Number of requests to each member. */
-    const asked: number[] = [];
-    for (const [i, answer] of answers.entries()) {
-      if (answer === undefined) continue;
-      const { known, records, next = null } = answer;
-      const body = encodeSerialsAnswer({ records, next, known: known && nameOf(known) });
-      const { server, identity } = await serve({
-        routes: [
-          {
-            method: "POST",
-            path: CA_PATH.counters,
-            handle: () => {
-              asked[i] = (asked[i] ?? 0) + 1;
-              return { body };
-            },
-          },
-        ],
-      });
-      const contact = { tlsPin: hexlify(identity.pin), endpoint: formatEndpoint(server), scope: "" };
-      contacts.set(MEMBERS[i] as string, { contact });
+  it("are those that more than f previous members report, over many pages of different lengths", async () => {
+    const mesh = await RecordMesh.found(5);
+    const all = many(9_000);
+    for (const number of [1, 2, 3, 4]) {
+      // Each has signed three quarters, and one serial alone.
+      const own = [...all.filter(({ index }) => index % 4 !== number - 1), record(10_000 + number)];
+      await mesh.at(number).issued.inherit(own.map(claimEntry));
     }
-    const projection = {
-      genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD), phaseSeconds: 10n } },
-      member: (account: string) => contacts.get(account),
-      takeoverOf: (one: Office) =>
-        one === SECOND ? { before: FIRST } : one === THIRD ? { before: SECOND } : undefined,
-    } as unknown as Projection;
-    const folder = await scratchFolder();
-    const signingStatus = new SigningStatus(projection);
-    signingStatus.doubts = () => undefined;
-    const issued = await IssuedBook.open(await scratchJournal(join(folder, "issued")));
-    const path = join(folder, "inherited");
-    const { identity } = await serve();
-    const inheritance = new Inheritance({
-      signingStatus,
-      issued,
-      channel: {
-        credentials: () => ({ key: identity.key, chain: [identity.certificate] }),
-        servers: new MemberServers({
-          trust: () => undefined,
-          nowSeconds: () => NOW,
-          signatures: nativeSignatures,
-          bareAfterEnd: true,
-        }),
-      },
-      account: OWN,
-      path,
-      clock: systemClock,
-      log: silentLogger,
-    });
-    await inheritance.begin(THIRD, { office: SECOND, isDisputed: false }, NOW, true);
-    const isKnown = (): boolean => {
-      try {
-        inheritance.expectKnown(Math.floor(NOW / PERIOD));
-        return true;
-      } catch (error) {
-        if (error instanceof SwarmkeepError && error.code === "counters-pending") return false;
-        throw error;
-      }
-    };
-    return { inheritance, issued, isKnown, path, asked, signingStatus };
-  }
-
-  const untilKnown = (isKnown: () => boolean): Promise<true> =>
-    eventually("the counters are known", async () => (isKnown() ? true : undefined));
-
-  it("are those of the previous committee, if enough of its members had all earlier ones", async () => {
-    const whole = { known: SECOND, records: [record(1), record(2)] };
-    const { inheritance, issued, isKnown, path } = await world([whole, whole, { known: null, records: [] }, whole]);
-    await untilKnown(isKnown);
-    expect(issued.records).to.deep.equal(whole.records);
-    expect((await readFile(path, "utf8")).trim()).to.equal(nameOf(THIRD));
-    inheritance.close();
+    await mesh.rotate([5, 1, 2, 3]);
+    await mesh.settled([5, 1]);
+    expect(devicesAt(mesh.at(5))).to.deep.equal(all.map(({ index }) => index));
+    expect(devicesAt(mesh.at(1))).to.deep.equal([...all.map(({ index }) => index), 10_001]);
+    expect((await readFile(join(mesh.at(5).folder, "inherited"), "utf8")).trim()).to.equal("1/2/2");
+    expect(await codeOf(mesh.at(5).issued.claim(record(8_999), Uint8Array.of(1)))).to.equal("serial-taken");
   });
 
-  it("are not read from a report that never ends", async () => {
-    const whole = { known: SECOND, records: [record(1)] };
-    const endless = { known: SECOND, records: [record(1)], next: 1 };
-    const { inheritance, issued, isKnown, asked } = await world([endless, whole, whole, whole]);
-    await untilKnown(isKnown);
-    expect(issued.records).to.deep.equal(whole.records);
-    expect(asked[0]).to.be.below(20);
-    inheritance.close();
+  it("are fetched for a device that asks before its turn, without waiting for a member that is down", async () => {
+    const mesh = await RecordMesh.found(5);
+    await mesh.sign([1, 2, 4], 70_000);
+    mesh.at(4).answer = down;
+    // The clock stands still, so the first page of the whole report waits for that member for ever.
+    await mesh.rotate([5, 1, 2, 3]);
+    const { inheritance, issued } = mesh.at(5);
+    await inheritance.learn({ index: 70_000, period: PERIOD });
+    expect([inheritance.isPending, issued.nextSerial(70_000, PERIOD)]).to.deep.equal([true, 1]);
+    await mesh.settled([5], true);
+  });
+
+  it("are unknown while fewer than n - f previous members respond, except for later periods", async () => {
+    const mesh = await RecordMesh.found(5);
+    await mesh.sign([1, 3, 4], 7);
+    const { answer } = mesh.at(3);
+    mesh.at(3).answer = mesh.at(4).answer = down;
+    await mesh.rotate([5, 1, 2, 3]);
+    const { inheritance, issued } = mesh.at(5);
+    const learning = codeOf(inheritance.learn({ index: 7, period: PERIOD }));
+    await mesh.clock.sleep(1);
+    await mesh.time.advance(2_000);
+    expect(await learning).to.equal("counters-pending");
+    await inheritance.learn({ index: 7, period: PERIOD + 1 });
+    mesh.at(3).answer = answer;
+    await mesh.settled([5], true);
+    expect(issued.nextSerial(7, PERIOD)).to.equal(1);
+  });
+
+  it("wait for a slow member if its report decides about a serial", async () => {
+    const mesh = await RecordMesh.found(5);
+    // Member 2 has signed it too, and conceals that.
+    await mesh.sign([1, 4], 7);
+    const { answer } = mesh.at(4);
+    let [asked, isSlow] = [0, true];
+    mesh.at(4).answer = async (...request) => {
+      if (decodeHandoverRequest(request[1]).from === 7) asked += 1;
+      return isSlow ? down(...request) : answer(...request);
+    };
+    await mesh.rotate([5, 1, 2, 3]);
+    const learnt = mesh.at(5).inheritance.learn({ index: 7, period: PERIOD });
+    await Promise.race([learnt, until(() => asked >= 3)]);
+    isSlow = false;
+    await learnt;
+    expect(mesh.at(5).issued.nextSerial(7, PERIOD)).to.equal(1);
   });
 
   it("are requested from earlier committees if too few members could take them over in time", async () => {
-    // One member took the records over. Two returned too late, and know their own signatures in the previous committee.
-    // One is unavailable.
-    const { inheritance, issued, isKnown } = await world([
-      { known: SECOND, records: [record(1)] },
-      { known: FIRST, records: [record(1)] },
-      { known: FIRST, records: [record(1), record(7)] },
-      undefined,
-    ]);
-    await untilKnown(isKnown);
-    expect(issued.records, "what more than f report").to.deep.equal([record(1)]);
-    inheritance.close();
+    const mesh = await RecordMesh.found(9);
+    await mesh.sign([1, 2, 3], 7);
+    await mesh.rotate([5, 6, 7, 8], [6, 7, 8]);
+    await mesh.settled([5]);
+    await mesh.rotate([9, 5, 6, 7]);
+    await mesh.settled([9, 5, 6, 7]);
+    expect(devicesAt(mesh.at(9))).to.deep.equal([7]);
+    expect((await mesh.record().certificatesOf(7)).items).to.have.length(1);
   });
 
-  it("are sent in pages that do not change while old records are deleted, separately to each reader", async () => {
-    const { inheritance, issued, signingStatus } = await world([undefined, undefined, undefined, undefined]);
-    const period = Math.floor(NOW / PERIOD);
-    const records = Array.from({ length: MAXIMUM_SERIALS + 100 }, (_, index) => ({
-      ...record(index),
-      period: index < 50 ? period - 1 : period,
-    }));
-    await issued.inherit(records);
-    Object.assign(signingStatus.projection, { office: THIRD });
-    Object.assign(signingStatus, { committee: { epoch: Number(THIRD.epoch) } });
-    const read = (reader: string, offset: number) =>
-      decodeSerialsAnswer(inheritance.answer(encodeSerialsRequest({ ceremony: 3, offset }), reader));
+  it("are not slowed by a member that answers with one device at a time", async () => {
+    const mesh = await RecordMesh.found(5);
+    await mesh.sign([1, 2, 3], 50_000);
+    let asked = 0;
+    mesh.at(4).answer = async (_path, body) => {
+      asked += 1;
+      await mesh.clock.sleep(1);
+      return encodeRecordPage({ entries: [], end: decodeHandoverRequest(body).from + 1, known: "1/1/1", begins: 0 });
+    };
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    await mesh.settled([5], true);
+    expect(devicesAt(mesh.at(5))).to.deep.equal([50_000]);
+    expect(asked).to.be.above(0);
+  });
 
+  it("are read from members of a release, whose serials enter the record without details", async () => {
+    const mesh = await RecordMesh.found(8);
+    const records = many(MAXIMUM_SERIALS + 10).toReversed();
+    const short = records.filter(({ index }) => index % 1_000 === 0);
+    mesh.at(1).answer = released(records);
+    mesh.at(2).answer = released([...short, record(20_000), record(20_000)]);
+    mesh.at(3).answer = mesh.at(4).answer = released([]);
+    await mesh.rotate([5, 6, 7, 8], [8]);
+    await mesh.settled([5, 6, 7]);
+    expect(devicesAt(mesh.at(5))).to.deep.equal(short.map(({ index }) => index).toReversed());
+    const { items, begins } = await mesh.record().certificatesOf(1_000);
+    const serial = hexOf(factsOf(1_000, 0).serial);
+    expect(items).to.have.length(1);
+    expect(items[0]).to.include({ serial, way: "unknown", key: undefined, notBefore: PERIOD * PERIOD_SECONDS });
+    expect(begins).to.equal(PERIOD * PERIOD_SECONDS);
+    const tables = mesh.at(5).issued.store.statement("SELECT name FROM sqlite_schema WHERE name GLOB 'report*'").all();
+    expect(tables, "the reports are deleted").to.deep.equal([]);
+  });
+
+  it("are not read from a report that never ends", async () => {
+    const mesh = await RecordMesh.found(5);
+    await mesh.sign([1, 2, 3], 7);
+    const offsets = new Set<number>();
+    mesh.at(4).answer = async (path, body) => {
+      if (path !== CA_PATH.counters) throw notFound();
+      offsets.add(decodeSerialsRequest(body).offset);
+      return encodeSerialsAnswer({ records: [record(1)], next: 1, known: "1/1/1" });
+    };
+    await mesh.rotate([5, 1, 2, 3]);
+    await mesh.settled([5], true);
+    expect([devicesAt(mesh.at(5)), [...offsets]]).to.deep.equal([[7], [0]]);
+  });
+
+  it("are sent to a release in its pages, separately to each reader, and only for periods that it can sign", async () => {
+    const mesh = await RecordMesh.found();
+    const { issued, inheritance } = mesh.at(4);
+    const records = many(MAXIMUM_SERIALS + 100);
+    await issued.inherit([record(0, PERIOD - 1), ...records].map(claimEntry));
+    const read = (reader: string, offset: number) =>
+      decodeSerialsAnswer(inheritance.answer(encodeSerialsRequest({ ceremony: 2, offset }), reader));
+    expect(() => read("a", 0))
+      .to.throw()
+      .with.property("code", "statement-unknown");
+    await mesh.rotate([1, 2, 3, 4], [1, 2, 3, 4]);
     const first = read("a", 0);
-    expect(first.next).to.equal(MAXIMUM_SERIALS);
-    await issued.forgetBefore(period);
-    const another = read("b", 0);
+    expect(first).to.include({ next: MAXIMUM_SERIALS, known: "1/1/1" });
+    expect(() => read("b", MAXIMUM_SERIALS))
+      .to.throw()
+      .with.property("code", "report-over");
     const last = read("a", MAXIMUM_SERIALS);
-    expect([...first.records, ...last.records].map(({ index }) => index)).to.deep.equal(
-      records.map(({ index }) => index),
-    );
-    expect(another.records[0]?.index).to.equal(50);
-    expect(read("b", MAXIMUM_SERIALS)).to.deep.include({ next: null }).and.to.have.property("records").of.length(50);
+    expect(last.next).to.equal(null);
+    expect([...first.records, ...last.records].map(claimEntry).join()).to.equal(records.map(claimEntry).join());
     expect(() => read("a", MAXIMUM_SERIALS))
       .to.throw()
       .with.property("code", "report-over");
-    inheritance.close();
   });
 
-  it("are unknown while fewer than n - f members of the previous committee respond", async () => {
-    const whole = { known: SECOND, records: [record(1)] };
-    const { inheritance, isKnown } = await world([whole, whole, undefined, undefined]);
-    await new Promise((resolve) => setTimeout(resolve, 1_500));
-    expect(isKnown()).to.equal(false);
-    inheritance.close();
+  it("are shown to any validator, but certificates and refusals only to members", async () => {
+    const mesh = await RecordMesh.found(5);
+    const codes = (["claims", "certificates", "refusals"] as const).map((table) => {
+      const body = encodeHandoverRequest({ ceremony: 1, table, from: 0, to: END_OF_INDEXES, since: 0 });
+      return codeOf(mesh.at(1).answer(CA_PATH.records, body, mesh.at(5).account));
+    });
+    expect(await Promise.all(codes)).to.deep.equal(["done", "not-a-member", "not-a-member"]);
   });
 });

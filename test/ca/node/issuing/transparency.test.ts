@@ -1,24 +1,71 @@
 /** Health statements are available to any client, so each request must be cheap. */
+import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
+import { MerkleStream, merkleRoot } from "../../../../src/base/crypto/merkle.js";
+import { decodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
-import type { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
-import { HealthStatements } from "../../../../src/ca/node/issuing/transparency.js";
+import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { HealthStatements, MAXIMUM_DIGESTS, signedDigests } from "../../../../src/ca/node/issuing/transparency.js";
+import { ALL_DEVICES } from "../../../../src/ca/node/record/entry-table.js";
+import { claimEntry } from "../../../../src/ca/record/entries.js";
+import { closedLater, removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+
+const read = (bytes: Uint8Array) => decodeCbor(bytes, "value", { maximumLength: 10_000, maximumDepth: 4 }) as unknown[];
+/** The payload is the third element of the signed object, after its tag. */
+const payloadOf = (statement: Uint8Array) =>
+  read(read(statement.subarray(statement[0] === 0xd2 ? 1 : 0))[2] as Uint8Array);
+const digestOf = (index: number): Uint8Array => sha256(Uint8Array.of(index));
+
+async function statementsOf(issued: ConstructorParameters<typeof HealthStatements>[0]): Promise<HealthStatements> {
+  return new HealthStatements(issued, await tlsIdentity(await generateTlsKey()), new Uint8Array(32));
+}
 
 describe("health statements", () => {
-  it("are hashed once in half a minute for each period, however often they are requested", async () => {
-    let hashed = 0;
-    const digests = (): Uint8Array[] => {
-      hashed += 1;
-      return Array.from({ length: hashed }, () => new Uint8Array(32).fill(7));
+  after(removeScratchFolders);
+
+  it("have the root of a whole tree for each number of leaves", () => {
+    const [stream, leaves] = [new MerkleStream(sha256), [] as Uint8Array[]];
+    for (let index = 0; index < 70; index++) {
+      stream.add(digestOf(index));
+      leaves.push(digestOf(index));
+      expect(stream.root()).to.deep.equal(merkleRoot(sha256, leaves));
+    }
+  });
+
+  it("cover own signatures of a period in order of device, and their digests can be read after later ones", async () => {
+    const book = closedLater(await IssuedBook.open(await scratchFolder()));
+    const sign = (index: number, period = 7) => book.claim({ index, period, k: 0 }, Uint8Array.of(index));
+    for (const index of [5, 1, 3]) await sign(index);
+    await sign(4, 8);
+    await book.inherit([claimEntry({ index: 9, period: 7, k: 0, digest: digestOf(9) })]);
+    const statements = await statementsOf(book);
+    const first = await statements.statement(7, 1_000);
+    const digests = [1, 3, 5].map(digestOf);
+    expect(payloadOf(first)).to.deep.equal([7, 3, merkleRoot(sha256, digests), 1_000]);
+    await sign(2);
+    expect(await statements.statement(7, 1_029)).to.equal(first);
+    expect(read(await signedDigests(book, 7, ALL_DEVICES, 3))).to.deep.equal(digests);
+    expect(read(await signedDigests(book, 7, { from: 2, to: 5 }))).to.deep.equal([2, 3].map(digestOf));
+    expect(payloadOf(await statements.statement(7, 1_030))[1]).to.equal(4);
+    await book.forgetBefore(8);
+    expect(payloadOf(await statements.statement(7, 1_060))).to.deep.equal([7, 0, new Uint8Array(32), 1_060]);
+  });
+
+  it("of a large period are hashed in the background, once for all clients", async () => {
+    let passes = 0;
+    const issued = {
+      countOf: () => 4_500_000,
+      async *digests() {
+        passes += 1;
+        yield Array<string>(MAXIMUM_DIGESTS + 1).fill("07".repeat(32));
+        await new Promise(() => undefined);
+      },
     };
-    const identity = await tlsIdentity(await generateTlsKey());
-    const statements = new HealthStatements({ digests } as unknown as IssuedBook, identity, new Uint8Array(32));
-    const first = statements.statement(7, 1_000);
-    for (let second = 0; second < 30; second++) expect(statements.statement(7, 1_000 + second)).to.equal(first);
-    expect(hashed).to.equal(1);
-    expect(statements.statement(7, 1_030)).not.to.deep.equal(first);
-    expect(statements.statement(8, 1_030)).not.to.deep.equal(first);
-    expect(hashed).to.equal(3);
+    const statements = await statementsOf(issued);
+    for (const now of [1_000, 2_000]) expect(await codeOf(statements.statement(7, now))).to.equal("statement-pending");
+    expect(passes).to.equal(1);
+    expect(await codeOf(signedDigests(issued, 7, ALL_DEVICES))).to.equal("too-many-digests");
   });
 });

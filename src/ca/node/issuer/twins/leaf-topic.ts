@@ -37,7 +37,10 @@ const ORDERS = { perSecond: 0.2, burst: 24, maximumKeys: 100_000 } as const;
 /** Number of verified originals that are kept for further attempts and repeated requests. */
 const VERIFIED = 1_024;
 
-export interface OriginalsOptions extends Pick<IssuingOptions, "signingStatus" | "prover" | "checks" | "nowSeconds"> {
+export interface OriginalsOptions extends Pick<
+  IssuingOptions,
+  "signingStatus" | "issued" | "prover" | "checks" | "nowSeconds"
+> {
   readonly chain: Pick<ChainStore, "current">;
   readonly fleets: Pick<FleetIssuers, "ofDevice" | "learnSoon">;
 }
@@ -94,7 +97,7 @@ export class Originals {
   }
 
   readonly topic: IssuerTopic = async (request, issuer, owner) => {
-    const { chain, fleets, nowSeconds } = this.#options;
+    const { chain, fleets, issued, nowSeconds } = this.#options;
     const { certificate, ...names } = decodeLeafOrder(request);
     const now = nowSeconds();
     const inCharge = leafIssuer(chain.current() ?? { issuers: [] }, issuer.generation, now);
@@ -109,7 +112,12 @@ export class Originals {
     expectPermittedNames(original, issuer);
     const serial = bytesToHex(original.leaf.serial);
     expectToken(this.#orders.take(`${owner} ${serial}`), `of seat ${owner} for a twin of serial ${serial}`);
-    if (names.uriName === this.keepsUriName(original)) return twinToSign(original, issuer, names);
+    if (names.uriName === this.keepsUriName(original)) {
+      const { holder, leaf } = original;
+      const tbs = twinToSign(original, issuer, names);
+      if (holder.kind !== "member") issued.certificates.mark(holder.index, { ...leaf, way: "twin" });
+      return tbs;
+    }
     fleets.learnSoon();
     throw refused(
       "uri-name-differs",

@@ -1,0 +1,240 @@
+/**
+ * One handover of records, as a new member reads it (docs/protocol.md, sections 13.5 and 13.6). It takes over the
+ * claims, then the certificates, then the refusals, each in order of the devices. A device that asks before its turn
+ * has its claims fetched alone, so issuance does not wait for the size of the fleets.
+ */
+import { ZeroAddress } from "ethers";
+
+import type { Office } from "../../../base/ledger/projection.js";
+import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
+import { failpoint } from "../../../base/runtime/failpoint.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
+import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
+import { isChainWhole } from "../../core/issued-serials.js";
+import { END_OF_INDEXES, RECORD_KEPT, type Table, byDevice, refusalOf } from "../../record/entries.js";
+import {
+  GRACE_MILLISECONDS,
+  RecordReader,
+  type RecordSource,
+  type Report,
+  beginningOf,
+  confirmed,
+  confirmedCertificates,
+  countsOf,
+} from "../../record/merging.js";
+import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
+import type { IssuedBook, SerialRules } from "./issued-book.js";
+import { PreviousMember } from "./previous-members.js";
+
+/** Devices whose claims are fetched alone at the same time. */
+const MAXIMUM_LOOKUPS = 64;
+/** Seconds before the last handover from which certificates are requested again, for clocks and late twins. */
+const OVERLAP_SECONDS = 3_600;
+/** Refusals of each kind and device that are taken from one member, which so cannot displace those of the others. */
+const RELAYED = { proven: 4, unproven: 1 } as const;
+
+export interface HandoverOptions extends SerialRules {
+  readonly signingStatus: SigningStatus;
+  readonly issued: IssuedBook;
+  /** Connects to the members of a committee, except the one in the seat `own`. */
+  readonly connect: (accounts: ReadonlyMap<number, string>, own: number | undefined) => Peers;
+  /** Account of this member. */
+  readonly account: string;
+  readonly clock: Clock;
+  readonly office: Office;
+  readonly before: Office;
+  /** Seconds of the block in which `office` began. */
+  readonly time: number;
+  /** Milliseconds for which members that may be gone are waited for. */
+  readonly patience: number;
+  /** Reads this member's own records; undefined if they are incomplete. */
+  readonly own: ((request: HandoverRequest) => RecordPage) | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** An earlier committee. */
+interface Earlier {
+  readonly peers: Peers;
+  readonly members: readonly PreviousMember[];
+  readonly hadSeat: boolean;
+  readonly reader: RecordReader;
+  /** By table: the number of reports that it still gave after `patience`. */
+  readonly remaining: Map<Table, number>;
+}
+
+/** Returns the first period for which a committee that takes office at `time` can sign. */
+export const firstPeriodAt = (time: number, periodSeconds: number): number =>
+  Math.max(0, Math.floor((time - CLOCK_SKEW_SECONDS) / periodSeconds));
+
+export class Handover {
+  /** Devices below these indexes are taken over. */
+  readonly reached: Record<Table, number> = { claims: 0, certificates: 0, refusals: 0 };
+  /** Numbers of entries that more than f members reported. */
+  readonly taken = { claims: 0, certificates: 0 };
+  readonly #options: HandoverOptions;
+  readonly #earlier = new Map<string, Earlier>();
+  readonly #lookups = new Map<number, Promise<boolean>>();
+  readonly #since: Record<Table, number>;
+  /** Whether n - f members reported all certificates, and the time from which they have them. */
+  #record: { readonly isWhole: boolean; readonly begins: number } = { isWhole: true, begins: Infinity };
+
+  constructor(options: HandoverOptions) {
+    this.#options = options;
+    const { issued, time, periodSeconds } = options;
+    const certificates = Math.max(0, issued.state.through - OVERLAP_SECONDS);
+    const refusals = Math.max(certificates, time - RECORD_KEPT.seconds);
+    this.#since = { claims: firstPeriodAt(time, periodSeconds), certificates, refusals };
+  }
+
+  /** Number of committees that were asked. */
+  get offices(): number {
+    return this.#earlier.size;
+  }
+
+  /** Takes over a whole table. @throws the signal's reason; errors of the database */
+  async takeOver(table: Table): Promise<void> {
+    const { before, office, signal } = this.#options;
+    while (this.reached[table] < END_OF_INDEXES) {
+      const range = { from: this.reached[table], to: END_OF_INDEXES };
+      this.reached[table] = await this.#take(table, range, before, [officeName(office)], signal, false);
+    }
+  }
+
+  /** Takes over the certificates, and notes how complete they are. @returns false if too few members reported them */
+  async takeOverCertificates(): Promise<boolean> {
+    const { issued, office, time, periodSeconds } = this.#options;
+    await this.takeOver("certificates");
+    const { isWhole, begins: reported } = this.#record;
+    const earliest = Math.min(reported, issued.state.begins ?? Infinity, this.#since.claims * periodSeconds);
+    await issued.remember(
+      isWhole
+        ? { known: officeName(office), through: time, begins: earliest }
+        : { begins: issued.state.begins ?? time },
+    );
+    return isWhole;
+  }
+
+  /** Takes over the claims of one device. @returns false if that fails within the grace and a little more */
+  lookUp(index: number): Promise<boolean> {
+    const known = this.#lookups.get(index);
+    if (known !== undefined || this.#lookups.size >= MAXIMUM_LOOKUPS) return known ?? Promise.resolve(false);
+    const { before, office, clock, signal } = this.#options;
+    const over = new AbortController();
+    const stop = AbortSignal.any([signal, over.signal]);
+    void pause(GRACE_MILLISECONDS + 2_000, stop, clock).then(() => over.abort());
+    const lookup = this.#take("claims", { from: index, to: index + 1 }, before, [officeName(office)], stop, true)
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => {
+        over.abort();
+        this.#lookups.delete(index);
+      });
+    this.#lookups.set(index, lookup);
+    return lookup;
+  }
+
+  close(): void {
+    for (const { peers } of this.#earlier.values()) peers.close();
+  }
+
+  /**
+   * Takes over the first devices of a range from a committee, and if too few of its members had all entries, from
+   * earlier ones: a member that could not take them over in its own term reports that.
+   * @param later names of the terms after `from`
+   * @returns the end of those devices
+   */
+  async #take(
+    table: Table,
+    range: DeviceRange,
+    from: Office,
+    later: readonly string[],
+    signal: AbortSignal,
+    isUrgent: boolean,
+  ): Promise<number> {
+    const { office, signingStatus, own, account, patience } = this.#options;
+    const { members, hadSeat, reader, remaining } = this.#committee(from);
+    const { n, f } = quorumOf(from.committee.length);
+    const request = { ceremony: Number(office.ceremony), table, since: this.#since[table] };
+    const sources = members.map((member) => member.source(request));
+    const self: RecordSource | undefined = own && { name: account, read: async (part) => own({ ...request, ...part }) };
+    // The members of a committee that was removed from office may be permanently unavailable.
+    const isGone = office.ceremony < from.ceremony;
+    const { end, reports } = await reader.round(self && hadSeat ? [...sources, self] : sources, range, {
+      f,
+      needed: remaining.get(table) ?? n - f,
+      // Only for claims is it better to sign nothing than to lack some.
+      patience: isUrgent || (table === "claims" && !isGone) ? undefined : patience,
+      isUrgent,
+      signal,
+    });
+    const isFew = reports.length < n - f;
+    if (isFew) remaining.set(table, reports.length);
+    if (table === "certificates" && isFew) this.#record = { ...this.#record, isWhole: false };
+    await this.#store(table, reports, f, members.filter(({ isOutdated }) => isOutdated).length > f);
+    const names = [...later, officeName(from)];
+    const isLast = isGone || table === "refusals" || (table === "certificates" && isFew);
+    if (isLast || isChainWhole(reports, new Set(names), f)) return end;
+    const before = signingStatus.projection.takeoverOf(from)?.before;
+    if (before === undefined || names.includes(officeName(before))) return end;
+    for (let at = range.from; at < end;)
+      at = await this.#take(table, { from: at, to: end }, before, names, signal, isUrgent);
+    return end;
+  }
+
+  /** @param isOutdated whether so many members run a release that the others may not confirm a certificate's details */
+  async #store(table: Table, reports: readonly Report[], f: number, isOutdated: boolean): Promise<void> {
+    const { issued, account, clock } = this.#options;
+    if (table === "claims") {
+      const claims = confirmed(reports, f);
+      failpoint("inheritance.before-write");
+      await issued.inherit(claims);
+      if (isOutdated) await issued.listSerials(claims, this.#options);
+      this.taken.claims += claims.length;
+    } else if (table === "certificates") {
+      const certificates = confirmedCertificates(countsOf(reports), f);
+      await issued.certificates.store(certificates);
+      const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
+      this.#record = { ...this.#record, begins: Math.min(this.#record.begins, begins) };
+      this.taken.certificates += certificates.length;
+    } else {
+      const latest = seconds(clock) + CLOCK_SKEW_SECONDS;
+      for (const { entries } of reports.filter(({ name }) => name !== account)) {
+        const relayed = byDevice(entries).flatMap((own) => {
+          const all = own.map(refusalOf).filter(({ time }) => time <= latest);
+          const newest = (isProven: boolean, count: number) =>
+            all.filter((one) => one.isProven === isProven).slice(-count);
+          return [...newest(true, RELAYED.proven), ...newest(false, RELAYED.unproven)];
+        });
+        await Promise.all(relayed.map((refusal) => issued.refusals.add({ ...refusal, isRelayed: true })));
+      }
+    }
+  }
+
+  #committee(office: Office): Earlier {
+    const term = officeName(office);
+    const known = this.#earlier.get(term);
+    if (known !== undefined) return known;
+    const { issued, connect, clock, signal } = this.#options;
+    const accounts = new Map(
+      office.committee.flatMap((member, i) => (member === ZeroAddress ? [] : [[i + 1, member] as const])),
+    );
+    const own = seatOf(accounts, this.#options.account);
+    const peers = connect(accounts, own);
+    const common = { peers, term, store: issued.store, clock, signal };
+    const members = [...accounts].flatMap(([seat, account]) =>
+      seat === own ? [] : new PreviousMember({ ...common, seat, account }),
+    );
+    const earlier = {
+      peers,
+      members,
+      hadSeat: own !== undefined,
+      reader: new RecordReader(clock),
+      remaining: new Map(),
+    };
+    this.#earlier.set(term, earlier);
+    return earlier;
+  }
+}

@@ -1,0 +1,132 @@
+/** The members of an earlier committee as sources of records, also those that run a release (docs/protocol.md, section 13.5). */
+import { malformed } from "../../../base/encoding/refusal.js";
+import { RemoteError } from "../../../base/net/error-body.js";
+import { type Clock, untilAborted } from "../../../base/runtime/clock.js";
+import { backoff, retry } from "../../../base/runtime/retry.js";
+import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
+import type { Peers } from "../../../committee/node/published.js";
+import {
+  MAXIMUM_REPORTED,
+  MAXIMUM_SERIALS,
+  MAXIMUM_SERIALS_BYTES,
+  decodeSerialsAnswer,
+  encodeSerialsRequest,
+} from "../../core/issued-serials.js";
+import { CA_PATH } from "../../core/paths.js";
+import { claimEntry } from "../../record/entries.js";
+import type { RecordSource } from "../../record/merging.js";
+import {
+  type HandoverRequest,
+  MAXIMUM_PAGE_BYTES,
+  type RecordPage,
+  decodeRecordPage,
+  encodeHandoverRequest,
+} from "../../record/pages.js";
+import { EntryTable, inSlices } from "../record/entry-table.js";
+
+const DELAYS = { firstMilliseconds: 100, longestMilliseconds: 1_000 } as const;
+const SPOOL = "report_";
+
+/** Numbers the tables of reports, so that one that is being deleted is not used again. */
+let spools = 0;
+
+export interface PreviousMemberOptions {
+  readonly account: string;
+  readonly seat: number;
+  readonly peers: Peers;
+  /** Name of its committee's term. */
+  readonly term: string;
+  readonly store: SqliteStore;
+  readonly clock: Clock;
+  /** Aborted when the handover ends. */
+  readonly signal: AbortSignal;
+}
+
+export class PreviousMember {
+  readonly #options: PreviousMemberOptions;
+  /** The whole report of a member of a release. It arrives in no order, and is sorted in a table. */
+  #report: Promise<{ readonly table: EntryTable; readonly known: string | null }> | undefined;
+  #spool: string | undefined;
+  #isOutdated = false;
+
+  constructor(options: PreviousMemberOptions) {
+    this.#options = options;
+  }
+
+  get isOutdated(): boolean {
+    return this.#isOutdated;
+  }
+
+  /** A member is unavailable, or still in office according to the blocks that it has read, until it answers. */
+  source(request: Omit<HandoverRequest, "from" | "to">): RecordSource {
+    const { account, clock } = this.#options;
+    const delayAfter = (_: unknown, failed: number): number => backoff(failed - 1, DELAYS);
+    return {
+      name: account,
+      read: (range, signal) => retry(() => this.#read({ ...request, ...range }, signal), { delayAfter, clock, signal }),
+    };
+  }
+
+  async #read(request: HandoverRequest, wanted: AbortSignal): Promise<RecordPage> {
+    const { peers, seat, term, signal } = this.#options;
+    if (!this.#isOutdated) {
+      try {
+        // Not aborted when the page is no longer wanted, which would close the connection.
+        const limits = { maximumAnswerBytes: MAXIMUM_PAGE_BYTES };
+        const body = await peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, limits);
+        wanted.throwIfAborted();
+        return decodeRecordPage(body, request.table, request);
+      } catch (error) {
+        if (!(error instanceof RemoteError) || error.status !== 404) throw error;
+        this.#isOutdated = true;
+      }
+    }
+    if (request.table !== "claims") return { entries: [], end: request.to, known: term, begins: null };
+    this.#report ??= this.#copy(request).catch((error: unknown) => {
+      // It may be upgraded meanwhile.
+      [this.#report, this.#isOutdated] = [undefined, false];
+      throw error;
+    });
+    const { table, known } = await untilAborted(this.#report, wanted);
+    return { ...table.page(request), known, begins: null };
+  }
+
+  async #copy({ ceremony }: HandoverRequest): Promise<{ table: EntryTable; known: string | null }> {
+    const { peers, seat, store, signal } = this.#options;
+    const name = (this.#spool ??= `${SPOOL}${++spools}`);
+    const table = new EntryTable(store, name, "claims");
+    const create = `CREATE TABLE IF NOT EXISTS ${name} (entry BLOB PRIMARY KEY) WITHOUT ROWID`;
+    let known: string | null = null;
+    for (let offset: number | null = 0; offset !== null;) {
+      const body = encodeSerialsRequest({ ceremony, offset });
+      const answer = decodeSerialsAnswer(
+        await peers.post(seat, CA_PATH.counters, body, signal, { maximumAnswerBytes: MAXIMUM_SERIALS_BYTES }),
+      );
+      const received: number = offset + answer.records.length;
+      const goesOn = answer.next === null || (answer.records.length === MAXIMUM_SERIALS && answer.next === received);
+      if (!goesOn) throw malformed("countersAnswer.next", `is ${answer.next} after ${received} records`);
+      if (received > MAXIMUM_REPORTED) throw malformed("countersAnswer.records", `are ${received} by now`);
+      signal.throwIfAborted();
+      if (offset === 0) {
+        await store.write(() => store.statement(create).run());
+        // Failed attempts must not add up beyond the limit.
+        await table.removeAll();
+      }
+      const records = answer.records.filter(({ period }) => period < 2 ** 48);
+      await inSlices(store, records.map(claimEntry), (slice) => table.add(slice));
+      ({ next: offset, known } = answer);
+    }
+    return { table, known };
+  }
+}
+
+/** Deletes the reports that exist now, also those that a killed process has left. */
+export async function removeReports(store: SqliteStore): Promise<void> {
+  const sql = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${SPOOL}*'`;
+  const names = (store.statement(sql).all() as { name: string }[]).map(({ name }) => name);
+  spools = Math.max(spools, ...names.map((name) => Number(name.slice(SPOOL.length))));
+  for (const name of names) {
+    await new EntryTable(store, name, "claims").removeAll();
+    await store.write(() => store.statement(`DROP TABLE IF EXISTS ${name}`).run());
+  }
+}

@@ -1,0 +1,117 @@
+/** The certificates that a member helped to sign or took over, for registrars (docs/protocol.md, section 13.6). */
+import { createHash } from "node:crypto";
+
+import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
+import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
+import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
+import {
+  type Entry,
+  RECORD_KEPT,
+  type Way,
+  byDevice,
+  certificateEntry,
+  expiryOf,
+  hexOf,
+  lastOf,
+  timeOf,
+} from "../../record/entries.js";
+import { type DeviceRange, LAST_SHOWN, PAGE_BYTES } from "../../record/pages.js";
+import { ALL_DEVICES, EntryTable, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
+
+/** Seconds for which entries are also in a small table, so that following them does not take a pass over all. */
+const RECENT_SECONDS = 600;
+
+/** The fields of a certificate that the record keeps. */
+export interface CertificateFacts {
+  readonly way: Exclude<Way, "unknown">;
+  /** 16 bytes; in X.509 without its leading zeros. */
+  readonly serial: Uint8Array;
+  readonly key: CertifiedKey;
+  readonly notBefore: number;
+  readonly expires: number;
+}
+
+export function entryOfFacts(index: number, { way, serial, key, notBefore, expires }: CertificateFacts): Entry {
+  const fingerprint = hexOf(createHash("sha256").update(subjectPublicKeyInfo(key)).digest());
+  return certificateEntry({
+    index,
+    notBefore,
+    expires,
+    serial: hexOf(serial).padStart(32, "0").slice(-32),
+    key: fingerprint,
+    way,
+  });
+}
+
+export class CertificateLog {
+  static readonly SCHEMA = `CREATE TABLE IF NOT EXISTS certificates (entry BLOB PRIMARY KEY) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS recent (entry BLOB PRIMARY KEY) WITHOUT ROWID`;
+
+  readonly #store: SqliteStore;
+  readonly #all: EntryTable;
+  readonly #recent: EntryTable;
+  /** Time from which all entries are in `recent`. */
+  #recentFrom: number;
+
+  /** @param recentFrom the last result of `forgetRecent`; 0 before the first */
+  constructor(store: SqliteStore, recentFrom: number) {
+    this.#store = store;
+    this.#all = new EntryTable(store, "certificates", "certificates");
+    this.#recent = new EntryTable(store, "recent", "certificates");
+    this.#recentFrom = recentFrom;
+  }
+
+  /** Only within a write. */
+  add(entries: readonly Entry[]): void {
+    this.#all.add(entries);
+    this.#recent.add(entries.filter((entry) => timeOf(entry) >= this.#recentFrom));
+  }
+
+  store(entries: readonly Entry[]): Promise<void> {
+    return inSlices(this.#store, entries, (slice) => this.add(slice));
+  }
+
+  /** Notes that a certificate got a twin, or went to a CoAP gateway. A failure loses only the mark. */
+  mark(index: number, facts: CertificateFacts & { readonly way: "coap" | "twin" }): void {
+    this.store([entryOfFacts(index, facts)]).catch(() => undefined);
+  }
+
+  ofDevice(index: number): readonly Entry[] {
+    return this.#all.ofDevice(index);
+  }
+
+  page(range: DeviceRange, since: number): Slice {
+    if (since === 0) return this.#all.page(range);
+    return (since >= this.#recentFrom ? this.#recent : this.#all).page(range, timeFrom(since));
+  }
+
+  withSerial(range: DeviceRange, serial: Uint8Array): Slice {
+    return this.#all.page(range, { where: "substr(entry, 17, 16) = ?", values: [serial] });
+  }
+
+  /** Returns the newest certificates of each device. More than one, since the newest may have found too few signers. */
+  last(range: DeviceRange): Slice {
+    const { entries, end } = this.#all.page(range, undefined, 8 * PAGE_BYTES);
+    return { entries: byDevice(entries).flatMap((own) => lastOf(own, LAST_SHOWN)), end };
+  }
+
+  /** Deletes the certificates whose retention has passed. */
+  async forget(now: number): Promise<void> {
+    const isOver = (entry: Entry): boolean => expiryOf(entry) + RECORD_KEPT.seconds < now;
+    for await (const entries of this.#all.pages(ALL_DEVICES)) {
+      const earlier = byDevice(entries).flatMap((own) =>
+        own.slice(0, own.length - lastOf(own, RECORD_KEPT.lastCertificates).length),
+      );
+      await inSlices(this.#store, earlier.filter(isOver), (slice) => this.#all.remove(slice));
+    }
+  }
+
+  /** @param remember stores the new beginning of the small table, before its older rows are deleted */
+  async forgetRecent(now: number, remember: (from: number) => Promise<void>): Promise<void> {
+    const from = now - RECENT_SECONDS;
+    if (from < this.#recentFrom + RECENT_SECONDS) return;
+    await remember(from);
+    this.#recentFrom = from;
+    await this.#recent.removeAll({ where: "substr(entry, 7, 5) < ?", values: [keyOf(from, 5)] });
+  }
+}

@@ -1,0 +1,143 @@
+/** A table of entries in a member's database, read and changed a few thousand rows at a time. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
+import type { Value } from "../../../base/runtime/sqlite.js";
+import {
+  END_OF_INDEXES,
+  ENTRY_BYTES,
+  type Entry,
+  type Table,
+  bytesOf,
+  deviceOf,
+  digits,
+  entriesIn,
+} from "../../record/entries.js";
+import { type DeviceRange, MAXIMUM_PAGE_BYTES, PAGE_BYTES, type RecordPage } from "../../record/pages.js";
+
+/** Rows that one query examines, in some 10 ms. */
+const SCANNED = 32_768;
+/** Rows of one write. */
+export const SLICE = 2_048;
+
+export const ALL_DEVICES: DeviceRange = { from: 0, to: END_OF_INDEXES };
+
+export type Slice = Pick<RecordPage, "entries" | "end">;
+
+/** A condition in SQL on a row, with its values. */
+export interface Filter {
+  readonly where: string;
+  readonly values: readonly Value[];
+}
+
+const ANY: Filter = { where: "1", values: [] };
+
+export const keyOf = (value: number, bytes = 6): Uint8Array => bytesOf(digits(value, bytes));
+
+/** Selects certificates and refusals by their time. */
+export const timeFrom = (since: number): Filter => ({ where: "substr(entry, 7, 5) >= ?", values: [keyOf(since, 5)] });
+
+export class EntryTable {
+  readonly #store: SqliteStore;
+  readonly #name: string;
+  readonly #table: Table;
+
+  /** @param name of a table without rowid whose primary key is the column `entry` */
+  constructor(store: SqliteStore, name: string, table: Table) {
+    [this.#store, this.#name, this.#table] = [store, name, table];
+  }
+
+  /** Returns the matching entries of the first devices of a range: about `bytes` of them, and at least one whole device. */
+  page({ from, to }: DeviceRange, filter = ANY, bytes = PAGE_BYTES): Slice {
+    const length = ENTRY_BYTES[this.#table];
+    const limit = Math.ceil(bytes / length);
+    const far = filter === ANY ? to : this.#deviceAfter({ from, to }, SCANNED);
+    const entries = this.#select(from, far, filter, `LIMIT ${limit}`);
+    const last = entries.at(-1);
+    if (last === undefined || entries.length < limit) return { entries, end: far };
+    const end = deviceOf(last);
+    const complete = entries.findIndex((entry) => entry.startsWith(last.slice(0, 12)));
+    if (complete > 0) return { entries: entries.slice(0, complete), end };
+    // Of a device with more than fit into an answer, the newest.
+    const most = Math.floor((MAXIMUM_PAGE_BYTES - 256) / length);
+    return { entries: this.#select(end, end + 1, filter, `DESC LIMIT ${most}`).reverse(), end: end + 1 };
+  }
+
+  /** Yields all pages of a range, and lets the event loop turn between them. */
+  async *pages({ from, to }: DeviceRange, filter = ANY): AsyncGenerator<readonly Entry[]> {
+    for (let at = from; at < to; await nextTurn()) {
+      const { entries, end } = this.page({ from: at, to }, filter);
+      at = end;
+      yield entries;
+    }
+  }
+
+  /** Returns up to `limit` matching entries that follow `entry`, which may be empty. */
+  after(entry: Entry, limit: number, { where, values } = ANY): Entry[] {
+    return this.#entries(`entry > ? AND ${where} ORDER BY entry LIMIT ${limit}`, [bytesOf(entry || "00"), ...values]);
+  }
+
+  ofDevice(index: number): Entry[] {
+    return this.#select(index, index + 1, ANY, "");
+  }
+
+  /** Adds entries that are not there yet. Only within a write, as is `remove`. */
+  add(entries: readonly Entry[]): void {
+    this.#each(entries, `INSERT OR IGNORE INTO ${this.#name} (entry) SELECT one FROM given`);
+  }
+
+  remove(entries: readonly Entry[]): void {
+    this.#each(entries, `DELETE FROM ${this.#name} WHERE entry IN given`);
+  }
+
+  /** Deletes all matching rows, in short writes. */
+  async removeAll({ where, values }: Filter = ANY): Promise<void> {
+    const sql = `DELETE FROM ${this.#name} WHERE entry >= ? AND entry < ? AND ${where}`;
+    for (let from = 0; from < END_OF_INDEXES;) {
+      const range = { from, to: this.#deviceAfter({ from, to: END_OF_INDEXES }, 4 * SLICE) };
+      await this.#store.write(() => this.#store.statement(sql).run(keyOf(range.from), keyOf(range.to), ...values));
+      from = range.to;
+    }
+  }
+
+  /** Runs a statement on the table `given`, which has the entries in the column `one`. One call costs less than one for each. */
+  #each(entries: readonly Entry[], sql: string): void {
+    if (entries.length > 0) this.#store.statement(`${given(this.#table)} ${sql}`).run(bytesOf(entries.join("")));
+  }
+
+  /** Returns the end of the first devices of a range that have about `rows` rows. */
+  #deviceAfter({ from, to }: DeviceRange, rows: number): number {
+    const sql = `SELECT hex(entry) AS entry FROM ${this.#name} AS t WHERE t.entry >= ? AND t.entry < ? ORDER BY t.entry LIMIT 1 OFFSET ?`;
+    const row = this.#store.statement(sql).get(keyOf(from), keyOf(to), rows) as { entry: string } | undefined;
+    return row === undefined ? to : Math.max(from + 1, deviceOf(row.entry));
+  }
+
+  #select(from: number, to: number, { where, values }: Filter, rest: string): Entry[] {
+    const condition = `entry >= ? AND entry < ? AND ${where} ORDER BY entry ${rest}`;
+    return this.#entries(condition, [keyOf(from), keyOf(to), ...values]);
+  }
+
+  /** One text for all rows takes a tenth of the time of an object for each. */
+  #entries(condition: string, values: readonly Value[]): Entry[] {
+    const rows = `SELECT entry FROM ${this.#name} WHERE ${condition}`;
+    const sql = `SELECT lower(group_concat(hex(entry), '')) AS digits FROM (${rows})`;
+    const row = this.#store.statement(sql).get(...values) as { digits: string | null };
+    return entriesIn(row.digits ?? "", this.#table);
+  }
+}
+
+/** Returns the clause that splits the first value of a statement into the rows of `given`. */
+export function given(table: Table): string {
+  const length = ENTRY_BYTES[table];
+  return `WITH RECURSIVE places(at) AS (SELECT 1 UNION ALL SELECT at + ${length} FROM places WHERE at + ${length} < length(?1)),
+    given(one) AS (SELECT substr(?1, at, ${length}) FROM places)`;
+}
+
+/** Stores any number of entries, in short writes. */
+export async function inSlices(
+  store: SqliteStore,
+  entries: readonly Entry[],
+  write: (slice: readonly Entry[]) => void,
+): Promise<void> {
+  for (let at = 0; at < entries.length; at += SLICE) await store.write(() => write(entries.slice(at, at + SLICE)));
+}

@@ -1,0 +1,31 @@
+import { claimEntry } from "../../../src/ca/record/entries.js";
+import * as pages from "../../../src/ca/record/pages.js";
+import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+
+export function recordTargets(): FuzzTarget[] {
+  const range = { from: 5, to: 900 };
+  const entries = [5, 7].map((index) => claimEntry({ index, period: 9, k: 0, digest: new Uint8Array(32) }));
+  const access = { fleetId: 1, expiry: 1_900_000_000, signature: new Uint8Array(65) };
+  return [
+    fuzzTarget(
+      "decodeHandoverRequest",
+      [pages.encodeHandoverRequest({ ceremony: 3, table: "refusals", ...range, since: 70 })],
+      pages.decodeHandoverRequest,
+      pages.encodeHandoverRequest,
+    ),
+    fuzzTarget(
+      "decodeRecordQuery",
+      [null, new Uint8Array(16)].map((serial) =>
+        pages.encodeRecordQuery({ ...access, view: "last", ...range, since: 0, serial }),
+      ),
+      pages.decodeRecordQuery,
+      pages.encodeRecordQuery,
+    ),
+    fuzzTarget(
+      "decodeRecordPage",
+      [pages.encodeRecordPage({ entries, end: 8, known: "1/2/3", begins: 0 })],
+      (bytes) => pages.decodeRecordPage(bytes, "claims", range),
+      pages.encodeRecordPage,
+    ),
+  ];
+}
