@@ -50,6 +50,8 @@ describe("facts that several pages of the explorer show", () => {
     };
     const events: StagedEvent[] = [["fleets", "GrantGiven", grant]];
     mesh.at(T + 30, { from: mesh.operator, contract: "fleets", method: "giveGrant", events });
+    const resized: StagedEvent[] = [["rotation", "CommitteeResized", { seats: 4 }]];
+    mesh.at(T + 31, { from: mesh.operator, contract: "rotation", method: "resize", events: resized });
     stage = await openStage(mesh.heads(T + 40, T + 200));
     stage.set({ now: T + 205 });
   });
@@ -79,6 +81,10 @@ describe("facts that several pages of the explorer show", () => {
     ]);
     expect(await origins(4)).to.deep.equal([["device", undefined]]);
     expect(await origins(5)).to.deep.equal([["either", undefined]]);
+  });
+
+  it("counts the seats of the next committee by the swarm's last decision", () => {
+    expect(factsOf(stage.context).candidates).to.deep.equal({ eligible: 7, seats: 4 });
   });
 
   it("shows the names of a grant as they were typed", async () => {

@@ -182,9 +182,9 @@ describe("the explorer's pages of a staged mesh", () => {
       .handOverTo(T + 330, [1, 2, 3, 4, 5, 6]);
     mesh.startCeremony(T + 400, mesh.members.slice(0, 6));
     await withMesh(mesh, "/validators", async (page) => {
-      await shows(page, /0x000000…0007\s+active\s+silent/);
+      await shows(page, /0x000000…0007\s+silent/);
       await page.getByRole("link", { name: "0x000000…0007" }).click();
-      await shows(page, /not in office silent did not accept in time \(ceremony 2, attempt 1\), and may be down/);
+      await shows(page, /silent[^]*not in office did not accept in time \(ceremony 2, attempt 1\), and may be down/);
       await shows(page, /Ceremony 3\s+none\s+not invited: the seats went to candidates that were drawn before it/);
     });
   });

@@ -68,6 +68,8 @@ export async function meshStatus(ledger: MeshLedger) {
         : {
             generation: Number(office.generation),
             epoch: Number(office.epoch),
+            /** Of this committee, also empty ones; `quorum` is that of the first. */
+            seats: office.committee.length,
             committee: office.committee.filter((account) => account !== ZeroAddress),
             certified: certificateHash !== undefined && !/^0x0{64}$/.test(certificateHash),
           },
@@ -161,7 +163,8 @@ function describeMember(member: MeshStatus["members"][number]): string {
 
 /** Formats the status as text, with a line or two on each subject. @param issuer lines that the ledger does not have */
 export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
-  const { office, ceremony, members, head, quorum, signing } = status;
+  const { office, ceremony, members, head, signing } = status;
+  const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
   const keys =
     office === undefined
       ? "no group keys yet"
@@ -177,7 +180,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
       : [`moving       to the trust anchor ${status.movingTo} (swarmkeep mesh migrate)`]),
     `keys         ${keys}`,
     ...issuer,
-    `quorum       ${quorum.signatures} of ${quorum.seats} validators sign, ${quorum.faulty} may be faulty`,
+    `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,
     `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(signing)}`,
     `ceremony     ${
       ceremony === undefined ? "none yet" : `number ${ceremony.number}, attempt ${ceremony.attempt}, ${ceremony.phase}`

@@ -118,7 +118,7 @@ export function factsOf(context: ViewContext): Facts {
     status: status(),
     began: genesis?.row.time,
     office,
-    candidates: { eligible: eligibleOf(database), seats: parameter("committeeSize") },
+    candidates: { eligible: eligibleOf(database), seats: nextSeatsOf(database) },
     ceremony,
     draw: drawOf(database),
     signature: signed === undefined ? undefined : seenIn(signed),
@@ -132,6 +132,14 @@ export function factsOf(context: ViewContext): Facts {
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
     issuer: context.health?.issuer(),
   };
+}
+
+/** Number of seats of the next committee: the swarm may have changed that of the genesis document. */
+function nextSeatsOf(database: Database): number {
+  const [genesis, resized] = [newest(database, "GenesisAccepted"), newest(database, "CommitteeResized")];
+  return resized !== undefined && resized.row.id > (genesis?.row.id ?? 0)
+    ? numberOf(resized.args, "seats")
+    : numberOf(genesis?.args ?? {}, "parameters", "committeeSize");
 }
 
 /** The last missed deadline of each account. @param ceremonies oldest first */

@@ -181,7 +181,7 @@ function spareInWords(spare: number): string {
 }
 
 const LABELS: Readonly<Record<string, string>> = {
-  committeeSize: "Seats of a committee",
+  committeeSize: "Seats of the first committee",
   admission: "Admission of validators",
   slashBps: "Slashed for an offence",
   minimumStake: "Minimum stake to register; half of it to remain eligible",
