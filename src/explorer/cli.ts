@@ -4,6 +4,7 @@ import { Argument, type Command } from "commander";
 import { readAlerts } from "./alerts/file.js";
 import { startExplorer } from "./explorer.js";
 import { readLabels } from "./labels.js";
+import { expectLoopback } from "./server.js";
 import type { IndexStatus } from "./status.js";
 import { parseAddress } from "../base/ledger/address.js";
 import { addressesOf } from "../base/ledger/places.js";
@@ -11,9 +12,12 @@ import { Endpoint } from "../base/ledger/endpoint.js";
 import { parseEndpoint } from "../base/net/endpoint.js";
 import { type DataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { type CompanionAddresses, companionsOf, readMeshFile } from "../base/runtime/mesh-file.js";
+import { type CompanionAddresses, type MeshFile, companionsOf, readMeshFile } from "../base/runtime/mesh-file.js";
+import { withFleetAnswers } from "../ca/cli/fleet/sources.js";
+import { type RegistrarFolder, openSharedRegistrar } from "../ca/client/registrar/registrar-folder.js";
 import { type CommandContext, action } from "../cli/shared/command.js";
 import { checkedRpc } from "../cli/shared/options.js";
+import { withRegistrar } from "../cli/shared/sessions.js";
 
 interface ExplorerCommandOptions {
   readonly rpc?: string;
@@ -28,6 +32,7 @@ interface ExplorerCommandOptions {
   readonly labels?: string;
   readonly alerts?: string;
   readonly metrics?: readonly string[];
+  readonly registrarData?: string;
 }
 
 const ROLE = "explorer";
@@ -47,8 +52,9 @@ export function register(group: Command): void {
     .option("--listen <host:port>", "address to listen on", DEFAULT_LISTEN)
     .option("--in-memory", "keep the index in memory only")
     .option("--labels <file>", "JSON with your names for validators, tenants and fleets")
-    .option("--metrics <url...>", "metrics of validators, for trends of certificate requests")
+    .option("--metrics <url...>", "metrics of validators: shows which are down, certificate requests and attestations")
     .option("--alerts <file>", "JSON with rules of alerts, and the Alertmanager or webhook that receives them")
+    .option("--registrar-data <folder>", "a registrar's data folder: adds its private inventory, only on loopback")
     .action(action(explore));
 }
 
@@ -59,7 +65,8 @@ interface Target extends CompanionAddresses {
   readonly firstBlock: number;
 }
 
-async function targetOf(options: ExplorerCommandOptions): Promise<Target> {
+/** @param own the mesh of the registrar, which is the default */
+async function targetOf(options: ExplorerCommandOptions, own: MeshFile | undefined): Promise<Target> {
   const { mesh: file, fromBlock } = options;
   if (fromBlock !== undefined && !/^\d{1,12}$/.test(fromBlock)) {
     throw usage(
@@ -74,8 +81,8 @@ async function targetOf(options: ExplorerCommandOptions): Promise<Target> {
     ...(keyDirectory === undefined ? {} : { keyDirectory: parseAddress(keyDirectory, "--key-directory") }),
     ...(attestationLog === undefined ? {} : { attestationLog: parseAddress(attestationLog, "--attestation-log") }),
   };
-  if (file !== undefined) {
-    const mesh = await readMeshFile(file);
+  const mesh = file !== undefined ? await readMeshFile(file) : options.anchor === undefined ? own : undefined;
+  if (mesh !== undefined) {
     const { rpc, anchor, chainId, deployedBlock } = mesh;
     return {
       rpc: options.rpc ?? (rpc[0] as string),
@@ -108,11 +115,35 @@ async function expectMesh(rpc: string, anchor: string): Promise<bigint> {
 }
 
 async function explore(context: CommandContext, options: ExplorerCommandOptions): Promise<void> {
+  const { registrarData: data, listen } = options;
+  if (data === undefined) return serve(context, options, undefined);
+  expectLoopback(parseEndpoint(listen).host);
+  // Without the folder's lock, so that the registrar's commands run meanwhile.
+  const inFolder = { ...context, dataFolder: () => data };
+  await withRegistrar(inFolder, (registrar) => serve(context, options, registrar), openSharedRegistrar);
+}
+
+/** Indexes of devices mean other devices in another mesh. */
+function expectSameMesh({ anchor, chainId }: Target, { mesh, folder }: RegistrarFolder): void {
+  if (anchor.toLowerCase() === mesh.anchor.toLowerCase() && chainId === mesh.chainId) return;
+  throw usage(
+    `the registrar in ${folder.path} belongs to the mesh at ${mesh.anchor} on chain ${mesh.chainId}, not to that at ${anchor} on chain ${chainId}`,
+    "registrar-of-other-mesh",
+    "Leave out --mesh and --anchor: the registrar's folder names its mesh.",
+  );
+}
+
+async function serve(
+  context: CommandContext,
+  options: ExplorerCommandOptions,
+  registrar: RegistrarFolder | undefined,
+): Promise<void> {
   const { host, port } = parseEndpoint(options.listen);
   const labels = options.labels === undefined ? undefined : await readLabels(options.labels);
   const alerts = options.alerts === undefined ? undefined : await readAlerts(options.alerts);
   const metrics = (options.metrics ?? []).map(checkedMetrics);
-  const target = await targetOf(options);
+  const target = await targetOf(options, registrar?.mesh);
+  if (registrar !== undefined) expectSameMesh(target, registrar);
   let folder: DataFolder | undefined;
   if (options.inMemory !== true) folder = await openDataFolder(context.dataFolder(ROLE), ROLE);
   let told = "";
@@ -132,10 +163,16 @@ async function explore(context: CommandContext, options: ExplorerCommandOptions)
       ...(labels === undefined ? {} : { labels }),
       ...(alerts === undefined ? {} : { alerts }),
       metrics,
+      registrar: registrar && ((work) => withFleetAnswers(registrar, work)),
       onProblem: (message) => void process.stderr.write(`${message}\n`),
     });
-    const { url } = explorer;
-    context.print({ ready: true, url }, `The explorer of the mesh at ${target.anchor} is at ${url}`);
+    const { url, inventoryUrl } = explorer;
+    const own =
+      inventoryUrl === undefined ? "" : `\nThe registrar's inventory is at ${inventoryUrl} (keep this address private)`;
+    context.print(
+      { ready: true, url, inventoryUrl },
+      `The explorer of the mesh at ${target.anchor} is at ${url}${own}`,
+    );
     await new Promise<void>((resolve) => {
       for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => resolve());
     });

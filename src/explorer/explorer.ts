@@ -14,6 +14,7 @@ import { Follower } from "./follower.js";
 import { HealthReader } from "./health-reader.js";
 import type { Labels } from "./labels.js";
 import { Live } from "./live.js";
+import { RegistrarAccess, type WithAnswers } from "./registrar-access.js";
 import { RequestRecord } from "./requests/record.js";
 import { contextOf, startExplorerServer } from "./server.js";
 import { readStaticFiles } from "./static-files.js";
@@ -46,12 +47,16 @@ export interface ExplorerOptions extends CompanionAddresses {
   readonly alerts?: AlertSettings;
   /** Addresses of validators' metrics. */
   readonly metrics?: readonly string[];
+  /** Source of a registrar's private data; the explorer then listens only on loopback. */
+  readonly registrar?: WithAnswers | undefined;
   /** Called for problems with the delivery of alerts, and with metrics. */
   readonly onProblem?: (message: string) => void;
 }
 
 export interface RunningExplorer {
   readonly url: string;
+  /** Address of the registrar's inventory, with the key in its fragment; undefined without a registrar. */
+  readonly inventoryUrl: string | undefined;
   status(): IndexStatus;
   close(): Promise<void>;
 }
@@ -85,6 +90,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
   });
   const { host = "127.0.0.1", port, now, labels = new Map() } = options;
   const health = new HealthReader(options.metrics ?? [], now);
+  const registrar = options.registrar && new RegistrarAccess(options.registrar);
   let requests: RequestRecord | undefined;
   try {
     requests = await requestsOf(options);
@@ -99,6 +105,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       endpoint,
       labels,
       health,
+      registrar,
       ...(requests === undefined ? {} : { requests }),
       ...(now === undefined ? {} : { now }),
     });
@@ -124,6 +131,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     ]);
     return {
       url: server.url,
+      inventoryUrl: registrar && `${server.url}/inventory#key=${registrar.key}`,
       status: () => follower.status,
       async close() {
         watch?.close();
@@ -132,6 +140,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
         follower.close();
         endpoint.close();
         await server.close();
+        await registrar?.close();
         requests?.close();
         await ended;
         database.close();

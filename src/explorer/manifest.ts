@@ -9,6 +9,8 @@ export interface Manifest {
   readonly group?: (typeof GROUPS)[number];
   /** Position in the menu, from 0. */
   readonly order?: number;
+  /** Set if it exists only with a registrar's folder, and answers only requests with the explorer's key. */
+  readonly isPrivate?: true;
   /** Paths of its pages, in the order of matching; `:name` stands for one segment. */
   readonly paths: readonly string[];
 }

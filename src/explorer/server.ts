@@ -1,9 +1,9 @@
 /**
  * The explorer's server: pages, a JSON API below `/api`, and notifications at `/api/live`. It reads the index and its
  * node, connects to no address from the chain, and changes nothing. On loopback it only answers requests addressed to a
- * loopback name, so that pages of other sites cannot read it.
+ * loopback name, so that pages of other sites cannot read it. With a registrar's data it listens only on loopback.
  */
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, isIPv4 } from "node:net";
 import { Readable } from "node:stream";
 
 import { type FastifyReply, type FastifyRequest, fastify } from "fastify";
@@ -22,6 +22,7 @@ import { type DownloadFormat, type ReadPage, fileOf } from "./download.js";
 import type { Page } from "./lines.js";
 import { MAXIMUM_LIMIT, anyText, fromEvent } from "./parameters.js";
 import { Query, type QueryOptions } from "./query.js";
+import type { RegistrarAccess } from "./registrar-access.js";
 import type { StaticFile } from "./static-files.js";
 import type { Found } from "./found.js";
 import { short } from "./wording.js";
@@ -39,6 +40,7 @@ export interface ExplorerServerOptions {
   readonly labels?: Labels;
   readonly requests?: ViewContext["requests"];
   readonly health?: ViewContext["health"];
+  readonly registrar?: RegistrarAccess | undefined;
   readonly now?: () => number;
 }
 
@@ -96,9 +98,10 @@ export function routeGroups(views: readonly ViewServer[]): readonly RouteGroup[]
   return [...groups, { title: "Explorer", routes: OWN_ROUTES }];
 }
 
-/** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
+/** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown`, `private-on-network` */
 export async function startExplorerServer(options: ExplorerServerOptions): Promise<RunningExplorerServer> {
   const { host, port, live, follower } = options;
+  if (options.registrar !== undefined) expectLoopback(host);
   const app = fastify({
     logger: false,
     bodyLimit: BODY_BYTES,
@@ -126,9 +129,9 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
     reply.raw.writeHead(200, { ...HEADERS, "content-type": "text/event-stream", "cache-control": "no-store" });
     live.add(reply.raw, follower.status);
   });
-  app.get(`/api${SEARCH.path}`, (request): { items: Found[] } => ({
-    items: search(options, queryOf(SEARCH, request).text("q") ?? ""),
-  }));
+  app.get(`/api${SEARCH.path}`, async (request, reply) =>
+    reply.header("cache-control", "no-store").send({ items: await search(options, request) }),
+  );
   app.all("/api/*", (request, reply) => answer(options, request, reply));
   app.get("/*", (request, reply) => sendFile(options, request, reply));
 
@@ -149,7 +152,19 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
 }
 
 function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || host.startsWith("127.");
+  return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
+}
+
+/** The server has no TLS, so neither the key nor the data may cross a network. @throws SwarmkeepError `private-on-network` */
+export function expectLoopback(host: string): void {
+  if (isLoopback(host)) return;
+  throw new SwarmkeepError(`an explorer with a registrar's data listens only on loopback, not on ${host}`, {
+    kind: "usage",
+    code: "private-on-network",
+    advice:
+      "Give --listen 127.0.0.1:PORT and reach it through an SSH tunnel, or run a second explorer without the folder.",
+    details: { host },
+  });
 }
 
 function queryOf(
@@ -161,13 +176,29 @@ function queryOf(
   return new Query(route, { ...Object.fromEntries(given), ...inPath }, { body: request.body, ...options });
 }
 
-function viewNames({ follower }: Pick<ExplorerServerOptions, "follower">): string[] {
-  return (follower.mesh?.views ?? []).map(({ manifest }) => manifest.name);
+type ViewOptions = Pick<ExplorerServerOptions, "follower" | "registrar">;
+
+function viewsOf({ follower, registrar }: ViewOptions): readonly ViewServer[] {
+  return (follower.mesh?.views ?? []).filter(({ manifest }) => manifest.isPrivate !== true || registrar !== undefined);
+}
+
+function viewNames(options: ViewOptions): string[] {
+  return viewsOf(options).map(({ manifest }) => manifest.name);
+}
+
+/** Adds the registrar's data to the context if the request has the key. */
+function contextFor(options: ExplorerServerOptions, { headers }: FastifyRequest): ViewContext {
+  const { registrar } = options;
+  return {
+    ...contextOf(options),
+    registrar: registrar?.admits(headers.authorization) === true ? registrar : undefined,
+  };
 }
 
 /** @throws HttpError `mesh-unknown` if the mesh has not been found yet */
 export function contextOf(
-  options: Pick<ExplorerServerOptions, "database" | "follower" | "endpoint" | "labels" | "requests" | "health" | "now">,
+  options: ViewOptions &
+    Pick<ExplorerServerOptions, "database" | "endpoint" | "labels" | "requests" | "health" | "now">,
 ): ViewContext {
   const { database, follower, endpoint, requests, now = () => Date.now() / 1000 } = options;
   const { mesh } = follower;
@@ -188,7 +219,7 @@ export function contextOf(
     decoder: mesh.decoder,
     labels: options.labels ?? new Map(),
     views: new Set(viewNames(options)),
-    routes: routeGroups(mesh.views),
+    routes: routeGroups(viewsOf(options)),
     status: () => follower.status,
     now,
     health: options.health,
@@ -203,9 +234,9 @@ async function answer(
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const path = new URL(request.url, "http://explorer").pathname.slice("/api".length);
-  const context = contextOf(options);
+  const context = contextFor(options, request);
   const method = request.method === "HEAD" ? "GET" : request.method;
-  for (const view of options.follower.mesh?.views ?? []) {
+  for (const view of viewsOf(options)) {
     for (const route of view.routes) {
       const inPath = matched(route, method, path);
       if (inPath === undefined) continue;
@@ -280,19 +311,26 @@ export function matched(
   return parameters;
 }
 
-function search(options: ExplorerServerOptions, text: string): Found[] {
+async function search(options: ExplorerServerOptions, request: FastifyRequest): Promise<Found[]> {
+  const text = queryOf(SEARCH, request).text("q") ?? "";
   // Pages shorten addresses and hashes: search for the part before the ellipsis.
   const wanted = text.trim().replace(/….*$/u, "");
   if (wanted === "") return [];
-  const context = contextOf(options);
-  const find = (subject: string): readonly Found[] =>
-    (options.follower.mesh?.views ?? []).flatMap((view) => view.search?.(context, subject) ?? []);
+  const [context, views] = [contextFor(options, request), viewsOf(options)];
+  const find = (subject: string): readonly Found[] => views.flatMap((view) => view.search?.(context, subject) ?? []);
   const named = labelled(options.labels ?? new Map(), wanted, MAXIMUM_FOUND).flatMap(([subject, label]) => {
     const [first] = find(subject);
     const shown = subject.startsWith("0x") ? short(subject) : subject;
     return first === undefined ? [] : { ...first, title: `${label} (${shown})` };
   });
-  return [...named, ...find(wanted)].slice(0, MAXIMUM_FOUND);
+  const others = [...named, ...find(wanted)];
+  const asked = context.registrar === undefined ? [] : views;
+  const own = (
+    await Promise.all(
+      asked.map(async (view) => (await view.searchPrivately?.(context, wanted, others.length > 0)) ?? []),
+    )
+  ).flat();
+  return [...own, ...others.filter(({ path }) => !own.some((one) => one.path === path))].slice(0, MAXIMUM_FOUND);
 }
 
 /** Paths that are not files return the page, which does its own routing. */

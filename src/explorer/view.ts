@@ -11,6 +11,7 @@ import type { HealthReader } from "./health-reader.js";
 import type { Args } from "./json.js";
 import type { Labels } from "./labels.js";
 import type { IndexStatus } from "./status.js";
+import type { RegistrarAccess } from "./registrar-access.js";
 import type { RequestRecord } from "./requests/record.js";
 import type { Parametrized, Query } from "./query.js";
 import type { Manifest } from "./manifest.js";
@@ -47,6 +48,8 @@ export interface ViewContext {
   readonly requests?: Pick<RequestRecord, "served">;
   /** State of the validators and of the P-256 issuer, from the same addresses. */
   readonly health?: Pick<HealthReader, "reports" | "issuer"> | undefined;
+  /** Set only for a request that has the key for a registrar's data. */
+  readonly registrar?: Pick<RegistrarAccess, "use"> | undefined;
   /** All available routes by subject. */
   readonly routes: readonly RouteGroup[];
   status(): IndexStatus;
@@ -97,4 +100,6 @@ export interface ViewServer {
   readonly routes: readonly ViewRoute[];
   /** Results for a search text. */
   search?(context: ViewContext, text: string): readonly Found[];
+  /** Results from a registrar's data, which come first. @param hasOthers whether other views found something */
+  searchPrivately?(context: ViewContext, text: string, hasOthers: boolean): Promise<readonly Found[]>;
 }

@@ -141,6 +141,9 @@ describe("the explorer's attested devices", () => {
     expect(set).to.include({ fleetId: 1, version: 1, maximumAge: 86_400, devices: 300, attested: 1 });
     expect(set?.evidence).to.deep.equal(["software"]);
     expect((await items<BatchLine>("/attestation/batches")).map(({ number }) => number)).to.deep.equal([2, 1]);
+    const own = await Promise.all([7, 8, 9].map((index) => get<DeviceDetail>(`/devices/${index}`)));
+    expect(own.map(({ attestation }) => attestation?.state)).to.deep.equal(["attested", "failed", "missing"]);
+    expect(own[1]?.attestation?.record).to.deep.equal(failed);
   });
 
   it("has pages without problems of accessibility, on large and small screens", async function () {
@@ -161,6 +164,10 @@ describe("the explorer's attested devices", () => {
           if ((await overflow(page)) > 0) problems.push(`${path} ${size.width}: is wider than the window`);
         }
       }
+      await page.goto(`${explorer.url}/devices/8`);
+      await until(page, "/pcr0/.test(document.querySelector('main').innerText)");
+      await picture(page, "device-failed-attestation");
+      expect(await page.locator("main .answer .badge.good").count()).to.equal(0);
       expect([...problems, ...complaints]).to.deep.equal([]);
     } finally {
       await browser.close();

@@ -47,7 +47,9 @@ describe("the description of the explorer's API", () => {
   }
 
   it("has every route of every view, each with a description", () => {
-    const known = stage.views.flatMap((view) => view.routes.map(({ path }) => path));
+    const known = stage.views
+      .filter(({ manifest }) => !manifest.isPrivate)
+      .flatMap((view) => view.routes.map(({ path }) => path));
     expect(routes.map(({ path }) => path)).to.include.members([...known, "/status", "/live", "/labels", "/search"]);
     for (const { path, about } of routes) expect(about.length, path).to.be.above(10);
   });

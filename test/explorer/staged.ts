@@ -8,7 +8,6 @@ import type { ChainBlock, Receipt } from "../../src/explorer/chain.js";
 import { Database } from "../../src/explorer/database.js";
 import { Decoder } from "../../src/explorer/decoding.js";
 import { Indexer, type IndexerOptions } from "../../src/explorer/indexer.js";
-import type { Labels } from "../../src/explorer/labels.js";
 import { Live } from "../../src/explorer/live.js";
 import { Query } from "../../src/explorer/query.js";
 import { CORE_TABLES } from "../../src/explorer/schema.js";
@@ -130,7 +129,10 @@ export interface OpenStage {
   /** Indexes new blocks. */
   index(): Promise<void>;
   /** Serves the pages in `folder`. */
-  serve(folder: string, options?: { readonly port?: number; readonly labels?: Labels }): Promise<RunningExplorerServer>;
+  serve(
+    folder: string,
+    options?: Partial<Pick<ExplorerServerOptions, "port" | "labels" | "registrar">>,
+  ): Promise<RunningExplorerServer>;
   close(): void;
 }
 
@@ -188,7 +190,7 @@ export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">)
       live.tell(status(), []);
     },
     index,
-    async serve(folder, { port = 0, labels = new Map() } = {}) {
+    async serve(folder, { port = 0, labels = new Map(), registrar } = {}) {
       const follower = {
         mesh,
         get status() {
@@ -196,7 +198,18 @@ export async function openStage(stage: Pick<Stage, "chain" | "height" | "time">)
         },
       } as unknown as ExplorerServerOptions["follower"];
       const files = readStaticFiles(folder);
-      return startExplorerServer({ host: "127.0.0.1", port, database, follower, live, files, endpoint, labels, now });
+      return startExplorerServer({
+        host: "127.0.0.1",
+        port,
+        database,
+        follower,
+        live,
+        files,
+        endpoint,
+        labels,
+        registrar,
+        now,
+      });
     },
     close() {
       live.close();

@@ -5,6 +5,7 @@
 import { signal } from "@preact/signals";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 
+import { keyHeaders } from "./access-key.js";
 import { type ListNames, type ListPlace, useListPlace } from "./list-place.js";
 import { memory } from "./navigation.js";
 
@@ -36,7 +37,7 @@ export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): 
     response = await fetch(`/api${path}`, {
       ...(stop === undefined ? {} : { signal: stop }),
       ...(body === undefined
-        ? {}
+        ? { headers: keyHeaders() }
         : { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) }),
     });
   } catch (error) {

@@ -73,7 +73,7 @@ export function Frame(): JSX.Element {
 function Menu({ current, isOpen }: { current: Match | undefined; isOpen: boolean }): JSX.Element {
   const present = presentViews.value;
   const state = status.value;
-  const shown = MENU.filter(({ name }) => present?.has(name) ?? true);
+  const shown = MENU.filter(({ name, isPrivate }) => present?.has(name) ?? isPrivate !== true);
   return (
     <nav id="menu" class={isOpen ? "menu open" : "menu"} aria-label="Views">
       {GROUPS.map((group) => {
@@ -243,6 +243,7 @@ function View({ match }: { match: Match | undefined }): JSX.Element {
   }, [view]);
   if (match === undefined) return <Missing>This page does not exist.</Missing>;
   if (present !== undefined && present.size > 0 && !present.has(match.view.manifest.name)) {
+    if (match.view.manifest.isPrivate) return <Missing>This explorer runs without a registrar's folder.</Missing>;
     return <Missing>This mesh has no contracts for {match.view.manifest.title.toLowerCase()}.</Missing>;
   }
   if (failed)

@@ -168,6 +168,7 @@ export function LongTable<T>({
   filters,
   filterNames,
   isOldestFirst = false,
+  isPrivate = false,
   children,
 }: Shape<T> & {
   list: TableList<T>;
@@ -176,6 +177,8 @@ export function LongTable<T>({
   filters?: readonly ListFilter[];
   filterNames?: FilterNames;
   isOldestFirst?: boolean;
+  /** Whether it has a registrar's data. */
+  isPrivate?: boolean;
   /** Further filters. */
   children?: ComponentChildren;
 }): JSX.Element {
@@ -186,7 +189,7 @@ export function LongTable<T>({
   return (
     <>
       {isEmpty ? null : (
-        <Toolbar label={label} path={path} place={place} filters={filters} names={filterNames}>
+        <Toolbar label={label} path={path} place={place} filters={filters} names={filterNames} isPrivate={isPrivate}>
           {children}
           <SortChoice columns={columns} sorting={sorting} />
         </Toolbar>

@@ -26,6 +26,7 @@ export function Toolbar({
   place,
   filters = [],
   names = {},
+  isPrivate = false,
   children,
 }: {
   label: string;
@@ -34,6 +35,8 @@ export function Toolbar({
   place: ListPlace;
   filters?: readonly ListFilter[] | undefined;
   names?: FilterNames | undefined;
+  /** Such a list has no download, and no times to filter by. */
+  isPrivate?: boolean;
   children?: ComponentChildren;
 }): JSX.Element {
   const isFiltered = ["from", "to", "account", "fleet"].some((name) => place.get(name) !== "");
@@ -53,7 +56,7 @@ export function Toolbar({
         {isOpen ? "Fewer filters" : "More filters"}
       </button>
       <span class={isOpen ? "filters open" : "filters"}>
-        <Days place={place} from={from} />
+        {isPrivate ? null : <Days place={place} from={from} />}
         {filters.includes("account") ? <Account place={place} /> : null}
         {filters.includes("fleet") ? (
           <Typed
@@ -66,7 +69,7 @@ export function Toolbar({
           />
         ) : null}
       </span>
-      <Downloads path={withQuery(path, place.query)} />
+      {isPrivate ? null : <Downloads path={withQuery(path, place.query)} />}
     </div>
   );
 }

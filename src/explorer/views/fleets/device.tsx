@@ -7,10 +7,14 @@ import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Time, Title } from 
 import { ProofBox } from "../../web/proof.js";
 import { Table } from "../../web/table.js";
 import { AttestationCard } from "../attestation/parts.js";
+import { ReportCards, Text, useReport } from "../inventory/parts.js";
 import { Orderer } from "../revocation/parts.js";
 import { ShardsCard } from "../shards/parts.js";
 import { policyFacts } from "./parts.js";
 import type { DeviceDetail } from "./view.js";
+
+/** Maximum number of characters of a device's name in the title. */
+const LABEL_LENGTH = 48;
 
 /** Names who ordered a revocation or hold, and the number of its devices. */
 function Ordered({ change }: { change: DeviceDetail["changes"][number] }): JSX.Element {
@@ -27,12 +31,26 @@ function Ordered({ change }: { change: DeviceDetail["changes"][number] }): JSX.E
 
 export function Device({ index }: { index: string }): JSX.Element {
   const detail = useData<DeviceDetail>(`/devices/${index}`, "blocks");
+  const report = useReport(index);
+  const { serialNumber = null, name = null } = report?.value?.device ?? {};
+  const label = serialNumber ?? name;
   return (
     <>
-      <Title kind="Device">{index}</Title>
+      <Title kind="Device">
+        {index}
+        {label === null ? null : (
+          <span class="name">
+            {" "}
+            <span class="kind">·</span>{" "}
+            <Text of={label.length > LABEL_LENGTH ? `${label.slice(0, LABEL_LENGTH)}…` : label} />
+          </span>
+        )}
+      </Title>
       <Loaded of={detail} what="the device">
         {(device) => {
           const { attestation } = device;
+          // Without records, the registrar may still know the verdict.
+          const hasAttestation = attestation !== undefined && attestation.state !== "unknown";
           const isFailing = attestation !== undefined && attestation.state !== "attested";
           const revocation = device.changes.find(({ kind }) => kind === "revoked");
           const hold = device.changes.findLast(
@@ -41,7 +59,10 @@ export function Device({ index }: { index: string }): JSX.Element {
           );
           return (
             <>
-              {attestation === undefined ? null : <AttestationCard index={device.index} attestation={attestation} />}
+              {attestation === undefined || (!hasAttestation && report?.value !== undefined) ? null : (
+                <AttestationCard index={device.index} attestation={attestation} />
+              )}
+              {report === undefined ? null : <ReportCards report={report} hasAttestation={hasAttestation} />}
               <Card title="Revocation">
                 {revocation !== undefined ? (
                   <p class="answer bad">

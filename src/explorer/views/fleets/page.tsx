@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 
-import { useData, useTable } from "../../web/data.js";
+import { presentViews, useData, useTable } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Countdown, Facts, From, Link, Loaded, Name, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
@@ -135,11 +135,17 @@ function Devices({ fleet: { fleetId, devices, revoked, held } }: { fleet: FleetD
   ].join(" and ");
   return (
     <>
-      {count(devices)} registered, <strong>{count(devices - revoked - held)} active</strong>
+      {count(devices)} registered, <strong>{count(devices - revoked - held)} accepted</strong>
       {refused === "" ? "" : ", "}
       {refused === "" ? null : <a href={`/revocation?fleet=${fleetId}`}>{refused}</a>}.{" "}
       <span class="quiet">
-        Active devices are not on the revocation list. The ledger does not record which of them have a certificate.
+        Accepted devices are not on the revocation list. The ledger does not record which of them have a certificate
+        {presentViews.value?.has("inventory") === true ? (
+          <>
+            ; the <a href={`/inventory?fleet=${fleetId}`}>inventory</a> does
+          </>
+        ) : null}
+        .
       </span>
     </>
   );

@@ -1,0 +1,194 @@
+/** A registrar's private data, also on the page of a device. Its texts come from users, and may have any direction. */
+import type { JSX } from "preact";
+
+import type { CertificateEntry, DeviceStatus, RefusalEntry } from "../../../ca/client/registrar/answers/answers.js";
+import { type Loaded as Answer, presentViews, useData } from "../../web/data.js";
+import { capital, plural } from "../../web/format.js";
+import { Badge, Card, Countdown, Facts, Folded, Loaded, Time } from "../../web/parts.js";
+import { now } from "../../web/settings.js";
+import { type Column, Table } from "../../web/table.js";
+import { type Basis, type InventoryDetail, TONES } from "./view.js";
+
+/** Number of certificates that are shown without unfolding. */
+const NEWEST = 5;
+
+/** @param isCut shows at most two lines; the whole text is the tooltip */
+export function Text({ of, isCut = false }: { of: string | null; isCut?: boolean }): JSX.Element | null {
+  if (of === null || of === "") return null;
+  return isCut ? (
+    <span class="cut" title={of}>
+      <bdi>{of}</bdi>
+    </span>
+  ) : (
+    <bdi>{of}</bdi>
+  );
+}
+
+export function State({ device: { state } }: { device: DeviceStatus }): JSX.Element {
+  return <Badge tone={TONES[state]}>{state.replace("-", " ")}</Badge>;
+}
+
+export function Warnings({ basis: { warnings } }: { basis: Basis }): JSX.Element | null {
+  if (warnings.length === 0) return null;
+  return (
+    <div class="status warning" role="status">
+      {warnings.map((warning) => `${capital(warning).replace(/\.$/, "")}.`).join(" ")}
+    </div>
+  );
+}
+
+export function Ends({ certificate: { expires } }: { certificate: CertificateEntry }): JSX.Element {
+  return <Countdown to={expires} isLate={now.value > expires} />;
+}
+
+const PROTOCOLS: Readonly<Record<string, string>> = {
+  own: "Swarmkeep's own",
+  est: "EST",
+  acme: "ACME",
+  coap: "CoAP",
+  unknown: "unknown; the times are outer limits",
+};
+
+/** Marks a refusal whose request the device may not have sent. */
+export function Unproven({ refusal: { isProven } }: { refusal: RefusalEntry }): JSX.Element | null {
+  return isProven ? null : (
+    <span class="quiet" title="The request only named the device, which anyone can do">
+      {" "}
+      (unproven)
+    </span>
+  );
+}
+
+const CERTIFICATES: readonly Column<CertificateEntry>[] = [
+  { title: "Serial", width: 2.4, cell: ({ serial }) => <code>{serial}</code> },
+  { title: "Protocol", cell: ({ kind }) => PROTOCOLS[kind] ?? kind },
+  { title: "From", width: 1.4, cell: ({ notBefore }) => <Time at={notBefore} /> },
+  { title: "Until", width: 1.4, cell: ({ expires }) => <Time at={expires} /> },
+];
+
+function Certificates({ items }: { items: readonly CertificateEntry[] }): JSX.Element {
+  return (
+    <Table
+      label="Certificates"
+      columns={CERTIFICATES}
+      keyOf={({ serial }) => serial}
+      items={items}
+      empty="No certificate of this device is known."
+    />
+  );
+}
+
+function Refusal({ refusal, lastIssued }: { refusal: RefusalEntry; lastIssued: number | null }): JSX.Element {
+  const { time, code, reason, remedy, isProven, isConfirmed } = refusal;
+  const isPast = (lastIssued ?? 0) > time;
+  return (
+    <>
+      <Badge tone={isPast ? "note" : "bad"}>{code}</Badge> <Time at={time} />
+      {isPast ? ", before its newest certificate" : ""}: <Text of={reason} />
+      <span class="block quiet">
+        <Text of={remedy} />
+      </span>
+      {isProven ? null : (
+        <span class="block quiet">Unproven: the request only named the device, which anyone can do.</span>
+      )}
+      {isConfirmed ? null : <span class="block quiet">Too few validators report it to confirm it.</span>}
+    </>
+  );
+}
+
+/** Requests the registrar's report of a device; undefined without a registrar, and for a device of another one. */
+export function useReport(index: string): Answer<InventoryDetail> | undefined {
+  const isPresent = presentViews.value?.has("inventory") === true;
+  const report = useData<InventoryDetail>(isPresent ? `/inventory/devices/${index}` : undefined, "blocks");
+  const isUnknown = ["not-found", "bad-parameter"].includes(report.error?.code ?? "");
+  return isPresent && !isUnknown ? report : undefined;
+}
+
+/** @param hasAttestation whether the page shows the device's attestation from its records */
+export function ReportCards({
+  report,
+  hasAttestation,
+}: {
+  report: Answer<InventoryDetail>;
+  hasAttestation: boolean;
+}): JSX.Element {
+  return (
+    <Loaded of={report.error === undefined ? report : { ...report, value: undefined }} what="the registrar's data">
+      {(detail) => {
+        const { device, asOf } = detail;
+        // Without the record, an empty field does not mean that there is nothing.
+        const none = detail.warnings.length > 0 && device.certificate === null ? "none known" : "none";
+        const { certificate, certificates, lastRenewal, lastRefusal, lastIssued, attestation } = device;
+        return (
+          <>
+            <Warnings basis={detail} />
+            <Card
+              title="Certificates"
+              aside={
+                <span class="quiet">
+                  private, as of <Time at={asOf} />
+                </span>
+              }
+            >
+              <Facts
+                list={[
+                  ["State", <State device={device} />],
+                  certificate !== null && [
+                    "End of its last certificate",
+                    <>
+                      <Time at={certificate.expires} /> (<Ends certificate={certificate} />)
+                    </>,
+                  ],
+                  ["Last renewal", lastRenewal === null ? none : <Time at={lastRenewal} />],
+                  [
+                    "Last refusal",
+                    lastRefusal === null ? none : <Refusal refusal={lastRefusal} lastIssued={lastIssued} />,
+                  ],
+                  !hasAttestation &&
+                    attestation.state !== "not-required" && [
+                      "Attestation",
+                      <Badge
+                        tone={
+                          attestation.state === "good" ? "good" : attestation.state === "failed" ? "bad" : "warning"
+                        }
+                      >
+                        {attestation.state.replace("-", " ")}
+                      </Badge>,
+                    ],
+                ]}
+              />
+              <Certificates items={certificates.slice(0, NEWEST)} />
+              {certificates.length <= NEWEST ? null : (
+                <Folded title={plural(certificates.length - NEWEST, "earlier certificate")}>
+                  <Certificates items={certificates.slice(NEWEST)} />
+                </Folded>
+              )}
+            </Card>
+            <Card title="Inventory" aside={<span class="quiet">private</span>}>
+              <dl class="facts">
+                {[
+                  ["Serial number", device.serialNumber],
+                  ["MAC address", device.mac],
+                  ["Name", device.name],
+                  ["Batch", device.batch ?? "not in this registrar's folder"],
+                  ...Object.entries(device.columns),
+                ].map(([heading = "", value = null], i) =>
+                  value === null || value === "" ? null : (
+                    <div key={i}>
+                      <dt class="break">
+                        <Text of={heading} />
+                      </dt>
+                      <dd>
+                        <Text of={value} />
+                      </dd>
+                    </div>
+                  ),
+                )}
+              </dl>
+            </Card>
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}

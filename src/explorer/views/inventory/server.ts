@@ -1,0 +1,161 @@
+/** Shows the answers that the registrar's commands give. The view has no tables, and its list no download. */
+import { HttpError } from "../../../base/net/error-body.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import {
+  type DeviceFilter,
+  type FleetAnswers,
+  type KnownDevice,
+  STOPPED,
+} from "../../../ca/client/registrar/answers/answers.js";
+import { shownText } from "../../decoding.js";
+import type { Found } from "../../found.js";
+import type { Page } from "../../lines.js";
+import { DEVICE, MAXIMUM_LIMIT, anyText, oneOf, wholeNumber } from "../../parameters.js";
+import { type Query, notFound } from "../../query.js";
+import type { ViewContext, ViewServer } from "../../view.js";
+import {
+  type Basis,
+  type Inventory,
+  type InventoryDetail,
+  type InventoryLine,
+  SELECTIONS,
+  type Selection,
+  manifest,
+} from "./view.js";
+
+const FILTERS: Readonly<Record<Selection, DeviceFilter>> = {
+  active: { states: ["active"] },
+  overdue: { states: STOPPED },
+  "never-enrolled": { states: ["never-enrolled"] },
+  refused: { refused: true },
+  held: { states: ["held"] },
+  revoked: { states: ["revoked"] },
+};
+const ON_LEDGER: ReadonlySet<string> = new Set<Selection>(["held", "revoked"]);
+/** Maximum number of characters of a device's names in a result of the search. */
+const TITLE_LENGTH = 60;
+
+/** Makes all texts of an answer safe to display, also the headings of columns. */
+function shown<T>(value: T): T {
+  if (typeof value === "string") return shownText(value) as T;
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(shown) as T;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [shownText(name), shown(field)])) as T;
+}
+
+/** @throws HttpError `explorer-key-missing` */
+async function answered<T>({ registrar }: ViewContext, work: (answers: FleetAnswers) => Promise<T>): Promise<T> {
+  if (registrar !== undefined) return shown(await registrar.use(work));
+  throw new HttpError("the registrar's data needs the key of this explorer", {
+    status: 403,
+    kind: "refused",
+    code: "explorer-key-missing",
+    advice: "Open the address of the inventory that the explorer printed at its last start.",
+  });
+}
+
+const basisOf = (answers: FleetAnswers): Basis => ({ asOf: answers.now, warnings: answers.warnings() });
+
+/** Counting reads every device, so it is done once for a set of answers. */
+const inventories = new WeakMap<FleetAnswers, Promise<Inventory>>();
+
+async function inventoryOf(answers: FleetAnswers): Promise<Inventory> {
+  const fleets = await answers.fleets();
+  const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
+  const isKnown = fleets.every(({ states }) => states.unknown === 0);
+  const countOf = async (name: string, filter: DeviceFilter): Promise<number | null> => {
+    const { states } = filter;
+    if (!isKnown && !ON_LEDGER.has(name)) return null;
+    if (states !== undefined) return sum(fleets.flatMap((fleet) => states.map((state) => fleet.states[state])));
+    let found = 0;
+    for await (const _ of answers.devices(filter)) found++;
+    return found;
+  };
+  const counts = await Promise.all(
+    Object.entries(FILTERS).map(async ([name, filter]) => [name, await countOf(name, filter)]),
+  );
+  const devices = sum(fleets.map((fleet) => fleet.devices));
+  return { devices, counts: Object.fromEntries(counts) as Inventory["counts"], fleets, ...basisOf(answers) };
+}
+
+async function pageOf(answers: FleetAnswers, query: Query): Promise<Page<InventoryLine>> {
+  const [state, limit] = [query.text("state"), query.number("limit")];
+  const filter = {
+    ...(state === undefined ? {} : FILTERS[state as Selection]),
+    fleet: query.optionalNumber("fleet"),
+    search: query.text("q"),
+    from: query.cursor,
+  };
+  const items: InventoryLine[] = [];
+  for await (const device of answers.devices(filter)) {
+    if (items.length === limit) return { items, next: device.index };
+    items.push(device);
+  }
+  return { items };
+}
+
+const isCode = (error: unknown, code: string): boolean => error instanceof SwarmkeepError && error.code === code;
+
+function foundOf({ index, serialNumber, name }: KnownDevice): Found {
+  const names = [serialNumber, name].filter((text) => text !== null).join(", ");
+  const cut = names.length > TITLE_LENGTH ? `${names.slice(0, TITLE_LENGTH)}…` : names;
+  return { kind: "Device", title: `Device ${index}${cut === "" ? "" : `: ${cut}`}`, path: `/devices/${index}` };
+}
+
+export const view: ViewServer = {
+  manifest,
+  routes: [
+    {
+      path: "/inventory",
+      about:
+        "Numbers of the registrar's devices by state and fleet. Private: needs the explorer's key as a bearer token",
+      answer: (context) =>
+        answered(context, (answers) => {
+          const inventory = inventories.get(answers) ?? inventoryOf(answers);
+          inventories.set(answers, inventory);
+          return inventory;
+        }),
+    },
+    {
+      path: "/inventory/devices",
+      about:
+        "The registrar's devices with their names, certificates and refusals. Private, and not available as a file",
+      parameters: {
+        q: anyText("part of any cell of the inventory, or a MAC address in any spelling"),
+        state: oneOf("devices to select", Object.keys(SELECTIONS)),
+        fleet: wholeNumber("number of their fleet"),
+        limit: wholeNumber("number of items on a page", { least: 1, most: MAXIMUM_LIMIT, otherwise: "50" }),
+        cursor: wholeNumber("`next` of the previous page"),
+      },
+      answer: (context, query) => answered(context, (answers) => pageOf(answers, query)),
+    },
+    {
+      path: "/inventory/devices/:index",
+      about: "Everything that the registrar knows of a device, as `fleet show` has it. Private",
+      missing: "the registrar has no such device",
+      parameters: { index: DEVICE },
+      answer: (context, query) =>
+        answered(context, async (answers): Promise<InventoryDetail> => {
+          const index = query.number("index");
+          const device = await answers.report(index).catch((error: unknown) => {
+            throw isCode(error, "no-such-device") ? notFound(`device ${index} of this registrar`) : error;
+          });
+          return { device, ...basisOf(answers) };
+        }),
+    },
+  ],
+  async searchPrivately(context, text, hasOthers) {
+    const list = (title: string): Found => ({
+      kind: "Inventory",
+      title,
+      path: `/inventory?q=${encodeURIComponent(text)}`,
+    });
+    try {
+      return [await answered(context, async (answers) => foundOf(await answers.find(text)))];
+    } catch (error) {
+      if (isCode(error, "ambiguous-device")) return [list("Inventory: more than one device matches")];
+      // The list finds parts of names, and reports any other error.
+      return hasOthers ? [] : [list("Inventory: search all columns")];
+    }
+  },
+};

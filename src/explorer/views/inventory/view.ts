@@ -1,0 +1,58 @@
+/** A registrar's devices by their names, with their certificates and refusals. Private: see `registrar-access.ts`. */
+import type {
+  DeviceReport,
+  DeviceState,
+  DeviceStatus,
+  FleetSummary,
+} from "../../../ca/client/registrar/answers/answers.js";
+import type { Manifest } from "../../manifest.js";
+
+export const manifest: Manifest = {
+  name: "inventory",
+  title: "Inventory",
+  group: "Devices",
+  order: 25,
+  isPrivate: true,
+  paths: ["/inventory"],
+};
+
+/** Selections of devices, with their titles. `overdue` includes those whose certificates have ended, as the commands do. */
+export const SELECTIONS = {
+  active: "Active",
+  overdue: "Overdue",
+  "never-enrolled": "Never enrolled",
+  refused: "Refused",
+  held: "On hold",
+  revoked: "Revoked",
+} as const;
+export type Selection = keyof typeof SELECTIONS;
+
+export const TONES: Readonly<Record<DeviceState, "good" | "warning" | "bad" | "note">> = {
+  active: "good",
+  overdue: "warning",
+  expired: "bad",
+  "never-enrolled": "note",
+  held: "warning",
+  unknown: "warning",
+  revoked: "bad",
+};
+
+/** Time and limits of an answer. */
+export interface Basis {
+  /** Seconds since 1970. */
+  readonly asOf: number;
+  readonly warnings: readonly string[];
+}
+
+export interface Inventory extends Basis {
+  readonly devices: number;
+  /** Null for those that depend on a record which the validators did not return. */
+  readonly counts: Readonly<Record<Selection, number | null>>;
+  readonly fleets: readonly FleetSummary[];
+}
+
+export type InventoryLine = DeviceStatus;
+
+export interface InventoryDetail extends Basis {
+  readonly device: DeviceReport;
+}
