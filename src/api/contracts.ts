@@ -8,3 +8,5 @@ export * from "../base/ledger/contracts.js";
 export * from "../shards/client/one-time-verifier.js";
 export * from "../base/ledger/places.js";
 export * from "../ca/client/contract-arguments.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+export * from "./named/contracts.js";

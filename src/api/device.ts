@@ -37,3 +37,6 @@ export * from "../ca/client/device/store.js";
 export { type SigningChecks } from "../ca/client/device/swarm-signing.js";
 export { isSameKey } from "../base/encoding/same-key.js";
 export { RemoteError } from "../base/net/error-body.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+export { type RevocationReasonName, revocationReason } from "../base/statements/revocation-reason.js";
+export * from "./named/device.js";

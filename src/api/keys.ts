@@ -7,3 +7,5 @@
 export * from "../custody/client/library.js";
 export * from "../custody/ethereum/account-signer.js";
 export { type DigestKey, DigestSigner } from "../base/ledger/digest-signer.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+export * from "./named/keys.js";

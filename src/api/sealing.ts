@@ -14,3 +14,5 @@ export {
   type SealingMasterOptions,
   openSealingMaster,
 } from "../sealing/client/shard-opening.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+export * from "./named/sealing.js";

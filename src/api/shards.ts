@@ -16,3 +16,5 @@ export * from "../shards/keys/placement.js";
 export * from "../shards/keys/reconstruct.js";
 export * from "../shards/keys/shard.js";
 export * from "../shards/keys/splitting.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+export * from "./named/shards.js";

@@ -86,3 +86,6 @@ export {
   type AnonymousSession,
   verifyAnonymousPresentation,
 } from "../attestation/core/anonymous/anonymous-presentation.js";
+export { SwarmkeepError } from "../base/statements/errors.js";
+export { type RevocationReasonName, revocationReason } from "../base/statements/revocation-reason.js";
+export * from "./named/verify.js";

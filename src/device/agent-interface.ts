@@ -4,6 +4,7 @@ import type { EvidenceSource, ObtainedRecord } from "../attestation/client/attes
 import type { Activate, MachineEvidence } from "../attestation/client/collectors/settings.js";
 import type { Clock } from "../base/runtime/clock.js";
 import type { GroupAlgorithm, KeyType, RevocationReason } from "../base/statements/cose.js";
+import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
 import type { SignedAdmission } from "../ca/client/device/candidacy.js";
 import type { DeviceKeystore } from "../ca/client/device/keystore.js";
 import type { Provisioning } from "../ca/client/device/provisioning.js";
@@ -110,8 +111,11 @@ export interface Agent {
    * @param account ledger account, 20 bytes
    */
   stand(account: Uint8Array, options?: AskOptions): Promise<SignedAdmission>;
-  /** Revokes this device permanently: the swarm signs the revocation, and validators submit it to the ledger. Erases its shards. */
-  revoke(reason: RevocationReason, options?: AskOptions): Promise<void>;
+  /**
+   * Revokes this device permanently: the swarm signs the revocation, and validators submit it to the ledger. Erases its shards.
+   * @param reason a name such as `"keyCompromise"`, or its number
+   */
+  revoke(reason: RevocationReasonName | RevocationReason, options?: AskOptions): Promise<void>;
   /** Returns the newest head of the revocation list, verified. */
   head(signal?: AbortSignal): Promise<SignedDrlHead>;
   /** Returns the newest certificate revocation list for TLS software, verified, DER. */

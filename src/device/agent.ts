@@ -25,6 +25,7 @@ import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { COSE_ALG, type GroupAlgorithm, type KeyType } from "../base/statements/cose.js";
+import { revocationReason } from "../base/statements/revocation-reason.js";
 import type { AnonymousCredentials } from "../attestation/client/anonymous/anonymous.js";
 import { renewalTime } from "../ca/client/device/backoff.js";
 import { obtainAdmission } from "../ca/client/device/candidacy.js";
@@ -259,7 +260,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       }
     },
 
-    async revoke(reason, given = {}) {
+    async revoke(nameOrNumber, given = {}) {
+      const reason = revocationReason(nameOrNumber);
       await mesh.ensureCurrent([], given.signal);
       const current = await store.certificate();
       const signer = current === undefined ? keystore.identity : await keystore.find(decodeCertificate(current).key);

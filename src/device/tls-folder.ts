@@ -40,7 +40,7 @@ import {
   partialTlsMaterial,
 } from "./tls-material.js";
 
-const MODES = {
+export const MODES = {
   "tls.key": PRIVATE_FILE,
   "ca.crt": PUBLIC_FILE,
   "tls.crt": PUBLIC_FILE,

@@ -10,7 +10,7 @@ const entry = fileURLToPath(new URL("../../src/api/device.ts", import.meta.url))
 function packagesOf(file: string, seen = new Set<string>(), packages = new Set<string>()): Set<string> {
   if (seen.has(file)) return packages;
   seen.add(file);
-  const code = readFileSync(file, "utf8").replace(/import type [^;]+;/g, "");
+  const code = readFileSync(file, "utf8").replace(/(?:import|export) type [^;]+;/g, "");
   for (const [, name = ""] of code.matchAll(
     /(?:\bfrom\s+|\bimport\s*\(?\s*|\bcreateRequire\(import\.meta\.url\)\()"([^"]+)"/g,
   )) {

@@ -21,6 +21,13 @@ export interface ErrorOptions {
   readonly cause?: unknown;
 }
 
+/**
+ * @example
+ * ```ts
+ * const error = new SwarmkeepError("no device was given", { kind: "usage", code: "index-missing", advice: "Give one." });
+ * error instanceof SwarmkeepError && error.code; // => "index-missing"
+ * ```
+ */
 export class SwarmkeepError extends Error {
   override readonly name: string = "SwarmkeepError";
   readonly kind: ErrorKind;

@@ -48,7 +48,7 @@ export const REQUEST_LIMITS: CborLimits = { maximumLength: 8_192, maximumDepth: 
 export const REQUEST_KIND = { enrol: 1, renew: 2 } as const;
 
 /** Fields of the requested certificate, from which both sides compute the same payload (`requestedCertificate`). */
-interface RequestedFields {
+export interface RequestedFields {
   /** The device's index in the mesh. */
   readonly index: number;
   /** floor(block time / certificatePeriodSeconds) */

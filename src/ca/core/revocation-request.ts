@@ -18,6 +18,7 @@ import { type Reader, bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Enrolment, REQUEST_LIMITS, enrolmentValue, readEnrolment } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { type RevocationReasonName, revocationReason } from "../../base/statements/revocation-reason.js";
 import { keysOf } from "../../committee/core/succession.js";
 
 export interface DeviceRevocation {
@@ -48,18 +49,19 @@ const readRevocation = tuple<DeviceRevocation>({
  * @example
  * ```ts
  * const { index } = fields;
- * const revocation = { index, reason: 1, expiry: now + 600, channelBinding: new Uint8Array(32), subject: certificate };
- * const signed = await signDeviceRevocation(revocation, device, trust.externalAad);
- * verifyDeviceRevocation(signed, trust, checks).index; // => index
+ * const terms = { index, expiry: now + 600, channelBinding: new Uint8Array(32), subject: certificate };
+ * const signed = await signDeviceRevocation({ ...terms, reason: "superseded" }, device, trust.externalAad);
+ * verifyDeviceRevocation(signed, trust, checks).reason; // => REVOCATION_REASON.superseded
  * ```
  */
 export function signDeviceRevocation(
-  { index, reason, expiry, channelBinding, subject }: DeviceRevocation,
+  { index, reason, expiry, channelBinding, subject }: Omit<DeviceRevocation, "reason"> & { readonly reason: RevocationReasonName | number },
   signer: { readonly key: DeviceKey; readonly sign: Signer },
   externalAad: Uint8Array,
 ): Promise<Uint8Array> {
   const subjectValue: CborValue = subject instanceof Uint8Array ? subject : enrolmentValue(subject);
-  const payload = encodeCbor([index, reason, expiry, channelBinding, subjectValue]);
+  const code = typeof reason === "number" ? reason : revocationReason(reason);
+  const payload = encodeCbor([index, code, expiry, channelBinding, subjectValue]);
   return signObject(
     { typ: COSE_TYP.revocationRequest, algorithm: algorithmOf(signer.key) },
     externalAad,

@@ -15,6 +15,7 @@ import {
   REVOCATION_REASON,
   type RevocationReason,
 } from "../../base/statements/cose.js";
+import { REVOCATION_REASON_NAMES, findReason } from "../../base/statements/revocation-reason.js";
 import type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
 import type { CustodySettings } from "../../custody/node/settings.js";
 import type { HolderSettings } from "../../daemon/holder-folder.js";
@@ -46,7 +47,8 @@ export function parseKeyType(text: string, option = "--new-key"): KeyType {
 
 /** Names as in RFC 5280, section 5.3.1. */
 export function parseReason(text: string): RevocationReason {
-  return choose<RevocationReason>(REVOCATION_REASON, text, "--reason");
+  const reasons = Object.fromEntries(REVOCATION_REASON_NAMES.map((name) => [name, REVOCATION_REASON[name]]));
+  return choose(reasons, findReason(text) ?? text, "--reason");
 }
 
 /** Collects the values of an option that can be repeated. */

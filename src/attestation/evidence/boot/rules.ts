@@ -14,7 +14,7 @@ const MAXIMUM_VALUES = 4_096;
 const MAXIMUM_CHAINS = 16;
 const MAXIMUM_STAGES = 16;
 
-type Digests = readonly Uint8Array[];
+export type Digests = readonly Uint8Array[];
 /** Approved programs for each position in the order in which they start. */
 export type BootChain = readonly Digests[];
 

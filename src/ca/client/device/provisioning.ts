@@ -47,8 +47,8 @@ export const JOIN_METHOD_BITS = {
 } as const;
 export type JoinMethod = keyof typeof JOIN_METHOD_BITS;
 
-const KEY_TYPE_NAMES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
-type KeyTypeName = keyof typeof KEY_TYPE_NAMES;
+export const KEY_TYPE_NAMES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
+export type KeyTypeName = keyof typeof KEY_TYPE_NAMES;
 
 export interface Provisioning {
   readonly meshId: Uint8Array;
