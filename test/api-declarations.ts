@@ -9,7 +9,11 @@ import { API, type Checker, type Symbol as Declared, SymbolFlags } from "typescr
 const BUILT = fileURLToPath(new URL("../dist/", import.meta.url)).replaceAll("\\", "/");
 /** Declarations with a name of their own, unlike members and parameters. */
 const NAMED =
-  SymbolFlags.Interface | SymbolFlags.TypeAlias | SymbolFlags.Class | SymbolFlags.Function | SymbolFlags.BlockScopedVariable;
+  SymbolFlags.Interface |
+  SymbolFlags.TypeAlias |
+  SymbolFlags.Class |
+  SymbolFlags.Function |
+  SymbolFlags.BlockScopedVariable;
 
 function identifiersIn(node: Node, found: Node[] = []): Node[] {
   if (node.kind === SyntaxKind.Identifier) found.push(node);
@@ -59,7 +63,10 @@ export function missingExports(files: readonly string[], folder: string): string
           if (named !== undefined && named.flags & NAMED && fileOf(named) !== "") reached.set(named.id, named);
         }
       }
-      return [...reached.values()].slice(known).map((symbol) => `${fileOf(symbol)}: ${symbol.name}`).toSorted();
+      return [...reached.values()]
+        .slice(known)
+        .map((symbol) => `${fileOf(symbol)}: ${symbol.name}`)
+        .toSorted();
     });
   } finally {
     api.close();

@@ -125,6 +125,12 @@ const GROUPS: readonly GroupEntry[] = [
     load: () => import("../ca/cli/cert.js"),
   },
   {
+    name: "message",
+    role: "verifier",
+    summary: "sign telemetry and commands of devices, and verify them offline",
+    load: () => import("../ca/cli/message.js"),
+  },
+  {
     name: "drl",
     role: "verifier",
     summary: "show the revocation list and fetch proofs from it",

@@ -14,7 +14,9 @@ const plain = (name: string): string => name.toLowerCase().replaceAll(/[-_ ]/g, 
 /** Finds a reason by its number, or by its name in any case and with any separators, as other CAs' tools write it. */
 export function findReason(given: string | number): RevocationReasonName | undefined {
   const text = String(given);
-  return REVOCATION_REASON_NAMES.find((name) => plain(text) === plain(name) || text === String(REVOCATION_REASON[name]));
+  return REVOCATION_REASON_NAMES.find(
+    (name) => plain(text) === plain(name) || text === String(REVOCATION_REASON[name]),
+  );
 }
 
 /**

@@ -4,12 +4,12 @@ import type { Command } from "commander";
 import { type Certificate, decodeCertificate, verifyCertificate } from "../core/certificate.js";
 import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../core/drl.js";
 import { decodePresentation } from "../core/presentation.js";
+import { checkScope } from "../core/required-scope.js";
 import { DER } from "../../base/encoding/der.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { verifyPresentation } from "../core/verify.js";
 import { verifyDeviceCertificate } from "../core/x509/x509-leaf.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { scopesOverlap } from "../../base/statements/scope.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import { withTrustOptions } from "./drl.js";
 import { action, describe, parseHex } from "../../cli/shared/command.js";
@@ -20,7 +20,14 @@ import {
   describeObject,
   describeX509,
 } from "../../cli/shared/describe-objects.js";
-import { type CommandTrust, type TrustOptions, commandTrust, nowSeconds, readObject } from "../../cli/shared/trust.js";
+import {
+  type CommandTrust,
+  MAXIMUM_MESSAGE_FILE,
+  type TrustOptions,
+  commandTrust,
+  nowSeconds,
+  readObject,
+} from "../../cli/shared/trust.js";
 
 interface VerifyOptions extends TrustOptions {
   readonly challenge?: string;
@@ -35,11 +42,11 @@ interface VerifyOptions extends TrustOptions {
 export function register(group: Command): void {
   group
     .command("show")
-    .description("decode a certificate, presentation, bundle, proof or head without verifying it")
+    .description("decode a certificate, presentation, signed message, bundle, proof or head without verifying it")
     .argument("<file>", "the object's bytes, or their hexadecimal digits; - is the standard input")
     .action(
       action(async (context, _options, file) => {
-        const { kind, fields } = describeObject(await readObject(file as string));
+        const { kind, fields } = describeObject(await readObject(file as string, MAXIMUM_MESSAGE_FILE));
         context.print({ kind, ...fields }, `${kind}\n${describe(fields, "  ")}`);
       }),
     );
@@ -133,9 +140,10 @@ async function judgeCertificate(encoded: Uint8Array, setting: CommandTrust, opti
 
 function expectScope(found: string, options: VerifyOptions): void {
   if (options.scope === undefined) return;
-  const scope = checkedScope(options.scope);
-  const counts = options.exactScope === true ? found === scope : scopesOverlap(found, scope);
-  if (!counts) throw new Refusal("out-of-scope", `the certificate is valid in ${found}, not in ${scope}`);
+  checkScope(found, {
+    scope: checkedScope(options.scope),
+    scopeRule: options.exactScope === true ? "equal" : "overlap",
+  });
 }
 
 async function judgeRevocation(index: number, { trust, checks, memory }: CommandTrust, options: VerifyOptions) {

@@ -55,7 +55,13 @@ const readRevocation = tuple<DeviceRevocation>({
  * ```
  */
 export function signDeviceRevocation(
-  { index, reason, expiry, channelBinding, subject }: Omit<DeviceRevocation, "reason"> & { readonly reason: RevocationReasonName | number },
+  {
+    index,
+    reason,
+    expiry,
+    channelBinding,
+    subject,
+  }: Omit<DeviceRevocation, "reason"> & { readonly reason: RevocationReasonName | number },
   signer: { readonly key: DeviceKey; readonly sign: Signer },
   externalAad: Uint8Array,
 ): Promise<Uint8Array> {

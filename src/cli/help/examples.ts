@@ -163,6 +163,9 @@ export const EXAMPLES: readonly string[] = [
 
   "beacon verify --mesh mesh.json --out beacons.json",
 
+  "message sign reading.json --audience telemetry --out reading.cose",
+  'message verify reading.cose --audience telemetry --scope grp:plant --bundle bundle.cbor --root "$ROOT"',
+  'message verify reading.cose --audience telemetry --scope grp:plant --bundle bundle.cbor --root "$ROOT" --received-at "$TIME"',
   'drl show --root "$ROOT" --validator north.example.com:7400',
   "drl proof --device 7 --out proof.bin",
 

@@ -13,6 +13,7 @@ import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { type DrlHead, decodeDrlProof, decodeSignedDrlHead, drlPosition, isListed } from "../../ca/core/drl.js";
 import { isPem, parsePem } from "../../base/encoding/pem.js";
 import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
+import { type MessageClaims, decodeSignedMessage } from "../../ca/core/signed-message.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { derOid } from "../../base/encoding/der.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
@@ -176,6 +177,31 @@ function describePresentation(encoded: Uint8Array): Fields {
   };
 }
 
+/** Content is shown only as a short line of text without control characters, since a device chose it. */
+export function describeMessage(message: MessageClaims & { readonly content: Uint8Array }): Fields {
+  const { audience, signedAt, id, content } = message;
+  const text = content.length <= 200 ? Buffer.from(content).toString("utf8").trimEnd() : "";
+  return {
+    audience: PRINTABLE.test(audience) ? audience : Buffer.from(audience),
+    signedAt: when(signedAt),
+    id,
+    bytes: content.length,
+    text: PRINTABLE.test(text) ? text : undefined,
+  };
+}
+
+const PRINTABLE = /^[^\p{C}\p{Zl}\p{Zp}\uFFFD]+$/u;
+
+function describeSignedMessage(encoded: Uint8Array): Fields {
+  const { certificate, drlProof, ...message } = decodeSignedMessage(encoded);
+  const decoded = decodeCertificate(certificate);
+  return {
+    ...describeMessage(message),
+    certificate: describeCertificate(decoded),
+    revocationProof: drlProof === undefined ? null : describeProof(drlProof, decoded.index),
+  };
+}
+
 /** The DER of the first block in a PEM file, which is the leaf certificate of a chain; other input unchanged. */
 export function derOf(content: Uint8Array): Uint8Array {
   const text = decodeText(content);
@@ -193,6 +219,7 @@ const KINDS: readonly { readonly kind: string; readonly describe: (encoded: Uint
     },
   },
   { kind: "presentation", describe: describePresentation },
+  { kind: "signed message", describe: describeSignedMessage },
   { kind: "bundle", describe: describeBundle },
   { kind: "revocation proof", describe: (encoded) => describeProof(encoded) },
   { kind: "revocation head", describe: (encoded) => describeHead(decodeSignedDrlHead(encoded).head) },

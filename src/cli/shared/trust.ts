@@ -13,6 +13,7 @@ import { loadChecks, tlsTransport } from "../../device/open.js";
 import type { Provisioning } from "../../ca/client/device/provisioning.js";
 import { readDeviceFiles } from "../../ca/client/device/store.js";
 import type { SigningChecks } from "../../ca/client/device/swarm-signing.js";
+import { MAXIMUM_MESSAGE_LENGTH } from "../../ca/core/signed-message.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
@@ -40,6 +41,9 @@ export interface CommandTrust {
 
 /** Size limit of public answers from validators. */
 const MAXIMUM_BYTES = 100_000;
+
+/** Size limit of a file with a signed message: two digits for each byte, and room for line breaks. */
+export const MAXIMUM_MESSAGE_FILE = 3 * MAXIMUM_MESSAGE_LENGTH;
 
 export const nowSeconds = (): number => Math.floor(Date.now() / 1000);
 
@@ -114,8 +118,8 @@ function parseFingerprint(text: string): Uint8Array {
 }
 
 /** Reads a signed object from a file or the standard input, as bytes or hexadecimal digits. */
-export async function readObject(path: string): Promise<Uint8Array> {
-  const content = await readInput(path, MAXIMUM_BYTES);
+export async function readObject(path: string, maximumBytes = MAXIMUM_BYTES): Promise<Uint8Array> {
+  const content = await readInput(path, maximumBytes);
   return readHex(decodeText(content).replace(/\s+/g, "")) ?? content;
 }
 

@@ -34,7 +34,10 @@ export interface Opening extends Measurement {
 }
 
 /** Fields of the positive record from which the commitments were made. */
-export type Subject = Pick<AttestationRecord, "generation" | "index" | "key" | "kind" | "policy" | "issued" | "expires">;
+export type Subject = Pick<
+  AttestationRecord,
+  "generation" | "index" | "key" | "kind" | "policy" | "issued" | "expires"
+>;
 
 export interface DisclosedClaims extends Subject {
   /** The disclosed measurements by name. */

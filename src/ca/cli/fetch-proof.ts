@@ -1,0 +1,29 @@
+/** Fetches revocation proofs for commands that need no device. */
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { GroupAlgorithm } from "../../base/statements/cose.js";
+import { type CommandTrust, fetchFromAny, nowSeconds } from "../../cli/shared/trust.js";
+import { proofPath } from "../client/device/revocation-data.js";
+import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../core/drl.js";
+
+/** Returns the first valid proof that a validator has for the device, also one that shows its revocation. */
+export function fetchProof(setting: CommandTrust, index: number, algorithm: GroupAlgorithm): Promise<Uint8Array> {
+  const { trust, checks, memory, endpoints } = setting;
+  return fetchFromAny(endpoints, proofPath(index, algorithm), (body) => {
+    const decoded = decodeDrlProof(body);
+    if (decoded.algorithm !== algorithm) {
+      throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);
+    }
+    verifyDrlHead(decoded, trust, nowSeconds(), memory, checks);
+    checkShowsDevice(body, index);
+    return body;
+  });
+}
+
+/** Accepts valid proofs, including those that show a revoked device. */
+function checkShowsDevice(proof: Uint8Array, index: number): void {
+  try {
+    checkNotRevoked(decodeDrlProof(proof), index);
+  } catch (error) {
+    if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
+  }
+}

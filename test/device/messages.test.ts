@@ -1,0 +1,254 @@
+/** Signed messages of an enrolled device: its agent, the commands, the examples of docs/applications.md, and a verifier in Python. */
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { expect } from "chai";
+
+import * as verify from "../../src/api/verify.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
+import type { EnrolOptions } from "../../src/device/agent.js";
+import { initDevice } from "../../src/device/open.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { NOW, anchor, chainId, hex, meshId } from "../ca/core/fixtures.js";
+import { EXIT, PASSPHRASE } from "../cli/command-line.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
+import { runExample } from "../docs/api-examples.js";
+import { run } from "../tools.js";
+import { expectFailure, keySecret, makeDevice } from "./device-fixture.js";
+import { TestMesh, checks } from "./mesh-fixture.js";
+import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
+
+const inProject = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
+const audience = "telemetry";
+
+describe("messages of a device's agent", () => {
+  after(removeScratchFolders);
+
+  async function enrolled(options: EnrolOptions = {}) {
+    const mesh = await TestMesh.create(4);
+    const { agent } = await makeDevice(mesh);
+    await agent.enrol({ x509: false, validators: [mesh.validator(1).endpoint], ...options });
+    const now = (): number => Math.floor(mesh.clock.now() / 1000);
+    const verdict = (message: Uint8Array, more: Partial<verify.MessageVerification> = {}): string => {
+      const trust = verify.verifyBundle(mesh.bundle, { rootFingerprint: mesh.rootFingerprint, now: now() }, checks);
+      const result = verify.verifyMessage({ trust, message, audience, scope: "geo:u33", now: now(), checks, ...more });
+      return result.accepted ? Buffer.from(result.content).toString() : result.refusal.code;
+    };
+    const calls = (): number => mesh.validators.reduce((sum, validator) => sum + validator.calls.length, 0);
+    return { mesh, agent, now, verdict, calls };
+  }
+
+  it("need one revocation proof for three quarters of its lifetime, and have ids of their own", async () => {
+    const { mesh, agent, verdict, calls } = await enrolled();
+    const first = verify.decodeSignedMessage(await agent.signMessage("1", { audience }));
+    const { issued, expires } = verify.decodeDrlProof(first.drlProof!).head;
+    const before = calls();
+    mesh.clock.milliseconds = 1000 * (expires - (expires - issued) / 4 - 1);
+    const second = await agent.signMessage("2", { audience });
+    expect([verdict(second), calls()]).to.deep.equal(["2", before]);
+    expect(hex(verify.decodeSignedMessage(second).id)).not.to.equal(hex(first.id));
+    mesh.nextHead();
+    const third = verify.decodeSignedMessage(await agent.signMessage("3", { audience }));
+    expect(verify.decodeDrlProof(third.drlProof!).head.expires).to.be.above(expires);
+    await agent.close();
+  });
+
+  it("are signed without a connection, and verified hours later, after a renewal with another key and a re-key", async () => {
+    const { mesh, agent, now, verdict, calls } = await enrolled();
+    const before = calls();
+    const buffered = await agent.signMessage("offline", { audience, offline: true });
+    expect([verdict(buffered), calls()]).to.deep.equal(["proof-missing", before]);
+    const [queued, receivedAt] = [await agent.signMessage("queued", { audience }), now()];
+    await agent.renew({ x509: false, newKey: KEY_TYPE.p256 });
+    expect(verdict(await agent.signMessage("renewed", { audience, offline: true }))).to.equal("renewed");
+    await mesh.rekey();
+    mesh.clock.milliseconds += 6 * 3_600_000;
+    mesh.nextHead();
+    await expectFailure(agent.signMessage("late", { audience, offline: true }), "expired");
+    expect([verdict(queued), verdict(queued, { receivedAt })]).to.deep.equal(["head-stale", "queued"]);
+    await agent.adoptBundle(mesh.bundle);
+    expect(verdict(buffered, { drlProof: await agent.drlProof() })).to.equal("offline");
+    await agent.close();
+  });
+
+  it("end with a revocation, whose reason has a name", async () => {
+    const { mesh, agent } = await enrolled();
+    await expectFailure(agent.revoke("stolen" as never), "bad-reason");
+    expect(mesh.revoked.size).to.equal(0);
+    await agent.revoke("keyCompromise");
+    await expectFailure(agent.signMessage("1", { audience }), "revoked");
+    await agent.close();
+  });
+
+  it("are signed and verified by the examples of docs/applications.md", async () => {
+    const { mesh, agent, now } = await enrolled({ newKey: KEY_TYPE.p256 });
+    const blocks = [...(await readFile(inProject("docs/applications.md"), "utf8")).matchAll(/^```ts\n(.*?)^```/gms)];
+    const modules: Record<string, Record<string, unknown>> = {
+      verify,
+      device: await import("../../src/api/device.js"),
+      contracts: await import("../../src/api/contracts.js"),
+      ethers: await import("ethers"),
+    };
+    const code = blocks.map(([, text]) => text).join("\n");
+    const IMPORT = /^import \{([^}]*)\} from "(?:swarmkeep\/)?(\w+)";$/gm;
+    const imported = [...code.matchAll(IMPORT)].flatMap(([, names = "", from = ""]) =>
+      (names.match(/\w+/g) ?? []).map((name) => [name, modules[from]?.[name] ?? expect.fail(`${from} lacks ${name}`)]),
+    );
+    const submitted: unknown[] = [];
+    await runExample(code.replaceAll(IMPORT, ""), {
+      ...Object.fromEntries(imported),
+      openDevice: async () => ({ agent }),
+      passphrase: PASSPHRASE,
+      bundle: mesh.bundle,
+      rootFingerprint: mesh.rootFingerprint,
+      receivedAt: now(),
+      Date: { now: () => 1000 * (now() + 6 * 3_600) },
+      chainId,
+      address: `0x${hex(anchor)}`,
+      readings: { submit: (argument: unknown) => submitted.push(argument) },
+    });
+    expect(submitted).to.have.length(1);
+    expect(submitted[0]).to.include({ content: `0x${"2a".padStart(64, "0")}` });
+    await agent.close();
+  });
+
+  /** Debian's interpreter, for which its packages are. */
+  const PYTHON = "/usr/bin/python3";
+  const INSTALLED = "import sys, importlib.util as u; sys.exit(not all(map(u.find_spec, sys.argv[1:])))";
+  const VERIFIER = `
+import json, sys
+from types import SimpleNamespace
+sys.path.insert(0, sys.argv[1])
+from encoding import Refused
+from message import verify_message
+from trust import read_trust
+given = json.load(sys.stdin)
+pins = SimpleNamespace(chain_id=given["chain"], **{name: bytes.fromhex(text) for name, text in given["pins"].items()})
+trust = read_trust(bytes.fromhex(given["bundle"]), pins, given["now"])
+for message, audience, received in given["cases"]:
+    try:
+        certificate, _, content = verify_message(bytes.fromhex(message), trust, audience, "geo:u33", received, 300)
+        print(certificate.key[1], content.decode())
+    except Refused as refused:
+        print(refused.code)
+`;
+  if (spawnSync(PYTHON, ["-c", INSTALLED, "cbor2", "Cryptodome", "cryptography", "nacl"]).status !== 0) {
+    it.skip("install the packages of examples/python/README.md to verify messages in Python");
+    return;
+  }
+
+  it("are verified by cbor2, PyNaCl and cryptography, with both kinds of keys", async () => {
+    const { mesh, agent, now } = await enrolled({ algorithm: COSE_ALG.eddsa });
+    const first = await agent.signMessage("first", { audience });
+    await agent.renew({ x509: false, newKey: KEY_TYPE.p256 });
+    const second = await agent.signMessage("second", { audience });
+    const forged = verify.encodeSignedMessage({ ...verify.decodeSignedMessage(second), content: Uint8Array.of(1) });
+    const cases = [
+      [first, audience, now()],
+      [second, audience, now()],
+      [forged, audience, now()],
+      [second, "commands", now()],
+      [second, audience, now() + 301],
+      [second, audience, NOW - 61],
+    ] as const;
+    const given = {
+      chain: Number(chainId),
+      pins: { root_fingerprint: hex(mesh.rootFingerprint), mesh_id: hex(meshId), anchor: hex(anchor) },
+      bundle: hex(mesh.bundle),
+      now: now(),
+      cases: cases.map(([message, ...rest]) => [hex(message), ...rest]),
+    };
+    const words = ["-B", "-c", VERIFIER, inProject("examples/python")];
+    const { stdout, stderr } = await run(PYTHON, words, JSON.stringify(given), 300);
+    const refusals = ["bad-signature", "wrong-audience", "message-stale", "message-future"];
+    expect(stdout.trim().split("\n"), stderr).to.deep.equal(["1 first", "2 second", ...refusals]);
+    await agent.close();
+  });
+});
+
+describe("the commands for messages", () => {
+  let tls: TlsMesh;
+  let folder = "";
+  const file = (name: string): string => join(folder, name);
+
+  before(async () => {
+    tls = await startTlsMesh(4);
+    folder = await scratchFolder();
+    const secret = keySecret();
+    const provisioning = tls.mesh.provision(secret, { validators: [tls.mesh.validator(1).endpoint] });
+    await initDevice(file("device"), PASSPHRASE, provisioning, secret, { cost: LIGHT_KDF });
+    await writeFile(file("bundle.cbor"), tls.mesh.bundle);
+  });
+  after(async () => {
+    await tls.close();
+    await removeScratchFolders();
+  });
+
+  const onDevice = (...words: string[]) => swarmkeepInProcess(["--data", file("device"), ...words]);
+  const sign = (...words: string[]) => onDevice("message", "sign", file("content"), "--audience", audience, ...words);
+  const onBackend = (name: string, ...words: string[]) => {
+    const expected = ["--audience", audience, "--scope", "geo:u33"];
+    const trust = ["--data", file("backend"), "--bundle", file("bundle.cbor"), "--root", hex(tls.mesh.rootFingerprint)];
+    return swarmkeepInProcess(["message", "verify", file(name), ...expected, ...trust, ...words]);
+  };
+  const refusal = async (outcome: ReturnType<typeof onBackend>): Promise<unknown[]> => {
+    const { code, stderr } = await outcome;
+    return [code, /\(([a-z-]+)\)\n/.exec(stderr)?.[1]];
+  };
+
+  it("sign on a device, and verify on a backend until the device is revoked", async () => {
+    await writeFile(file("content"), "23.5 degrees\n");
+    expect(await refusal(sign())).to.deep.equal([EXIT.usage, "no-certificate"]);
+    expect((await onDevice("device", "enroll", "--no-x509")).stderr).to.equal("");
+    expect((await sign("--offline", "--out", file("bare"))).stdout).to.contain("without a revocation proof");
+    await writeFile(file("digits"), (await sign()).stdout);
+
+    const accepted = await onBackend("digits", "--out", file("verified"));
+    expect(accepted.stdout, accepted.stderr).to.match(/^accepted\n.*\n {2}text +23\.5 degrees\n.*\n {2}index +257\n/s);
+    expect(await readFile(file("verified"), "utf8")).to.equal("23.5 degrees\n");
+    expect((await onDevice("cert", "show", file("digits"))).stdout).to.match(
+      /^signed message\n {2}audience +telemetry/,
+    );
+
+    const { signedAt } = verify.decodeSignedMessage(await readFile(file("bare")));
+    const earlier = new Date(1000 * (signedAt - 100)).toISOString();
+    for (const [name, words, code, problem] of [
+      ["bare", [], EXIT.refused, "proof-missing"],
+      ["digits", ["--audience", "commands"], EXIT.refused, "wrong-audience"],
+      ["digits", ["--scope", "geo:u3", "--exact-scope"], EXIT.refused, "out-of-scope"],
+      ["digits", ["--received-at", earlier], EXIT.refused, "message-future"],
+      ["bare", ["--received-at", `${signedAt + 30}`, "--max-age", "29s"], EXIT.refused, "message-stale"],
+      ["digits", ["--received-at", "yesterday"], EXIT.usage, "bad-time"],
+      ["digits", ["--received-at", `${signedAt + 86_400}`], EXIT.usage, "bad-time"],
+      ["content", [], EXIT.refused, "malformed"],
+    ] as const) {
+      expect(await refusal(onBackend(name, ...words, "--out", file("refused")))).to.deep.equal([code, problem]);
+    }
+    expect(existsSync(file("refused"))).to.equal(false);
+
+    await onDevice("drl", "proof", "--out", file("proof"));
+    const { stdout } = await onBackend("bare", "--proof", file("proof"), "--json");
+    expect(JSON.parse(stdout)).to.include({ accepted: true, index: 257, content: hex(Buffer.from("23.5 degrees\n")) });
+
+    await writeFile(file("content"), "\u001b[2J");
+    await sign("--out", file("escape"));
+    expect((await onBackend("escape")).stdout)
+      .to.match(/^accepted/)
+      .and.not.to.contain("\u001b");
+    await writeFile(file("content"), new Uint8Array(verify.MAXIMUM_CONTENT_LENGTH));
+    await writeFile(file("largest"), (await sign()).stdout);
+    expect((await onBackend("largest")).stdout).to.match(/bytes +1048576\n/);
+
+    expect(await refusal(onDevice("device", "revoke", "--reason", "certificateHold"))).to.deep.equal([
+      EXIT.usage,
+      "bad-choice",
+    ]);
+    expect((await onDevice("device", "revoke", "--reason", "key-compromise")).stderr).to.equal("");
+    const asking = onBackend("digits", "--validator", tls.mesh.validator(2).endpoint);
+    expect(await refusal(asking)).to.deep.equal([EXIT.refused, "revoked"]);
+  });
+});
