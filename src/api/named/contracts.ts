@@ -13,4 +13,5 @@ export type { ShardMap } from "../../../typechain-types/ShardMap.js";
 export type { TrustAnchor } from "../../../typechain-types/TrustAnchor.js";
 export type { ValidatorRegistry } from "../../../typechain-types/ValidatorRegistry.js";
 export { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
+export type { ErrorKind, ErrorOptions } from "../../base/statements/errors.js";
 export type { OneTimeSignature } from "../../shards/keys/one-time-keys.js";

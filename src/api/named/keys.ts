@@ -4,18 +4,13 @@ export type { GroupKeys, VerificationKey } from "../../base/crypto/outcome.js";
 export type { DeviceSignatures, SignatureScheme } from "../../base/encoding/signatures.js";
 export type { RemoteAccount } from "../../base/ledger/account.js";
 export type { Client, ClientAnswer, ClientOptions, ClientRequest } from "../../base/net/client.js";
-export type {
-  ClientCredentials,
-  Connection,
-  openConnection,
-  RawAnswer,
-  Trust as ConnectionTrust,
-} from "../../base/net/connection.js";
+export type { ClientCredentials, Connection, openConnection, RawAnswer, Trust as ConnectionTrust } from "../../base/net/connection.js";
 export type { Endpoint } from "../../base/net/endpoint.js";
 export type { IdleConnections, IdleLimits } from "../../base/net/idle-connections.js";
 export type { TlsIdentity } from "../../base/net/tls-identity.js";
 export type { Clock } from "../../base/runtime/clock.js";
 export type { CompanionAddresses, MeshFile } from "../../base/runtime/mesh-file.js";
+export type { ErrorKind, ErrorOptions } from "../../base/statements/errors.js";
 export type { OpenAccess } from "../../custody/client/access.js";
 export type { AuditFinding, KeyAudit } from "../../custody/client/audit.js";
 export type { PendingChange } from "../../custody/client/changes.js";
@@ -23,12 +18,7 @@ export type { AccountGrant, ClientSettings } from "../../custody/client/client-s
 export type { CustodianClient } from "../../custody/client/custodian-client.js";
 export type { CustodianReport, KeyAccess } from "../../custody/client/custody-keys.js";
 export type { DirectoryClient, DirectoryOptions, EarlierVersions } from "../../custody/client/directory-client.js";
-export type {
-  DirectoryEntry,
-  DirectoryReader,
-  DirectoryState,
-  Listing,
-} from "../../custody/client/directory-reader.js";
+export type { DirectoryEntry, DirectoryReader, DirectoryState, Listing } from "../../custody/client/directory-reader.js";
 export type { Successor } from "../../custody/client/following.js";
 export type { SecretKey } from "../../custody/client/import/secret-key.js";
 export type { DirectoryMesh, KeyFolder, KeyLedger, PendingKey, StoredKey } from "../../custody/client/key-folder.js";
@@ -50,10 +40,10 @@ export type { EcdsaSignature } from "../../custody/core/ecdsa-signing.js";
 export type { PermittedHours } from "../../custody/core/hours.js";
 export type { KeyEntry, KeyProof } from "../../custody/core/key-tree.js";
 export type { Mandate, Target } from "../../custody/core/mandate.js";
-export { type Step, STEP } from "../../custody/core/message.js";
+export { STEP, type Step } from "../../custody/core/message.js";
 export type { ApprovalSubject, OperationRequest } from "../../custody/core/operation-approval.js";
 export type { Custodian, KeyKind, KeyPlan } from "../../custody/core/plan.js";
-export { type KeyPolicy, OPERATION, type Operation } from "../../custody/core/policy.js";
+export { type KeyPolicy, type Operation, OPERATION } from "../../custody/core/policy.js";
 export type { KeyRecord, RecordKeys } from "../../custody/core/record.js";
 export type { CustodyStatus } from "../../custody/core/requests.js";
 export type { Standing } from "../../custody/core/selection.js";
