@@ -4,7 +4,11 @@ export type { EndorsementKey, StoredCertificates } from "../../attestation/clien
 export type { EvidenceSettings, MachineEvidence } from "../../attestation/client/collectors/settings.js";
 export type { AttestationKey, Selection, Tpm } from "../../attestation/client/collectors/tpm.js";
 export type { Activate, Endorsing, WantedActivation } from "../../attestation/client/collectors/tpm2.js";
-export type { AnonymousClaim, AnonymousSession, ContractSession } from "../../attestation/core/anonymous/anonymous-presentation.js";
+export type {
+  AnonymousClaim,
+  AnonymousSession,
+  ContractSession,
+} from "../../attestation/core/anonymous/anonymous-presentation.js";
 export type { BootChain, BootRules, Digests } from "../../attestation/evidence/boot/rules.js";
 export type { CollectedEvidence } from "../../attestation/evidence/evidence-file.js";
 export type { Hash } from "../../attestation/evidence/keys.js";
@@ -15,7 +19,13 @@ export type { SignedQuote } from "../../attestation/evidence/tpm/quote.js";
 export type { Bls, SignatureSet } from "../../base/crypto/bls.js";
 export type { NonceCommitment } from "../../base/crypto/frost.js";
 export type { CertifiedKey, DeviceKey, TlsOnlyKey } from "../../base/encoding/certified-key.js";
-export type { DeviceSignatures, GroupKeys, SignatureChecks, SignatureScheme, SwarmSignatures } from "../../base/encoding/signatures.js";
+export type {
+  DeviceSignatures,
+  GroupKeys,
+  SignatureChecks,
+  SignatureScheme,
+  SwarmSignatures,
+} from "../../base/encoding/signatures.js";
 export type { X509Frame } from "../../base/encoding/x509/x509-frame.js";
 export type { MeshFacts, Validity } from "../../base/encoding/x509/x509-root.js";
 export type { X509Certificate } from "../../base/encoding/x509/x509.js";
@@ -26,7 +36,14 @@ export type { Clock } from "../../base/runtime/clock.js";
 export type { DataFolder } from "../../base/runtime/data-folder.js";
 export type { HighMark } from "../../base/runtime/high-mark.js";
 export type { KdfCost, Sealer } from "../../base/runtime/sealed-file.js";
-export { COSE_ALG, type GroupAlgorithm, KEY_TYPE, type KeyType, REVOCATION_REASON, type RevocationReason } from "../../base/statements/cose.js";
+export {
+  COSE_ALG,
+  type GroupAlgorithm,
+  KEY_TYPE,
+  type KeyType,
+  REVOCATION_REASON,
+  type RevocationReason,
+} from "../../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../../base/statements/errors.js";
 export type { Quorum } from "../../base/statements/quorum.js";
 export type { AheadPlan } from "../../ca/client/device/ahead.js";
@@ -35,7 +52,12 @@ export type { IssuanceContext } from "../../ca/client/device/issuance.js";
 export type { Asking, AskingOptions, Mesh, MeshOptions } from "../../ca/client/device/mesh.js";
 export type { KEY_TYPE_NAMES, KeyTypeName } from "../../ca/client/device/provisioning.js";
 export type { DeviceTwins, TwinFiles, TwinFilesOptions } from "../../ca/client/issuer/device-twins.js";
-export { ATTESTATION_REASON, type AttestationReason, type AttestationRecord, type AttestationVerdict } from "../../ca/core/attestation-record.js";
+export {
+  ATTESTATION_REASON,
+  type AttestationReason,
+  type AttestationRecord,
+  type AttestationVerdict,
+} from "../../ca/core/attestation-record.js";
 export type { MeshTrust } from "../../ca/core/bundle.js";
 export type { Certificate, CertificateFields, CertificateTrust } from "../../ca/core/certificate.js";
 export type { CommitteeList, CommitteeMember } from "../../ca/core/committee-list.js";

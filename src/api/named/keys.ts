@@ -4,7 +4,13 @@ export type { GroupKeys, VerificationKey } from "../../base/crypto/outcome.js";
 export type { DeviceSignatures, SignatureScheme } from "../../base/encoding/signatures.js";
 export type { RemoteAccount } from "../../base/ledger/account.js";
 export type { Client, ClientAnswer, ClientOptions, ClientRequest } from "../../base/net/client.js";
-export type { ClientCredentials, Connection, openConnection, RawAnswer, Trust as ConnectionTrust } from "../../base/net/connection.js";
+export type {
+  ClientCredentials,
+  Connection,
+  openConnection,
+  RawAnswer,
+  Trust as ConnectionTrust,
+} from "../../base/net/connection.js";
 export type { Endpoint } from "../../base/net/endpoint.js";
 export type { IdleConnections, IdleLimits } from "../../base/net/idle-connections.js";
 export type { TlsIdentity } from "../../base/net/tls-identity.js";
@@ -18,7 +24,12 @@ export type { AccountGrant, ClientSettings } from "../../custody/client/client-s
 export type { CustodianClient } from "../../custody/client/custodian-client.js";
 export type { CustodianReport, KeyAccess } from "../../custody/client/custody-keys.js";
 export type { DirectoryClient, DirectoryOptions, EarlierVersions } from "../../custody/client/directory-client.js";
-export type { DirectoryEntry, DirectoryReader, DirectoryState, Listing } from "../../custody/client/directory-reader.js";
+export type {
+  DirectoryEntry,
+  DirectoryReader,
+  DirectoryState,
+  Listing,
+} from "../../custody/client/directory-reader.js";
 export type { Successor } from "../../custody/client/following.js";
 export type { SecretKey } from "../../custody/client/import/secret-key.js";
 export type { DirectoryMesh, KeyFolder, KeyLedger, PendingKey, StoredKey } from "../../custody/client/key-folder.js";

@@ -7,7 +7,15 @@ export type { CertifiedKey, TlsOnlyKey } from "../../base/encoding/certified-key
 export type { DerReader } from "../../base/encoding/der.js";
 export type { AlternativeNames } from "../../base/encoding/x509/x509-extensions.js";
 export type { X509Frame } from "../../base/encoding/x509/x509-frame.js";
-export { COSE_ALG, type DeviceAlgorithm, type GroupAlgorithm, KEY_TYPE, type KeyType, REVOCATION_REASON, type RevocationReason } from "../../base/statements/cose.js";
+export {
+  COSE_ALG,
+  type DeviceAlgorithm,
+  type GroupAlgorithm,
+  KEY_TYPE,
+  type KeyType,
+  REVOCATION_REASON,
+  type RevocationReason,
+} from "../../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../../base/statements/errors.js";
 export type { RequestedFields } from "../../ca/core/request.js";
 export type { ScopeRequirement } from "../../ca/core/required-scope.js";

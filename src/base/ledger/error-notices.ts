@@ -29,6 +29,13 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "The predecessor has numbered ceremonies up to `newest`, but this deployment starts at `first`: name a successor that was deployed later.",
   ],
   CeremonyRunning: ["Ceremony `running` is not finished: take part in that one."],
+  CertificateNotInForce: [
+    "The certificate is valid from `notBefore` until `expires`: the device has to renew it, and sign again.",
+  ],
+  CertificateOfOtherKeys: [
+    "The certificate is of generation `found`, and the group keys of `current`: the device has to renew it.",
+  ],
+  CertificateOutOfScope: ["The certificate is for the scope `found`, and this contract requires `required`."],
   CommitmentHintInvalid: [
     "The hint `x` does not match commitment `index` (from 0), `encoding`: give the x coordinate below p that decoding yields. If the commitment does not decode to a point, prove that by {provesUndecodable}.",
   ],
@@ -41,6 +48,8 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   CredentialKeyNotInForce: ["Key `number` is unknown, or not valid in period `period`: obtain a new credential."],
   DealingMismatch: ["One-time key, commitments, sealed share or path do not match the dealing of `dealer`."],
   DealingsChanged: ["The outcome is for the dealings `given`, but the good dealings are `good`."],
+  DeviceNotCertified: ["The swarm of this mesh did not sign this certificate for device `device`."],
+  DeviceRevoked: ["Device `device` is revoked, or held by its registrar."],
   EarlierFirst: ["Epoch `earlier` was measured too, and must be credited or paid before `epoch`."],
   EmptyBatch: ["A batch has at least one record, and a root that is not zero."],
   EmptyMask: ["The mask of `word` is zero."],
@@ -136,6 +145,10 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   KeyReplaced: ["The owner replaced this TLS key at `time`, and the evidence is about a later vote."],
   KeysExist: ["The mesh already has keys, of generation `generation`: resharing hands them to new committees."],
   KeysOfGenerationChanged: ["The keys of `generation` cannot change: new keys need a new generation."],
+  MessageNotSigned: ["Device `device` did not sign this message for the audience `audience`."],
+  MessageTimeInvalid: [
+    "The message's time `signedAt` is in the future, or outside the validity of its certificate: correct the device's clock.",
+  ],
   ModexpFailed: ["The precompile MODEXP ran out of gas: send the transaction with more."],
   MoveOver: ["The mesh has already moved here: nothing more can be copied."],
   MovePending: [
