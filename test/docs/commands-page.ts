@@ -8,6 +8,7 @@ import { wholeProgram } from "../../src/cli/program.js";
 const HEAD = `# Commands
 
 An installed package provides the command \`swarmkeep\`; in a checkout, use \`npm run --silent swarmkeep -- ...\` instead. \`--help\` after a command prints the same text.
+[The command line](command-line.md) explains contexts, completion and the spellings of earlier releases.
 
 Every command accepts these options, before or after its name:
 

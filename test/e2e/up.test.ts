@@ -86,6 +86,10 @@ describe("swarmkeep up", () => {
       const { items } = (await (await fetch(`${explorer}/api/attestation/devices`)).json()) as { items: unknown[] };
       return items.length === 1 || undefined;
     });
+    const [, short = ""] = /^A first device: +(.*)$/m.exec(first.printed) ?? [];
+    const [, show = ""] = /is enrolled; next: (.*)$/m.exec(await pasted(short)) ?? [];
+    expect(await pasted(show)).to.contain("grp:local");
+    expect(JSON.parse(await pasted(`${short} --json`)), "repeated").to.include({ context: "lamp", fleet: 2 });
     const [firstKey = ""] = /^ {2}export .*\n.*$/m.exec(first.printed) ?? [];
     expect(firstKey).to.match(/ keys create deploy --kind ed25519 --threshold 3 --custodians 5$/);
     expect(JSON.parse(await pasted(`${firstKey} --json`))).to.include({ name: "deploy", threshold: 3, shares: 5 });
