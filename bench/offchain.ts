@@ -34,6 +34,7 @@ import { p256TwinOverPlain } from "./offchain/p256TwinOverPlain.js";
 import { burstLostOf10000, overloadOverPeak } from "./offchain/overload.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
+import { recordsAt1M } from "./offchain/recordsAt1M.js";
 import { renewedPerSecondOverBareSign } from "./offchain/renewedPerSecondOverBareSign.js";
 import { enrolOverRoundTrip, enrolWithDeadValidatorOverEnrol, renewOverRoundTrip } from "./offchain/roundTrips.js";
 import { revocationSeconds } from "./offchain/revocationSeconds.js";
@@ -108,5 +109,6 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   validatorInstalledMegabytes,
   agentResidentMegabytes,
   ...idleValidator,
+  ...recordsAt1M,
   floodedValidatorCpuPercent,
 ];

@@ -19,7 +19,7 @@ import { blstBls } from "../base/runtime/blst.js";
 import { type Clock, systemClock } from "../base/runtime/clock.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import type { Logger } from "../base/runtime/log.js";
-import { MemoryRelease, YoungGeneration } from "../base/runtime/memory.js";
+import { MemoryRelease, YoungGeneration, limitHeapGrowth } from "../base/runtime/memory.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { type Metrics, createMetrics } from "../base/runtime/metrics.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
@@ -244,6 +244,7 @@ class Validator implements RunningValidator {
     const finalisedBlock = metrics.gauge("swarmkeep_finalised_block_number", "The last finalised block that was read");
     const memory = new MemoryRelease(this.#clock);
     const youngGeneration = new YoungGeneration();
+    limitHeapGrowth();
     return async (finalised) => {
       const { genesis } = this.#signingStatus.projection;
       if (genesis === undefined) return;
@@ -257,8 +258,7 @@ class Validator implements RunningValidator {
       await mark.move(finalised);
       for (const module of modules) await module.onFinalised?.(finalised);
       // A ceremony and the start use most memory.
-      memory.advance(this.#signingStatus.office);
-      youngGeneration.advance();
+      memory.advance(this.#signingStatus.office, youngGeneration.advance());
     };
   }
 

@@ -19,6 +19,11 @@ export function limitYoungGeneration(isLimited = true): void {
   setFlagsFromString(`--semi-space-growth-factor=${isLimited ? 1 : 2}`);
 }
 
+/** On a machine with much memory, V8 lets the heap grow to four times its live size between two collections. */
+export function limitHeapGrowth(): void {
+  setFlagsFromString("--heap-growing-percent=50");
+}
+
 /** Lets the young generation grow only while the process is busy. */
 export class YoungGeneration {
   readonly #limit: (isLimited: boolean) => void;
@@ -34,12 +39,14 @@ export class YoungGeneration {
     this.#last = utilisation();
   }
 
-  /** Called from time to time. */
-  advance(): void {
+  /** Called from time to time. @returns whether the process was busy since the last call */
+  advance(): boolean {
     const now = this.#utilisation();
     const [active, idle] = [now.active - this.#last.active, now.idle - this.#last.idle];
     this.#last = now;
-    this.#limit(active <= BUSY * (active + idle));
+    const isBusy = active > BUSY * (active + idle);
+    this.#limit(!isBusy);
+    return isBusy;
   }
 }
 
@@ -75,15 +82,19 @@ export class MemoryRelease {
     this.#due = clock.now() + SETTLED;
   }
 
-  /** Called from time to time. @param state another value after each change that used much memory */
-  advance(state: unknown): void {
+  /**
+   * Called from time to time.
+   * @param state another value after each change that used much memory
+   * @param isBusy postpones a collection that is due: it would stall requests, and V8 then collects by itself
+   */
+  advance(state: unknown, isBusy = false): void {
     const now = this.#clock.now();
     if (state !== this.#state) {
       this.#state = state;
       this.#due = now + SETTLED;
     }
     if (this.#due === undefined || now < this.#due) return;
-    this.#due = undefined;
-    this.#collect();
+    this.#due = isBusy ? now + SETTLED : undefined;
+    if (!isBusy) this.#collect();
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Entries of a member's records (docs/protocol.md, section 13.6). Those of one table have the same length and begin
+ * Entries of a member's records (docs/protocol.md, section 13.7). Those of one table have the same length and begin
  * with the device's index, so that they sort by device, and two members agree if their bytes are equal. They are held
  * as hexadecimal text, which compares and counts faster than arrays of bytes.
  */

@@ -1,6 +1,6 @@
 /**
  * Reads the same devices from all members of a committee, and counts who reports each entry (docs/protocol.md, section
- * 13.6). Of the t signers of a certificate more than f are neither corrupt nor unavailable, so the entries that more than
+ * 13.7). Of the t signers of a certificate more than f are neither corrupt nor unavailable, so the entries that more than
  * f report include all certificates, and none that only dishonest members name.
  */
 import { type Clock, pause } from "../../base/runtime/clock.js";
@@ -11,6 +11,8 @@ import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.j
 export const GRACE_MILLISECONDS = 4_000;
 /** Milliseconds for which a member that missed the grace is asked, but not waited for. */
 const LATE_MILLISECONDS = 30_000;
+
+const OVER = new Error("the page is no longer needed");
 
 export interface RecordSource {
   /** The member's account. */
@@ -94,19 +96,20 @@ export class RecordReader {
       await pause(milliseconds, stop, clock);
       if (stop.aborted) return;
       for (const name of open) this.#late.set(name, clock.now() + LATE_MILLISECONDS);
-      over.abort();
+      over.abort(OVER);
     };
     let isGrace = false;
     const look = (): void => {
-      if (open.size === 0) return over.abort();
+      if (open.size === 0) return over.abort(OVER);
       if (reports.length < needed) return;
       const isLate = (name: string): boolean => (this.#late.get(name) ?? 0) > clock.now();
-      if (isUrgent ? isDecided(reports, open.size, f) : needed > 0 && [...open].every(isLate)) return over.abort();
+      if (isUrgent ? isDecided(reports, open.size, f) : needed > 0 && [...open].every(isLate)) return over.abort(OVER);
       if (!isGrace) void endAfter(GRACE_MILLISECONDS);
       isGrace = true;
     };
-    const ended = new Promise((resolve) => stop.addEventListener("abort", resolve));
     signal.throwIfAborted();
+    // Node keeps a combined signal for as long as it has a listener.
+    const ended = new Promise((resolve) => stop.addEventListener("abort", resolve, { once: true }));
     if (patience !== undefined) void endAfter(patience);
     for (const source of sources) {
       const { name } = source;

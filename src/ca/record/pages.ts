@@ -1,4 +1,4 @@
-/** Requests for a range of a member's records, and the pages that answer them (docs/protocol.md, section 13.6). */
+/** Requests for a range of a member's records, and the pages that answer them (docs/protocol.md, section 13.7). */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";

@@ -15,13 +15,14 @@ describe("memory", () => {
   it("is released once, half a minute after the start and after each change", () => {
     let [now, collections] = [0, 0];
     const release = new MemoryRelease({ ...systemClock, now: () => now }, () => collections++);
-    const at = (second: number, state: string): number => {
+    const at = (second: number, state: string, isBusy = false): number => {
       now = 1_000 * second;
-      release.advance(state);
+      release.advance(state, isBusy);
       return collections;
     };
     expect([at(1, "first"), at(30, "first"), at(31, "first"), at(500, "first")]).to.deep.equal([0, 0, 1, 1]);
     expect([at(600, "second"), at(610, "third"), at(635, "third"), at(640, "third")]).to.deep.equal([1, 1, 1, 2]);
+    expect([at(700, "busy"), at(730, "busy", true), at(731, "busy"), at(760, "busy")]).to.deep.equal([2, 2, 2, 3]);
   });
 
   it("of the young generation grows only while the process is busy", () => {

@@ -1,5 +1,5 @@
 /**
- * One handover of records, as a new member reads it (docs/protocol.md, sections 13.5 and 13.6). It takes over the
+ * One handover of records, as a new member reads it (docs/protocol.md, sections 13.5 and 13.7). It takes over the
  * claims, then the certificates, then the refusals, each in order of the devices. A device that asks before its turn
  * has its claims fetched alone, so issuance does not wait for the size of the fleets.
  */
@@ -12,7 +12,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
 import { isChainWhole } from "../../core/issued-serials.js";
-import { END_OF_INDEXES, RECORD_KEPT, type Table, byDevice, refusalOf } from "../../record/entries.js";
+import { END_OF_INDEXES, type Entry, RECORD_KEPT, type Table, byDevice, refusalOf } from "../../record/entries.js";
 import {
   GRACE_MILLISECONDS,
   RecordReader,
@@ -187,15 +187,17 @@ export class Handover {
   /** @param isOutdated whether so many members run a release that the others may not confirm a certificate's details */
   async #store(table: Table, reports: readonly Report[], f: number, isOutdated: boolean): Promise<void> {
     const { issued, account, clock } = this.#options;
+    const stored = new Set(reports.find(({ name }) => name === account)?.entries);
+    const isNew = (entry: Entry): boolean => !stored.has(entry);
     if (table === "claims") {
       const claims = confirmed(reports, f);
       failpoint("inheritance.before-write");
-      await issued.inherit(claims);
+      await issued.inherit(claims.filter(isNew));
       if (isOutdated) await issued.listSerials(claims, this.#options);
       this.taken.claims += claims.length;
     } else if (table === "certificates") {
       const certificates = confirmedCertificates(countsOf(reports), f);
-      await issued.certificates.store(certificates);
+      await issued.certificates.store(certificates.filter(isNew));
       const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
       this.#record = { ...this.#record, begins: Math.min(this.#record.begins, begins) };
       this.taken.certificates += certificates.length;

@@ -1,4 +1,4 @@
-/** The certificates that a member helped to sign or took over, for registrars (docs/protocol.md, section 13.6). */
+/** The certificates that a member helped to sign or took over, for registrars (docs/protocol.md, section 13.7). */
 import { createHash } from "node:crypto";
 
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";

@@ -51,8 +51,12 @@ export class EntryTable {
   page({ from, to }: DeviceRange, filter = ANY, bytes = PAGE_BYTES): Slice {
     const length = ENTRY_BYTES[this.#table];
     const limit = Math.ceil(bytes / length);
-    const far = filter === ANY ? to : this.#deviceAfter({ from, to }, SCANNED);
-    const entries = this.#select(from, far, filter, `LIMIT ${limit}`);
+    let far = filter === ANY ? to : this.#deviceAfter({ from, to }, 2 * limit);
+    let entries = this.#select(from, far, filter, `LIMIT ${limit}`);
+    if (far < to && 4 * entries.length < limit) {
+      far = this.#deviceAfter({ from, to }, SCANNED);
+      entries = this.#select(from, far, filter, `LIMIT ${limit}`);
+    }
     const last = entries.at(-1);
     if (last === undefined || entries.length < limit) return { entries, end: far };
     const end = deviceOf(last);

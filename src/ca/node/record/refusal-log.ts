@@ -1,5 +1,5 @@
 /**
- * The last refusals of each device, for its registrar (docs/protocol.md, section 13.6). Requests that only name a device,
+ * The last refusals of each device, for its registrar (docs/protocol.md, section 13.7). Requests that only name a device,
  * and refusals taken over from other members, have places of their own, so that they displace no other refusal.
  */
 import { TokenBuckets } from "../../../base/net/token-buckets.js";

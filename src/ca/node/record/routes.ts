@@ -1,4 +1,4 @@
-/** The route on which a registrar reads the certificates and refusals of its fleets (docs/protocol.md, section 13.6). */
+/** The route on which a registrar reads the certificates and refusals of its fleets (docs/protocol.md, section 13.7). */
 import { recoverAddress } from "ethers";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";

@@ -39,6 +39,7 @@ import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { accountIn } from "../../../../src/ca/node/acme/jws.js";
 import { AcmeService } from "../../../../src/ca/node/acme/service.js";
 import type { InOfficeParts } from "../../../../src/committee/node/office/office.js";
+import { certificateOf, refusalOf } from "../../../../src/ca/record/entries.js";
 import { FORM } from "../../../../src/ca/node/issuing/issued-book.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";
 import { NOW, meshId, p256Holder, seed } from "../../core/fixtures.js";
@@ -447,6 +448,7 @@ describe("ACME", () => {
     expect(Buffer.from(message).includes(NAME)).to.equal(true);
     expect(Buffer.from(message).includes("spiffe")).to.equal(false);
     await claim?.();
+    expect(world.issuing.issued.certificates.ofDevice(BASE).map(certificateOf)[0]).to.include({ way: "acme", notBefore: NOW });
     world.now += 31;
     expect(await codeOf(sign(client, NAME)), "a proof that was used").to.equal("name-not-proven");
   });
@@ -456,6 +458,10 @@ describe("ACME", () => {
     const { location } = await account(credential({ scope }));
     const reply = await order(location, `shop.${scopeDomain(meshLabel(meshId), scope)}`);
     expect([reply.status, reply.title]).to.deep.equal([403, "scope-not-allowed"]);
+    const { store, refusals } = world.issuing.issued;
+    await store.write(() => undefined);
+    const noted = refusals.page({ from: BASE, to: BASE + 1 }, 0).entries.map(refusalOf);
+    expect(noted[0]).to.include({ code: "scope-not-allowed", way: "acme", isProven: true });
   });
 
   it("an order beyond the device's quota is refused before its challenges", async () => {

@@ -22,6 +22,7 @@ import { decodeCrl } from "../../../../../src/ca/core/x509/x509-crl.js";
 import type { IssuerKind, IssuerTopic } from "../../../../../src/ca/node/issuer/signing.js";
 import { type TwinsOptions, type TwinsPart, openTwins } from "../../../../../src/ca/node/issuer/twins/index.js";
 import type { IssuingHost } from "../../../../../src/ca/node/issuing/issuing.js";
+import { type CertificateFacts, entryOfFacts } from "../../../../../src/ca/node/record/certificate-log.js";
 import { X509Files } from "../../../../../src/ca/node/revocation/x509-files.js";
 import { FROST_KIND, type FrostResult } from "../../../../../src/committee/core/member-messages.js";
 import type { CalledRoute, DaemonHost } from "../../../../../src/committee/node/published.js";
@@ -50,6 +51,8 @@ export class TwinWorld {
   readonly projection = new Projection();
   readonly members: Member[] = [];
   /** Each order of a signature. */
+  /** Entries that signers have added to their record. */
+  readonly marks = new Set<string>();
   readonly orders: { owner: number; kind: IssuerKind; issuer: number }[] = [];
   /** Seats that neither order nor answer. */
   readonly away = new Set<number>();
@@ -117,6 +120,7 @@ export class TwinWorld {
     });
     const issuing = {
       signingStatus,
+      issued: { certificates: { mark: (index: number, facts: CertificateFacts) => this.marks.add(entryOfFacts(index, facts)) } },
       prover: { prove: async () => undefined },
       checks: { device: nativeSignatures },
       nowSeconds: () => seconds(clock),

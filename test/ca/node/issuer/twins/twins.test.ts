@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 
 import { expect } from "chai";
 
+import { entryOfFacts } from "../../../../../src/ca/node/record/certificate-log.js";
 import { toHex0x } from "../../../../../src/base/encoding/hex.js";
 import { pem } from "../../../../../src/base/encoding/pem.js";
 import { decodeX509Certificate } from "../../../../../src/base/encoding/x509/x509.js";
@@ -66,6 +67,8 @@ describe("twins in validators", () => {
         expect([hex(verify(twin).original), issuer]).to.deep.equal([hex(original), 2]);
       }
       expect(world.orders).to.have.length(3);
+      const marks = [made.fields.device, made.fields.server].map((one) => entryOfFacts(one.index, { ...one, way: "twin" }));
+      expect([...world.marks]).to.have.members(marks);
     });
 
     it("are refused, by owner and signer, for anything but a current and unrevoked leaf", async () => {
