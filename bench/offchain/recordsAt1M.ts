@@ -41,10 +41,20 @@ const BETWEEN_MILLISECONDS = 1_000;
 /** The handover goes on for longer on a small machine, with pages of the same size. */
 const WATCHED_MILLISECONDS = 180_000;
 const MAXIMUM_SECONDS = 1_800;
-const PARAMETERS = { epochSeconds: 60, probationHeads: 1, phaseSeconds: 60, probationSeconds: 600, headSeconds: 60, headLifetimeSeconds: 600, certificatePeriodSeconds: DAY };
+const PARAMETERS = {
+  epochSeconds: 60,
+  probationHeads: 1,
+  phaseSeconds: 60,
+  probationSeconds: 600,
+  headSeconds: 60,
+  headLifetimeSeconds: 600,
+  certificatePeriodSeconds: DAY,
+};
 
-const issuedOf = ({ workspace }: LocalMesh, number: number): string => join(validatorFolder(workspace, number), "issued");
-const logOf = ({ workspace }: LocalMesh, number: number): string => workspace.folder.file("logs", `validator-${number}.log`);
+const issuedOf = ({ workspace }: LocalMesh, number: number): string =>
+  join(validatorFolder(workspace, number), "issued");
+const logOf = ({ workspace }: LocalMesh, number: number): string =>
+  workspace.folder.file("logs", `validator-${number}.log`);
 
 const transport: Transport = (endpoint, trust, credentials) =>
   createClient({ endpoint: parseEndpoint(endpoint), trust, ...(credentials && { credentials }) });
@@ -55,8 +65,17 @@ async function register(local: LocalMesh): Promise<Agent[]> {
   const registrar = await grantRegistrar(local, FLEET_POLICY.scopes, silent);
   const { grantId, scopes } = await grantOf(ledger, registrar.address, undefined);
   const policy = { ...FLEET_POLICY, scopes: [...FLEET_POLICY.scopes] };
-  const data = ledger.contracts.fleets.interface.encodeFunctionData("registerFleet", [grantId, [...scopes], policy, randomBytes(32), 0, DEVICES]);
-  await withSender(ledger.endpoint, registrar.wallet, (sender) => sender.send({ to: ledger.addresses.fleets, data, action: "register the fleet" }));
+  const data = ledger.contracts.fleets.interface.encodeFunctionData("registerFleet", [
+    grantId,
+    [...scopes],
+    policy,
+    randomBytes(32),
+    0,
+    DEVICES,
+  ]);
+  await withSender(ledger.endpoint, registrar.wallet, (sender) =>
+    sender.send({ to: ledger.addresses.fleets, data, action: "register the fleet" }),
+  );
   await registrar.close();
   await makeFolder(workspace.folder.file("clients"));
   const [checks, agents] = [await loadChecks(), [] as Agent[]];
@@ -64,7 +83,14 @@ async function register(local: LocalMesh): Promise<Agent[]> {
     const path = workspace.folder.file("clients", String(position));
     await initDevice(path, workspace.passphrase, provisioning, { kind: "key", privateKey }, { cost: LIGHT_KDF });
     const store = await openDeviceStore(path);
-    agents.push(await createAgent({ store, keystore: await openSealedKeystore(store.folder, workspace.passphrase), transport, checks }));
+    agents.push(
+      await createAgent({
+        store,
+        keystore: await openSealedKeystore(store.folder, workspace.passphrase),
+        transport,
+        checks,
+      }),
+    );
   }
   return agents;
 }
@@ -80,7 +106,8 @@ async function fill(folder: string, period: number): Promise<void> {
   const time = `${(period - 1) * DAY} + i % ${RENEWALS} * ${DAY / RENEWALS}`;
   const certificate = `unhex(printf('%012x%010x%010x', i / ${RENEWALS}, ${time}, ${time} + ${DAY / 2}) || hex(randomblob(48)) || '01')`;
   const insert = async (sql: string, count: number): Promise<void> => {
-    for (let i = 0; i < count; i += 50_000) await store.write(() => store.statement(`${numbers} ${sql}`).run(i, Math.min(count, i + 50_000)));
+    for (let i = 0; i < count; i += 50_000)
+      await store.write(() => store.statement(`${numbers} ${sql}`).run(i, Math.min(count, i + 50_000)));
   };
   const [claims, before] = [(DEVICES * 9) / 2, book.countOf(period)];
   await insert(`INSERT INTO claims SELECT ${claim}, ${before} + i + 1 FROM n`, claims);
@@ -94,7 +121,8 @@ async function restartWithRecords(local: LocalMesh, period: number, pauses: stri
   const { workspace, running } = local;
   await Promise.all(running.validators.splice(0).map((validator) => validator.stop()));
   await fill(issuedOf(local, 1), period);
-  for (const number of [2, 3]) await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
+  for (const number of [2, 3])
+    await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
   for (const number of [1, 2, 3, 4]) {
     // As after a term of a day: its certificates are requested at the next handover.
     const book = await IssuedBook.open(issuedOf(local, number));
@@ -146,18 +174,36 @@ async function measureOn(local: LocalMesh): Promise<Record<string, number>> {
   asking.catch(() => undefined);
   try {
     const handovers = (): Promise<number[]> =>
-      Promise.all([1, 2, 3, 4].map(async (number) => (await readFile(logOf(local, number), "utf8")).split("record of certificates taken over").length));
+      Promise.all(
+        [1, 2, 3, 4].map(
+          async (number) =>
+            (await readFile(logOf(local, number), "utf8")).split("record of certificates taken over").length,
+        ),
+      );
     const before = await handovers();
     holdEpoch(running, false);
-    await until(running, "the epoch ends", MAXIMUM_SECONDS, async () => (await rotation.isFrozen()) || (await groupKeys.epoch()) > epoch);
+    await until(
+      running,
+      "the epoch ends",
+      MAXIMUM_SECONDS,
+      async () => (await rotation.isFrozen()) || (await groupKeys.epoch()) > epoch,
+    );
     holdEpoch(running, true);
-    await until(running, "the next committee is in office", MAXIMUM_SECONDS, async () => (await groupKeys.epoch()) > epoch);
+    await until(
+      running,
+      "the next committee is in office",
+      MAXIMUM_SECONDS,
+      async () => (await groupKeys.epoch()) > epoch,
+    );
     const begun = Date.now();
     const hashing = readStatement(local, period);
     hashing.catch(() => undefined);
     await until(running, "a member has taken over the records", MAXIMUM_SECONDS, async () => {
       await sleep(1_000);
-      return Date.now() > begun + WATCHED_MILLISECONDS || (await handovers()).some((count, i) => count > (before[i] as number));
+      return (
+        Date.now() > begun + WATCHED_MILLISECONDS ||
+        (await handovers()).some((count, i) => count > (before[i] as number))
+      );
     });
     const ended = Date.now();
     await hashing;
@@ -165,12 +211,20 @@ async function measureOn(local: LocalMesh): Promise<Record<string, number>> {
     await asking;
     const { size } = await stat(join(issuedOf(local, 4), "issued.sqlite"));
     if (size < 10e6) throw new Error(`the new member has taken over only ${size} bytes`);
-    const peaks = running.validators.map(async ({ pid }) => Number(/^VmHWM:\s+(\d+) kB$/m.exec(await readFile(`/proc/${pid}/status`, "utf8"))?.[1]));
-    const lines = (await readFile(pauses, "utf8")).trim().split("\n").map((line) => line.split(" ").map(Number));
+    const peaks = running.validators.map(async ({ pid }) =>
+      Number(/^VmHWM:\s+(\d+) kB$/m.exec(await readFile(`/proc/${pid}/status`, "utf8"))?.[1]),
+    );
+    const lines = (await readFile(pauses, "utf8"))
+      .trim()
+      .split("\n")
+      .map((line) => line.split(" ").map(Number));
     return {
       validatorMegabytesAt1M: (Math.max(...(await Promise.all(peaks))) * 1024) / 1e6,
       handoverPauseSecondsAt1M: longest / 1000,
-      loopPauseMillisecondsAt1M: lines.reduce((most, [time = 0, pause = 0]) => (time > begun && time < ended ? Math.max(most, pause) : most), 0),
+      loopPauseMillisecondsAt1M: lines.reduce(
+        (most, [time = 0, pause = 0]) => (time > begun && time < ended ? Math.max(most, pause) : most),
+        0,
+      ),
     };
   } finally {
     over.abort();
@@ -185,7 +239,10 @@ async function readStatement(local: LocalMesh, period: number): Promise<void> {
   const member = validators.members.find((one) => one.endpoint === listening);
   if (member === undefined) throw new Error("the first validator is not in the committee");
   const request = { method: "GET", path: `${CA_PATH.log}?period=${period}` } as const;
-  await retry(() => validators.client(member).request(request), { milliseconds: 1000 * MAXIMUM_SECONDS, delayAfter: () => 1_000 });
+  await retry(() => validators.client(member).request(request), {
+    milliseconds: 1000 * MAXIMUM_SECONDS,
+    delayAfter: () => 1_000,
+  });
 }
 
 const measure = (): Promise<Record<string, number>> => withMesh(PARAMETERS, measureOn, 4);
@@ -197,7 +254,15 @@ export const recordsAt1M: readonly OffchainFigure[] = (
       "MB, the highest peak of four validators during a rotation, a health statement and up to 3 minutes of the handover, with a day's records of a million devices written into their databases (4.5 million claims, 3 million certificates); one device asks at a time, not 35 a second",
       300,
     ],
-    ["handoverPauseSecondsAt1M", "s, the longest time between two certificates in that run, of which the next device waits 1 s", 5],
-    ["loopPauseMillisecondsAt1M", "ms of processor time, the longest pause of a validator's event loop in those minutes", 100],
+    [
+      "handoverPauseSecondsAt1M",
+      "s, the longest time between two certificates in that run, of which the next device waits 1 s",
+      5,
+    ],
+    [
+      "loopPauseMillisecondsAt1M",
+      "ms of processor time, the longest pause of a validator's event loop in those minutes",
+      100,
+    ],
   ] as const
 ).map(([operation, unit, goal]) => ({ operation, unit, goal, measure, best: undefined, source: undefined }));

@@ -448,7 +448,10 @@ describe("ACME", () => {
     expect(Buffer.from(message).includes(NAME)).to.equal(true);
     expect(Buffer.from(message).includes("spiffe")).to.equal(false);
     await claim?.();
-    expect(world.issuing.issued.certificates.ofDevice(BASE).map(certificateOf)[0]).to.include({ way: "acme", notBefore: NOW });
+    expect(world.issuing.issued.certificates.ofDevice(BASE).map(certificateOf)[0]).to.include({
+      way: "acme",
+      notBefore: NOW,
+    });
     world.now += 31;
     expect(await codeOf(sign(client, NAME)), "a proof that was used").to.equal("name-not-proven");
   });

@@ -16,27 +16,55 @@ import { estRequesterOf, requesterOf } from "../../../../src/ca/node/record/requ
 import { certificateOf, hexOf, refusalOf } from "../../../../src/ca/record/entries.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
-import { NOW, certificateFields, checks, ed25519Holder, externalAad, meshId, seed, signX509 } from "../../core/fixtures.js";
-import { INDEX, authority, channel, enrolRequest, enrolment, estRules, ledgerWith, own } from "../../core/issuance-fixture.js";
+import {
+  NOW,
+  certificateFields,
+  checks,
+  ed25519Holder,
+  externalAad,
+  meshId,
+  seed,
+  signX509,
+} from "../../core/fixtures.js";
+import {
+  INDEX,
+  authority,
+  channel,
+  enrolRequest,
+  enrolment,
+  estRules,
+  ledgerWith,
+  own,
+} from "../../core/issuance-fixture.js";
 import { BASE, codesMessage, estWorld, plainRequest } from "../est/est-world.js";
 
 const stranger = ed25519Holder("stranger");
 /** A ledger that refuses every device before its proof is read. */
 const ledger = { ...ledgerWith({ joinMethods: 0 }), isRevoked: () => true };
-const [PROVEN, NAMED] = [{ index: INDEX, isProven: true }, { index: INDEX, isProven: false, fleetId: 3 }];
+const [PROVEN, NAMED] = [
+  { index: INDEX, isProven: true },
+  { index: INDEX, isProven: false, fleetId: 3 },
+];
 
 describe("the sender of a refused request", () => {
   after(removeScratchFolders);
 
   it("of the own protocol is proven only by the device's signature for this connection, or by its channel", async () => {
     const sent = async (changes: Partial<EnrolRequest>, holder = own, on = channel) =>
-      requesterOf(await signRequest({ ...enrolRequest, ...changes }, holder, externalAad), on, { trust: estRules.trust, ledger, checks });
+      requesterOf(await signRequest({ ...enrolRequest, ...changes }, holder, externalAad), on, {
+        trust: estRules.trust,
+        ledger,
+        checks,
+      });
     expect(await sent({})).to.deep.equal(PROVEN);
     expect(await sent({}, stranger), "another key").to.deep.equal(NAMED);
     expect(await sent({ channelBinding: seed("another connection") }), "a replay").to.deep.equal(NAMED);
     const entry = { ...enrolment, index: INDEX, key: stranger.key };
     const tree = new ManifestTree(Buffer.concat([seed("a"), manifestLeaf(entry), seed("b")]));
-    const forged = { key: stranger.key, enrolment: { ...enrolment, key: stranger.key, root: tree.root(), path: tree.path(1) } };
+    const forged = {
+      key: stranger.key,
+      enrolment: { ...enrolment, key: stranger.key, root: tree.root(), path: tree.path(1) },
+    };
     expect(await sent(forged, stranger), "a manifest of its own").to.deep.equal(NAMED);
     expect(await sent({}, stranger, { ...channel, device: { index: INDEX, by: "certificate" } })).to.deep.equal(PROVEN);
     expect(await sent({}, stranger, { ...channel, device: { index: 1, by: "certificate" } })).to.deep.equal(NAMED);
@@ -57,16 +85,34 @@ describe("the sender of a refused request", () => {
     const holder = ed25519Holder("ways");
     const world = await estWorld([holder]);
     try {
-      const { service, signingStatus, issuing: { issued } } = world;
+      const {
+        service,
+        signingStatus,
+        issuing: { issued },
+      } = world;
       const listening = { listen: "127.0.0.1:0", identity: world.identity, log: silentLogger, limits: UNHURRIED };
-      const server: RunningServer = await service.listen({ ...listening, metrics: createMetrics(false), explain: () => undefined });
+      const server: RunningServer = await service.listen({
+        ...listening,
+        metrics: createMetrics(false),
+        explain: () => undefined,
+      });
       await service.codes.take(codesMessage([[BASE, "right", holder.key]]), signingStatus, NOW);
       const body = Buffer.from(await plainRequest(stranger)).toString("base64");
-      for (const [code, more] of [["wrong", {}], ["right", { via: "CoAP/1 gateway" }]] as const) {
+      for (const [code, more] of [
+        ["wrong", {}],
+        ["right", { via: "CoAP/1 gateway" }],
+      ] as const) {
         const authorization = `Basic ${Buffer.from(`${BASE}:${code}`).toString("base64")}`;
         const headers = { "content-type": "application/pkcs10", authorization, ...more };
         await new Promise((resolve, reject) => {
-          const options = { host: server.host, port: server.port, method: "POST", headers, rejectUnauthorized: false, agent: false };
+          const options = {
+            host: server.host,
+            port: server.port,
+            method: "POST",
+            headers,
+            rejectUnauthorized: false,
+            agent: false,
+          };
           request({ ...options, path: "/.well-known/est/simpleenroll" }, (answer) => answer.resume().on("end", resolve))
             .on("error", reject)
             .end(body);

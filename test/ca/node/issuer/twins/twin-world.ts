@@ -120,7 +120,9 @@ export class TwinWorld {
     });
     const issuing = {
       signingStatus,
-      issued: { certificates: { mark: (index: number, facts: CertificateFacts) => this.marks.add(entryOfFacts(index, facts)) } },
+      issued: {
+        certificates: { mark: (index: number, facts: CertificateFacts) => this.marks.add(entryOfFacts(index, facts)) },
+      },
       prover: { prove: async () => undefined },
       checks: { device: nativeSignatures },
       nowSeconds: () => seconds(clock),

@@ -67,7 +67,9 @@ describe("twins in validators", () => {
         expect([hex(verify(twin).original), issuer]).to.deep.equal([hex(original), 2]);
       }
       expect(world.orders).to.have.length(3);
-      const marks = [made.fields.device, made.fields.server].map((one) => entryOfFacts(one.index, { ...one, way: "twin" }));
+      const marks = [made.fields.device, made.fields.server].map((one) =>
+        entryOfFacts(one.index, { ...one, way: "twin" }),
+      );
       expect([...world.marks]).to.have.members(marks);
     });
 
