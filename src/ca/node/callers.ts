@@ -38,11 +38,17 @@ export function routesWithCaller(
   options: CallerOptions,
   onCall: (caller: Caller) => void = () => undefined,
 ): Route[] {
-  return routes.map(({ admit, ...route }) => ({
+  return routes.map(({ admit, onRefused, ...route }) => ({
     ...route,
     ...(admit && { admit: (peer: Peer) => admit(peer, callerOf(options, peer)) }),
     handle(exchange) {
-      const caller = callerOf(options, exchange.peer);
+      let caller: Caller;
+      try {
+        caller = callerOf(options, exchange.peer);
+      } catch (error) {
+        onRefused?.(error, exchange);
+        throw error;
+      }
       onCall(caller);
       return route.handle(exchange, caller);
     },

@@ -105,6 +105,9 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
     {
       method: "POST",
       path: CA_PATH.issue,
+      // A device that renews shows its certificate, so its revocation or hold ends the request here.
+      onRefused: (error, { body, peer }) =>
+        noteRefusal(issuing, error, body, { binding: peer.channelBinding, device: undefined }),
       handle: async ({ body, peer, query, signal }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
         const channel = { binding: peer.channelBinding, device };

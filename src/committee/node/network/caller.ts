@@ -39,6 +39,8 @@ export interface CallerOptions {
 /** A route whose handler gets the caller. */
 export interface CalledRoute extends Omit<Route, "handle" | "admit"> {
   readonly admit?: (peer: Peer, caller: Caller) => void;
+  /** Called instead of `handle` if the client's certificate is refused. */
+  readonly onRefused?: (error: unknown, exchange: Exchange) => void;
   handle(exchange: Exchange, caller: Caller): ReturnType<Route["handle"]>;
 }
 
