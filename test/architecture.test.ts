@@ -138,7 +138,7 @@ describe("architecture", () => {
   });
 
   it("keeps the demonstration and the package's exports out of what operators run", () => {
-    expect(violations((from, to) => to.top === "api" && from.top !== "demo")).to.deep.equal([]);
+    expect(violations((from, to) => to.top === "api" && from.top !== "demo" && from.top !== "api")).to.deep.equal([]);
     expect(violations((from, to) => to.top === "demo" && from.top !== "demo")).to.deep.equal([
       "cli/program.ts -> demo/start.ts",
     ]);

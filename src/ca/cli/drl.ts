@@ -4,8 +4,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
-import { checkNotRevoked, decodeDrlProof, decodeSignedDrlHead, verifyDrlHead } from "../core/drl.js";
-import { Refusal } from "../../base/encoding/refusal.js";
+import { decodeSignedDrlHead, verifyDrlHead } from "../core/drl.js";
 import { CA_PATH } from "../core/paths.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
@@ -16,6 +15,7 @@ import { action, describe } from "../../cli/shared/command.js";
 import { describeHead, describeProof } from "../../cli/shared/describe-objects.js";
 import { collectValidator, parseAlgorithm } from "../../cli/shared/options.js";
 import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../../cli/shared/trust.js";
+import { fetchProof } from "./fetch-proof.js";
 
 interface ProofOptions extends TrustOptions {
   readonly device?: string;
@@ -58,33 +58,15 @@ export function register(group: Command): void {
     .option("--out <file>", "write the proof to this file")
     .action(
       action<ProofOptions>(async (context, options) => {
-        const { trust, checks, memory, endpoints, index: own } = await commandTrust(context, options);
-        const index = options.device === undefined ? own : parseCount(options.device, "--device");
+        const setting = await commandTrust(context, options);
+        const index = options.device === undefined ? setting.index : parseCount(options.device, "--device");
         if (index === undefined) throw indexMissing();
-        const algorithm = parseAlgorithm(options.alg);
-        const proof = await fetchFromAny(endpoints, `${CA_PATH.drlProof}/${index}?alg=${options.alg}`, (body) => {
-          const decoded = decodeDrlProof(body);
-          if (decoded.algorithm !== algorithm) {
-            throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);
-          }
-          verifyDrlHead(decoded, trust, nowSeconds(), memory, checks);
-          checkShowsDevice(body, index);
-          return body;
-        });
+        const proof = await fetchProof(setting, index, parseAlgorithm(options.alg));
         if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
         const fields = describeProof(proof, index);
         context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${bytesToHex(proof)}`);
       }),
     );
-}
-
-/** Accepts valid proofs, including those that show a revoked device. */
-function checkShowsDevice(proof: Uint8Array, index: number): void {
-  try {
-    checkNotRevoked(decodeDrlProof(proof), index);
-  } catch (error) {
-    if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
-  }
 }
 
 function indexMissing(): SwarmkeepError {

@@ -12,7 +12,7 @@ import {
   revokedAlready,
 } from "../client/registrar/revocation.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { REVOCATION_REASON } from "../../base/statements/cose.js";
+import { REVOCATION_REASON_NAMES, revocationReason } from "../../base/statements/revocation-reason.js";
 import { type CommandContext, action } from "../../cli/shared/command.js";
 import { progressOf } from "../../cli/shared/progress.js";
 import { withSharedRegistrar, withValidators } from "../../cli/shared/sessions.js";
@@ -27,14 +27,11 @@ interface RevokeOptions {
   readonly release?: boolean;
 }
 
-/** Reasons of a revocation; a hold is a separate transaction. */
-const REASONS = Object.keys(REVOCATION_REASON).filter((name) => name !== "certificateHold");
-
 export function register(group: Command): void {
   group
     .description("permanently revoke devices of your fleets, or hold and release them")
     .requiredOption("--device <device...>", `the devices, each by ${DEVICE}`)
-    .option("--reason <reason>", REASONS.join(", "), "unspecified")
+    .option("--reason <reason>", REVOCATION_REASON_NAMES.join(", "), "unspecified")
     .option("--hold", "refuse the devices until they are released")
     .option("--release", "end a hold")
     .option("--yes", YES)
@@ -42,7 +39,7 @@ export function register(group: Command): void {
 }
 
 async function revoke(context: CommandContext, options: RevokeOptions): Promise<void> {
-  const reason = reasonOf(options.reason);
+  const reason = revocationReason(options.reason);
   if (options.hold === true && options.release === true) {
     throw usage("option-conflict", "--hold and --release exclude each other");
   }
@@ -145,12 +142,6 @@ function summary(receipts: readonly Receipt[]) {
     gasUsed: receipts.reduce((total, one) => total + one.gasUsed, 0n),
     transactions: receipts.length === 1 ? {} : { transactions: hashes },
   };
-}
-
-function reasonOf(name: string): number {
-  const reason = REASONS.includes(name) ? REVOCATION_REASON[name as keyof typeof REVOCATION_REASON] : undefined;
-  if (reason !== undefined) return reason;
-  throw usage("bad-reason", `--reason must be one of ${REASONS.join(", ")}, not ${JSON.stringify(name)}`);
 }
 
 function usage(code: string, message: string): SwarmkeepError {

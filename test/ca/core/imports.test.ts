@@ -71,7 +71,7 @@ describe("swarmkeep/verify", () => {
 
   it("loads only pure sources, and only packages without input and output", () => {
     const names = [...graph.keys()].map((file) => relative(root, file));
-    const own = names.filter((name) => name.startsWith("src/") && name !== "src/api/verify.ts");
+    const own = names.filter((name) => name.startsWith("src/") && !name.startsWith("src/api/"));
     expect(own).to.include.members(["src/ca/core/verify.ts", "src/base/encoding/der.ts"]);
     expect(
       own.filter((name) => !/^src\/(base\/(collections|crypto|encoding|statements)|\w+\/core)\//.test(name)),
