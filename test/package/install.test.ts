@@ -15,6 +15,7 @@ import { expect } from "chai";
 import { OWN_CONTEXTS, guarded } from "../e2e/processes.js";
 import { withMbedTls } from "../ca/coap/clients.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { missingTargets } from "./targets.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
 const SYSTEM_PATH = (process.env["PATH"] ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"));
@@ -147,6 +148,12 @@ describe("the package", function () {
       .map((name) => readFileSync(join(folder, name), "utf8"));
     const named = new Set(programs.flatMap((code) => code.match(/docs\/[a-z-]+\.md/g) ?? []));
     expect([...named].filter((name) => !files.includes(name))).to.deep.equal([]);
+    expect(
+      missingTargets(
+        folder,
+        files.filter((name) => !name.startsWith("node_modules")),
+      ),
+    ).to.deep.equal([]);
   });
 
   it("has types for every export", async () => {
