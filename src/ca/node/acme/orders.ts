@@ -46,6 +46,8 @@ export interface Order extends Validity {
   isWorking: boolean;
   /** DER. */
   certificate?: Uint8Array;
+  /** Resolves when the members have the record of a new certificate, or have failed to take it. */
+  recorded?: Promise<void>;
   /** Why it got no certificate, if its client was no longer waiting for the answer. */
   error?: SwarmkeepError;
 }

@@ -145,7 +145,7 @@ function orderRoutes(requests: Requests, orders: Orders, options: AcmeOptions): 
     requests.signed("finalize/:id", async ({ subscriber, body }, { parameters, log }) => {
       const order = orders.find(parameters["id"], subscriber);
       const signing = ordering.finalize(order, subscriber, body, options.signal, (issued) => {
-        renewals
+        order.recorded = renewals
           .announce(issued, order.replaces?.request ?? null)
           .catch((error: unknown) => log.warn({ error }, "a certificate was not recorded for renewals"));
       });
@@ -153,8 +153,10 @@ function orderRoutes(requests: Requests, orders: Orders, options: AcmeOptions): 
       return orderAnswer(order);
     }),
     requests.signed("certificate/:id", async (signed, { parameters, signal }) => {
-      const { certificate } = orders.find(parameters["id"], reader(signed));
+      const { certificate, recorded } = orders.find(parameters["id"], reader(signed));
       if (certificate === undefined) throw unknown("certificate");
+      // Its client may ask another validator about it at once.
+      await recorded;
       const chain = (await issuer.chainOf(certificate, signal)).map((one) => pem("CERTIFICATE", one));
       return { type: "application/pem-certificate-chain", body: Buffer.from(chain.join("")) };
     }),

@@ -1,5 +1,6 @@
 /** Renewals of ACME clients: the suggested time, the certificate that an order replaces, requested times, and the quota. */
 import { X509Certificate } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { expect } from "chai";
 
@@ -52,6 +53,12 @@ describe("ACME renewals", () => {
     mesh.world.now += 3_601;
     await mesh.rotate([5, 6, 7, 8]);
     expect(await windowAt(6, identifier)).to.equal("404 malformed");
+  });
+
+  it("know a certificate at t members once its client has it, also if they are slow", async () => {
+    for (const number of [2, 3, 4]) mesh.lies.set(number, (_path, honest) => sleep(200).then(honest));
+    const { id } = certificateNamed(identifierOf(await user.certificate(NAMES)));
+    expect([1, 2, 3, 4].filter((number) => mesh.at(number).records.certificates.get(id))).to.have.length.at.least(3);
   });
 
   it("are due now for a revoked certificate, and for one of other group keys", async () => {
