@@ -4,9 +4,11 @@ import { randomInt } from "node:crypto";
 import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { HttpError } from "../../src/base/net/error-body.js";
+import { type Clock, systemClock } from "../../src/base/runtime/clock.js";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { retry } from "../../src/base/runtime/retry.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { WorkQueue } from "../../src/base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
 import { openDeviceStore } from "../../src/ca/client/device/store.js";
@@ -29,6 +31,34 @@ const CLIENTS_AT_PEAK = 32;
 /** Share of a crowd after which fewer are left than the validators could serve. */
 const CROWDED = 0.9;
 
+/**
+ * Agents that compute at the same time. They share one process, in which more would exceed their own time limits; one
+ * that waits for a Retry-After gives its place to the next.
+ */
+const agentsAtOnce = (count: number): number => Math.min(96, Math.ceil(count / 20));
+
+/** Returns the clock of an agent that runs only while it has a place, and functions that take and leave one. */
+function takingTurns(places: WorkQueue): { clock: Clock; take(): Promise<void>; leave(): void } {
+  let leave = (): void => undefined;
+  const take = (): Promise<void> =>
+    new Promise((taken) => {
+      void places.run(
+        () =>
+          new Promise<void>((left) => {
+            leave();
+            leave = left;
+            taken();
+          }),
+      );
+    });
+  async function sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
+    leave();
+    await systemClock.sleep(milliseconds, signal);
+    await take();
+  }
+  return { clock: { now: systemClock.now, sleep }, take, leave: () => leave() };
+}
+
 /** Repeats a request as a well-behaved EST client does: after Retry-After, or some seconds after a failed connection. */
 function followingRetryAfter(enrol: Enrol, signal: AbortSignal): Promise<unknown> {
   const delayAfter = (error: unknown): number | undefined => {
@@ -48,6 +78,7 @@ async function agentOf(
   { workspace }: LocalMesh,
   device: ProvisionedDevice,
   localAddress: string,
+  places: WorkQueue,
 ): Promise<(signal: AbortSignal) => Promise<unknown>> {
   const { privateKey, provisioning } = device;
   const path = workspace.folder.file(`device-${provisioning.index}`);
@@ -60,15 +91,19 @@ async function agentOf(
       trust,
       ...(credentials && { credentials }),
     });
-  const agent = await createAgent({ store, keystore, transport, checks: await loadChecks() });
+  const { clock, take, leave } = takingTurns(places);
+  const agent = await createAgent({ store, keystore, transport, clock, checks: await loadChecks() });
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && error.kind === "network" ? randomInt(10_000, 60_000) : undefined;
-  return (signal) => retry(() => agent.enrol({ signal }), { signal, delayAfter }).finally(() => agent.close());
+  return async (signal) => {
+    await take();
+    await retry(() => agent.enrol({ signal }), { signal, delayAfter, clock }).finally(leave).finally(() => agent.close());
+  };
 }
 
 export const burstLostOf10000: OffchainFigure = {
   operation: "burstLostOf10000",
-  unit: "of 10,000 devices that come at once and follow Retry-After get no certificate: half by EST, half by the agent, 4 validators",
+  unit: "of 10,000 devices that come at once and follow Retry-After get no certificate: half by EST, half by the agent (of which 96 compute at a time), 4 validators",
   goal: 0,
   best: undefined,
   source: undefined,
@@ -80,9 +115,10 @@ export const burstLostOf10000: OffchainFigure = {
       async (local) => {
         const devices = await provisionDevices(local, 1 + count);
         const [first, ...byEst] = await estClients(local, devices.slice(0, 1 + count / 2));
+        const places = new WorkQueue(agentsAtOnce(count));
         const agents: Awaited<ReturnType<typeof agentOf>>[] = [];
         for (const device of devices.slice(1 + byEst.length)) {
-          agents.push(await agentOf(local, device, addressOf(1 + byEst.length + agents.length)));
+          agents.push(await agentOf(local, device, addressOf(1 + byEst.length + agents.length), places));
         }
         await patiently(first as Enrol);
         const [begun, signal] = [performance.now(), AbortSignal.timeout(LONGEST_MILLISECONDS)];

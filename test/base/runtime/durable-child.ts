@@ -43,13 +43,12 @@ async function main(what: string | undefined, folder: string): Promise<void> {
       break;
     }
     case "uses": {
-      const journal = await openJournal(join(folder, "journal"));
-      const book = await UseBook.open(journal, 0);
+      const book = await UseBook.open(folder);
       for (let step = 1; step <= STEPS; step++) {
         await book.use(new Uint8Array(32).fill(step), new Uint8Array(32), 1_000, 0);
         acknowledge(step);
       }
-      await journal.close();
+      await book.close();
       break;
     }
     case "store": {

@@ -100,14 +100,13 @@ describe("a process that is killed while it writes", () => {
     it(`has a record of everything that it reported as used: ${name}`, async () => {
       const { last, signal } = await run("uses", folder, `${name}:9`);
       expect([signal, last]).to.deep.equal(["SIGKILL", 8]);
-      const journal = await openJournal(join(folder, "journal"));
-      const book = await UseBook.open(journal, 0);
+      const book = await UseBook.open(folder);
       const isUsed = (step: number): boolean =>
         book.isUsed(new Uint8Array(32).fill(step), new Uint8Array(32).fill(1), 0);
       for (let step = 1; step <= last; step++) expect(isUsed(step), `use ${step}`).to.equal(true);
       expect(isUsed(9)).to.equal(name === "uses.after-append");
       expect(isUsed(10)).to.equal(false);
-      await journal.close();
+      await book.close();
     });
   }
 

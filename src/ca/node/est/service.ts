@@ -2,7 +2,6 @@
  * EST on a validator (docs/protocol.md, section 14): its stored state, its signatures for other members, and its port.
  */
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
-import { type Journal, openJournal } from "../../../base/runtime/journal.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Metrics } from "../../../base/runtime/metrics.js";
 import { EST_ERRORS } from "../../../base/net/est-body.js";
@@ -74,7 +73,6 @@ export class EstService {
   /** Signs on another member's request. */
   readonly topic: FrostTopic;
   readonly #options: EnrollingOptions & EstServiceOptions;
-  readonly #journal: Journal;
   /** One for both ports, so that a request repeated at the other gets the same certificate. */
   readonly #enrolment: EstEnrolment;
   readonly #servers = new Map<IssuerName, RunningServer>();
@@ -83,26 +81,24 @@ export class EstService {
   readonly enrol: Enrol = (csr, proofs, signal) => this.#enrolment.enrol(csr, proofs, signal);
   #twins: Twins | undefined;
 
-  private constructor(options: EnrollingOptions & EstServiceOptions, journal: Journal) {
+  private constructor(options: EnrollingOptions & EstServiceOptions) {
     this.codes = options.codes;
     this.hostNames = options.hostNames;
     this.serials = options.serials;
     this.naming = options.naming;
     this.topic = estTopic(options);
     this.#options = options;
-    this.#journal = journal;
     this.#enrolment = new EstEnrolment(options);
   }
 
   static async open(options: EstServiceOptions): Promise<EstService> {
     const { folder, context, nowSeconds } = options;
-    const journal = await openJournal(await folder.folder("uses"));
-    const uses = await UseBook.open(journal, nowSeconds());
     const codes = await CodeBook.open(await folder.folder("codes"), context, nowSeconds());
     const hostNames = await RuleBook.ofHostNames(await folder.folder("host-names"), context);
     const serials = await RuleBook.ofSerials(await folder.folder("host-names"), context);
+    const uses = await UseBook.open(await folder.folder("uses"));
     const naming = new Naming({ ...options, hostNames, serials, peers: () => options.office().signing.peers });
-    return new EstService({ ...options, codes, uses, hostNames, serials, naming, terms: new RecentTerms() }, journal);
+    return new EstService({ ...options, codes, uses, hostNames, serials, naming, terms: new RecentTerms() });
   }
 
   /** Serves the P-256 issuer on its port, and by label on both. */
@@ -178,6 +174,6 @@ export class EstService {
 
   async close(): Promise<void> {
     for (const server of this.#servers.values()) await server.close();
-    await this.#journal.close();
+    await this.#options.uses.close();
   }
 }

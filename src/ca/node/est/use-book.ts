@@ -1,81 +1,103 @@
 /**
- * Records of single use: one-time codes permanently, and a certificate request until it may be repeated. A use is on
- * disk before anything is signed for it, so that neither a crash nor concurrent requests can use it twice.
+ * Records of single use: one-time codes until they expire, and a certificate request until it may have another
+ * certificate. A use is on disk before anything is signed for it, so that neither a crash nor concurrent requests can
+ * use it twice. A million devices have a million records, so they are not held in memory.
  */
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
-import type { Journal } from "../../../base/runtime/journal.js";
+import { openJournal } from "../../../base/runtime/journal.js";
+import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Terms, isSameTerms } from "./recent-terms.js";
 
-/** u48 time of use | u48 until | used value, 32 bytes | SHA-256 of the request */
+const SCHEMA = `CREATE TABLE IF NOT EXISTS uses (what BLOB PRIMARY KEY, request BLOB NOT NULL, at INTEGER NOT NULL,
+    until INTEGER NOT NULL, period INTEGER, k INTEGER, notBefore INTEGER) WITHOUT ROWID;
+  CREATE INDEX IF NOT EXISTS uses_by_end ON uses (until)`;
+/** After this many uses, up to four times as many expired records are deleted. */
+const SWEEP_EVERY = 16;
+/** In the journal of the releases: u48 time of use | u48 until | used value, 32 bytes | SHA-256 of the request */
 const RECORD_LENGTH = 6 + 6 + 32 + 32;
-/** Follow in the record of a request, except in those of the releases: u48 period | u32 k | u48 notBefore */
-const TERMS_LENGTH = 6 + 4 + 6;
-/** Number of uses between two deletions of expired records. */
-const SWEEP_EVERY = 1_024;
 
-export interface RecordedUse {
+export interface Use {
   /** Time of the first use, seconds since 1970. */
   readonly at: number;
+  readonly until: number;
+  /** Its SHA-256. */
+  readonly request: Uint8Array;
   /** Those of the certificate for which this member has sent a share. */
   readonly terms: Terms | undefined;
 }
 
-interface Use extends RecordedUse {
-  readonly until: number;
-  readonly request: Uint8Array;
-  /** Its position in the journal; Infinity until it is written. */
-  readonly sequence: number;
-  /** Resolves when it is on disk. */
-  readonly stored: Promise<unknown>;
-}
+type Row = Omit<Use, "terms"> & (Terms | Readonly<Record<keyof Terms, null>>);
 
 export class UseBook {
-  readonly #journal: Journal;
-  /** By the hex of the used value. */
-  readonly #uses = new Map<string, Use>();
-  #sinceSweep = 0;
+  readonly #store: SqliteStore;
+  /** Uses that are being written, by the hex of the used value: a second request finds them while the disk is busy. */
+  readonly #pending = new Map<string, { readonly use: Use; readonly stored: Promise<void> }>();
+  #uses = 0;
 
-  private constructor(journal: Journal) {
-    this.#journal = journal;
+  private constructor(store: SqliteStore) {
+    this.#store = store;
   }
 
-  /** @param now seconds since 1970. @throws SwarmkeepError `journal-damaged` */
-  static async open(journal: Journal, now: number): Promise<UseBook> {
-    const book = new UseBook(journal);
-    for await (const { sequence, payload } of journal.replay()) {
-      const hasTerms = payload.length === RECORD_LENGTH + TERMS_LENGTH;
-      if (payload.length !== RECORD_LENGTH && !hasTerms) throw damaged(payload.length);
-      const record = Buffer.from(payload);
-      book.#uses.set(bytesToHex(record.subarray(12, 44)), {
-        at: record.readUIntBE(0, 6),
-        until: record.readUIntBE(6, 6),
-        request: Uint8Array.from(record.subarray(44, RECORD_LENGTH)),
-        terms: hasTerms ? decodeTerms(record.subarray(RECORD_LENGTH)) : undefined,
-        sequence,
-        stored: Promise.resolve(),
-      });
+  /** Opens the records in a folder that exists. @throws SwarmkeepError `journal-damaged`, `database-failed` */
+  static async open(folder: string): Promise<UseBook> {
+    const book = new UseBook(await SqliteStore.open(join(folder, "uses.sqlite"), SCHEMA));
+    try {
+      await book.#migrate(folder);
+      return book;
+    } catch (error) {
+      await book.close();
+      throw error;
     }
-    await book.#forgetBefore(now);
-    return book;
+  }
+
+  /** Moves the journal of a release into the database. After a crash it is repeated with the remaining segments. */
+  async #migrate(folder: string): Promise<void> {
+    const segments = (await readdir(folder)).filter((name) => name.endsWith(".journal")).sort();
+    if (segments.length === 0) return;
+    const journal = await openJournal(folder);
+    const slice: Buffer[] = [];
+    const copy = (): Promise<void> =>
+      this.#store.write(() => {
+        for (const record of slice.splice(0)) {
+          const [at, until] = [record.readUIntBE(0, 6), record.readUIntBE(6, 6)];
+          this.#insert(record.subarray(12, 44), { at, until, request: record.subarray(44), terms: undefined });
+        }
+      });
+    try {
+      for await (const { payload } of journal.replay()) {
+        if (payload.length !== RECORD_LENGTH) throw damaged(payload.length);
+        if (slice.push(Buffer.from(payload)) === 1_024) await copy();
+      }
+      await copy();
+    } finally {
+      await journal.close();
+    }
+    for (const name of segments) await rm(join(folder, name), { force: true });
   }
 
   /** Returns the use of a value; undefined if it is unused, or may be used again. */
-  find(what: Uint8Array, now: number): RecordedUse | undefined {
-    return this.#find(what, now);
+  find(what: Uint8Array, now: number): Use | undefined {
+    const use = this.#pending.get(bytesToHex(what))?.use ?? this.#read(what);
+    return use !== undefined && use.until > now ? use : undefined;
   }
 
-  #find(what: Uint8Array, now: number): Use | undefined {
-    const use = this.#uses.get(bytesToHex(what));
-    return use !== undefined && use.until > now ? use : undefined;
+  #read(what: Uint8Array): Use | undefined {
+    const row = this.#store.statement("SELECT * FROM uses WHERE what = ?").get(what) as Row | undefined;
+    if (row === undefined) return undefined;
+    const terms = row.period === null ? undefined : { period: row.period, k: row.k, notBefore: row.notBefore };
+    return { at: row.at, until: row.until, request: row.request, terms };
   }
 
   /** Returns whether a value was used for another request. @param request its SHA-256 */
   isUsed(what: Uint8Array, request: Uint8Array, now: number): boolean {
-    return !equalBytes(this.#find(what, now)?.request ?? request, request);
+    return !equalBytes(this.find(what, now)?.request ?? request, request);
   }
 
   /**
@@ -87,59 +109,40 @@ export class UseBook {
    * @returns false if it is already used (`isUsed`)
    */
   async use(what: Uint8Array, request: Uint8Array, until: number, now: number, terms?: Terms): Promise<boolean> {
-    if (this.isUsed(what, request, now)) return false;
-    const name = bytesToHex(what);
-    const earlier = this.#find(what, now);
+    const [name, earlier] = [bytesToHex(what), this.find(what, now)];
+    if (earlier !== undefined && !equalBytes(earlier.request, request)) return false;
     if (earlier !== undefined && (terms === undefined || (earlier.terms && isSameTerms(earlier.terms, terms)))) {
-      await earlier.stored;
+      await this.#pending.get(name)?.stored;
       return true;
     }
-    const record = Buffer.alloc(RECORD_LENGTH);
-    const at = earlier?.at ?? now;
-    record.writeUIntBE(at, 0, 6);
-    record.writeUIntBE(until, 6, 6);
-    record.set(what, 12);
-    record.set(request, 44);
+    const use = { at: earlier?.at ?? now, until, request, terms };
     failpoint("uses.before-append");
-    // Recorded in memory first, so that a second request finds it used while the disk is busy.
-    const stored = this.#journal.append(terms === undefined ? record : Buffer.concat([record, encodeTerms(terms)]));
-    const use = { at, until, request, terms, stored };
-    this.#uses.set(name, { ...use, sequence: Infinity });
+    const stored = this.#store.write(() => {
+      this.#insert(what, use);
+      if (++this.#uses % SWEEP_EVERY > 0) return;
+      this.#store
+        .statement("DELETE FROM uses WHERE what IN (SELECT what FROM uses WHERE until <= ? LIMIT ?)")
+        .run(now, 4 * SWEEP_EVERY);
+    });
+    this.#pending.set(name, { use, stored });
     try {
-      this.#uses.set(name, { ...use, sequence: await stored });
-    } catch (error) {
-      if (earlier === undefined) this.#uses.delete(name);
-      else this.#uses.set(name, earlier);
-      throw error;
+      await stored;
+    } finally {
+      if (this.#pending.get(name)?.use === use) this.#pending.delete(name);
     }
     failpoint("uses.after-append");
-    this.#sinceSweep += 1;
-    if (this.#sinceSweep >= SWEEP_EVERY) await this.#forgetBefore(now);
     return true;
   }
 
-  async #forgetBefore(now: number): Promise<void> {
-    this.#sinceSweep = 0;
-    for (const [name, { until, sequence }] of this.#uses) {
-      if (until <= now && sequence !== Infinity) this.#uses.delete(name);
-    }
-    const kept = [...this.#uses.values()].map(({ sequence }) => sequence);
-    const oldest = kept.reduce((least, sequence) => Math.min(least, sequence), this.#journal.nextSequence);
-    // A record that is being written may get any position from here on.
-    if (!kept.includes(Infinity)) await this.#journal.prune(oldest);
+  #insert(what: Uint8Array, { request, at, until, terms }: Use): void {
+    this.#store
+      .statement("INSERT OR REPLACE INTO uses VALUES (?, ?, ?, ?, ?, ?, ?)")
+      .run(what, request, at, until, terms?.period ?? null, terms?.k ?? null, terms?.notBefore ?? null);
   }
-}
 
-function encodeTerms({ period, k, notBefore }: Terms): Buffer {
-  const bytes = Buffer.alloc(TERMS_LENGTH);
-  bytes.writeUIntBE(period, 0, 6);
-  bytes.writeUInt32BE(k, 6);
-  bytes.writeUIntBE(notBefore, 10, 6);
-  return bytes;
-}
-
-function decodeTerms(bytes: Buffer): Terms {
-  return { period: bytes.readUIntBE(0, 6), k: bytes.readUInt32BE(6), notBefore: bytes.readUIntBE(10, 6) };
+  close(): Promise<void> {
+    return this.#store.close();
+  }
 }
 
 function damaged(length: number): SwarmkeepError {

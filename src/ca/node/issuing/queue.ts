@@ -20,7 +20,7 @@ const AT_ONCE = 8;
  */
 const WAITING = { milliseconds: 4_000, least: 24, most: 120 } as const;
 /** Duration of one certificate: assumed at first, the most that counts, and the weight of the latest. */
-const DURATION = { first: 200, longest: 2_000, weight: 1 / 16 } as const;
+const DURATION = { first: 100, longest: 2_000, weight: 1 / 16 } as const;
 /** Clients are called back faster than they are served, since many add a delay of their own. */
 const OVERBOOKING = 1.25;
 const RETRY_SECONDS = { least: 2, longest: 300 } as const;

@@ -22,7 +22,7 @@ import { type RunningServer, startServer } from "../../../../src/base/net/server
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { type EstRequest, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
-import { type Journal, openJournal } from "../../../../src/base/runtime/journal.js";
+import { openJournal } from "../../../../src/base/runtime/journal.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { X509_OID } from "../../../../src/base/statements/x509.js";
@@ -611,17 +611,17 @@ describe("rules on host names at a validator", () => {
 
 describe("codes and requests of single use", () => {
   const [what, mine, other] = [seed("code"), seed("request"), seed("another request")];
-  const journals: Journal[] = [];
+  const books: UseBook[] = [];
   after(async () => {
-    for (const journal of journals) await journal.close();
+    for (const book of books) await book.close();
     await removeScratchFolders();
   });
 
-  async function opened(folder: string, now = NOW) {
+  async function opened(folder: string) {
     await mkdir(folder, { recursive: true });
-    const journal = await openJournal(folder);
-    journals.push(journal);
-    return { book: await UseBook.open(journal, now), journal };
+    const book = await UseBook.open(folder);
+    books.push(book);
+    return { book };
   }
 
   it("are used for one request, which may repeat it, and for no other until they can be used again", async () => {
@@ -642,13 +642,27 @@ describe("codes and requests of single use", () => {
 
   it("are still used after a restart, and unused if the disk did not store it", async () => {
     const folder = join(await scratchFolder(), "uses");
-    const { book, journal } = await opened(folder);
+    const { book } = await opened(folder);
     await book.use(what, mine, NOW + 600, NOW);
-    await journal.close();
-    expect(await codeOf(book.use(seed("lost"), mine, NOW + 600, NOW))).to.equal("journal-closed");
-    expect(book.isUsed(seed("lost"), other, NOW)).to.equal(false);
-    const { book: again } = await opened(folder, NOW + 10);
+    await book.close();
+    expect(await codeOf(book.use(seed("lost"), mine, NOW + 600, NOW))).to.equal("database-closed");
+    const { book: again } = await opened(folder);
     expect(await again.use(what, other, NOW + 600, NOW + 10)).to.equal(false);
     expect(again.isUsed(seed("lost"), other, NOW + 10)).to.equal(false);
+  });
+
+  it("are taken over from the journal of a release, and deleted when they have expired", async () => {
+    const folder = join(await scratchFolder(), "uses");
+    const [journal, times] = [await openJournal(folder), Buffer.alloc(12)];
+    times.writeUIntBE(NOW, 0, 6);
+    times.writeUIntBE(NOW + 600, 6, 6);
+    await journal.append(Buffer.concat([times, what, mine]));
+    await journal.close();
+    await (await opened(folder)).book.close();
+    expect(await readdir(folder)).to.deep.equal(["uses.sqlite"]);
+    const { book } = await opened(folder);
+    expect(book.find(what, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine, terms: undefined });
+    await Promise.all(Array.from({ length: 16 }, (_, i) => book.use(seed(`${i}`), mine, NOW + 900, NOW + 600)));
+    expect([book.find(what, NOW), book.find(seed("0"), NOW)?.until]).to.deep.equal([undefined, NOW + 900]);
   });
 });

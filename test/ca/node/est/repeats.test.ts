@@ -1,5 +1,6 @@
 /** Requests of EST clients that are repeated, at four members in one process whose messages can be lost. */
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { expect } from "chai";
 
@@ -31,7 +32,7 @@ const SEATS = [1, 2, 3, 4];
 describe("a repeated request of an EST client", () => {
   let world: EstWorld;
   let members: TestMember[];
-  const opened = new Map<number, { service: EstService; issued: IssuedBook; close(): Promise<void> }>();
+  const opened = new Map<number, { service: EstService; issued: IssuedBook; queue: IssuanceQueue; close(): Promise<void> }>();
   let folder: string;
   let used = 0;
 
@@ -42,11 +43,12 @@ describe("a repeated request of an EST client", () => {
     await opened.get(seat)?.close();
     const own = await openDataFolder(join(folder, String(seat)), "validator");
     const issued = await IssuedBook.open(await own.folder("issued"));
+    const queue = new IssuanceQueue({ fleetOf: () => 1n, now: () => 0 });
     const service = await EstService.open({
       ...world.issuing,
       issued,
       devices: new TokenBuckets({ perSecond: 1, burst: 1_000 }),
-      queue: new IssuanceQueue({ fleetOf: () => 1n, now: () => 0 }),
+      queue,
       folder: own,
       files: await X509Files.open(own),
       rootCertificate: new Uint8Array(),
@@ -57,7 +59,7 @@ describe("a repeated request of an EST client", () => {
     const close = async (): Promise<void> => {
       for (const part of [service, issued, own]) await part.close();
     };
-    opened.set(seat, { service, issued, close });
+    opened.set(seat, { service, issued, queue, close });
   }
 
   function setTime(now: number): void {
@@ -216,6 +218,23 @@ describe("a repeated request of an EST client", () => {
     expect(await codeOf(judge(3))).to.equal("done");
     setTime(START + 1_801);
     expect(await codeOf(judge(1)), "nor after half of the lifetime").to.equal("clock-skew");
+  });
+
+  it("that finds the queue full is put off and uses nothing; an unproven one gets no place", async () => {
+    const [device, forged] = [await newDevice("code"), await newDevice()];
+    let release = (): void => undefined;
+    const held = new Promise<void>((resolve) => (release = resolve));
+    const others = () => Array.from({ length: 120 }, () => codeOf(at(1).queue.run({ index: BASE }, () => held)));
+    const waiting = others();
+    await nextTurn();
+    waiting.push(...others());
+    expect(await codeOf(device.ask(1))).to.equal("overloaded");
+    const changed = forged.csr.with(-40, (forged.csr.at(-40) as number) ^ 1);
+    expect(await codeOf(forged.ask(1, changed))).to.equal("bad-signature");
+    release();
+    await Promise.all(waiting);
+    setTime(START + 300);
+    expect(device.numberOf(await device.ask(2))).to.equal(0);
   });
 
   it("is signed by the others if a member fails between the rounds", async () => {

@@ -1,0 +1,108 @@
+/** The queue of certificates, with a fake clock. Devices from 1,000,000 on are of a second fleet. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { expect } from "chai";
+
+import type { HttpError } from "../../../../src/base/net/error-body.js";
+import { RetrySpread } from "../../../../src/base/net/retry-spread.js";
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { IssuanceQueue, type QueuedRequest } from "../../../../src/ca/node/issuing/queue.js";
+
+const OTHER = 1_000_000;
+
+describe("the queue of certificates", () => {
+  let clock: FakeClock;
+  let queue: IssuanceQueue;
+  let served: number[];
+  let [working, most] = [0, 0];
+
+  beforeEach(() => {
+    clock = new FakeClock(0);
+    [served, working, most] = [[], 0, 0];
+    let draws = 0;
+    const random = (): number => (++draws * 0.618_034) % 1;
+    queue = new IssuanceQueue({ fleetOf: (index) => (index < OTHER ? 1n : 2n), now: () => clock.now(), random });
+  });
+
+  /** Returns 0 once the request is served, or its Retry-After. */
+  const ask = (request: QueuedRequest, milliseconds = 200): Promise<number> =>
+    queue
+      .run(request, async () => {
+        most = Math.max(most, ++working);
+        await clock.sleep(milliseconds);
+        working--;
+        served.push(request.index);
+        return 0;
+      })
+      .catch((error: HttpError) => {
+        expect(error).to.include({ status: 503, code: "overloaded" });
+        return error.retryAfter as number;
+      });
+  const crowd = (count: number, more: Partial<QueuedRequest> = {}): Promise<number>[] =>
+    Array.from({ length: count }, (_, index) => ask({ index, ...more }));
+  async function pass(seconds: number): Promise<void> {
+    await nextTurn();
+    await clock.advance(1000 * seconds);
+  }
+
+  it("works on 8 requests at a time, keeps 120, and calls the others back at the rate of service", async () => {
+    const answers = crowd(1_120);
+    await pass(10);
+    const waits = (await Promise.all(answers)).filter((seconds) => seconds > 0);
+    expect([most, served.length]).to.deep.equal([8, 120]);
+    expect(waits).to.deep.equal(Array.from({ length: 1_000 }, (_, i) => 2 + Math.floor(i / 100)));
+    expect([queue.wasPutOff(0), queue.wasPutOff(500), queue.wasPutOff(500)]).to.deep.equal([false, true, false]);
+  });
+
+  for (const milliseconds of [100, 800]) {
+    it(`serves a crowd that follows Retry-After at more than 0.9 of the peak: ${milliseconds} ms each`, async () => {
+      const count = 1_000;
+      let [refusals, end] = [0, 0];
+      const clients = Array.from({ length: count }, async (_, index) => {
+        for (let wait; (wait = await ask({ index }, milliseconds)) > 0; refusals++) await clock.sleep(1000 * wait);
+        end = clock.now();
+      });
+      await pass(600);
+      await Promise.all(clients);
+      expect(new Set(served).size).to.equal(count);
+      expect((count * milliseconds) / 8 / end).to.be.above(0.9);
+      expect(refusals).to.be.below(4 * count);
+    });
+  }
+
+  it("serves another fleet in the next turn, at the cost of the fleet that fills it", async () => {
+    const answers = crowd(1_000);
+    await nextTurn();
+    const others = Array.from({ length: 20 }, (_, i) => ask({ index: OTHER + i }));
+    await pass(10);
+    expect(new Set(await Promise.all(others))).to.deep.equal(new Set([0]));
+    expect(served.slice(0, 48).filter((index) => index >= OTHER)).to.have.length(20);
+    await Promise.all(answers);
+    const [first] = (await Promise.all(crowd(130, { index: OTHER }).slice(120))).filter((seconds) => seconds > 0);
+    expect(first, "its Retry-After is not that of the crowd").to.equal(2);
+  });
+
+  it("gives repeats no turn of their fleet, and never refuses a request that stays", async () => {
+    void crowd(500, { isRepeat: true });
+    const own = [ask({ index: 7_000 }), ask({ index: 7_001, isRepeat: true, stays: true })];
+    for (let i = 0; i < 100; i++) void ask({ index: OTHER + i });
+    await pass(10);
+    expect(await Promise.all(own)).to.deep.equal([0, 0]);
+    expect(served.indexOf(7_000)).to.be.below(3);
+  });
+
+  it("does no work for a client that has left", async () => {
+    const client = new AbortController();
+    void crowd(8);
+    const left = queue.run({ index: 9, signal: client.signal }, async () => served.push(9)).catch(String);
+    client.abort("left");
+    await pass(1);
+    expect([await left, served.length]).to.deep.equal(["left", 8]);
+  });
+
+  it("spreads clients beyond the longest time over its second half", () => {
+    const draws = [0, 0.5, 0.999];
+    const spread = new RetrySpread({ longestSeconds: 300, now: () => 0, random: () => draws.shift() as number });
+    expect(Array.from({ length: 6 }, () => spread.next("", 100_000, 2))).to.deep.equal([2, 102, 202, 150, 225, 300]);
+  });
+});
