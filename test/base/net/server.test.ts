@@ -147,7 +147,7 @@ describe("a validator's server", () => {
     const ask = (method: string): Promise<string> =>
       raw(server, `${method} /v1/large HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`);
     const withoutChanging = (text: string): string =>
-      text.replace(/^(date|x-request-id|x-ratelimit-[a-z]+): .*\r\n/gm, "");
+      text.replace(/^(date|x-request-id|x-ratelimit-[a-z]+): .*\r\n/gim, "");
     const [head = "", body = ""] = (await ask("GET")).split("\r\n\r\n");
     expect(body).to.have.length(100_000);
     expect(withoutChanging(await ask("HEAD"))).to.equal(withoutChanging(`${head}\r\n\r\n`));
