@@ -97,7 +97,9 @@ async function agentOf(
     error instanceof SwarmkeepError && error.kind === "network" ? randomInt(10_000, 60_000) : undefined;
   return async (signal) => {
     await take();
-    await retry(() => agent.enrol({ signal }), { signal, delayAfter, clock }).finally(leave).finally(() => agent.close());
+    await retry(() => agent.enrol({ signal }), { signal, delayAfter, clock })
+      .finally(leave)
+      .finally(() => agent.close());
   };
 }
 

@@ -352,9 +352,18 @@ describe("a validator's server", () => {
   it("serves members and urgent routes while it refuses others for the delay, and limits members separately", async () => {
     const handle = (): { body: Uint8Array } => ({ body: new Uint8Array(1) });
     const memberOf = ({ address }: { address: string }) => (address === "127.0.0.9" ? "a member" : undefined);
-    const limits = { eventLoopDelayMilliseconds: -1, requestsPerAddress: 1, requestsPerMember: 2, windowMilliseconds: 600_000 };
+    const limits = {
+      eventLoopDelayMilliseconds: -1,
+      requestsPerAddress: 1,
+      requestsPerMember: 2,
+      windowMilliseconds: 600_000,
+    };
     for (const isUrgent of [false, true]) {
-      const { server } = await serve({ limits, memberOf, routes: [{ method: "GET", path: "/v1/seen", isUrgent, handle }] });
+      const { server } = await serve({
+        limits,
+        memberOf,
+        routes: [{ method: "GET", path: "/v1/seen", isUrgent, handle }],
+      });
       const statuses: number[] = [];
       for (const host of [1, 1, 9, 9, 9]) statuses.push((await statusFrom(server.port, `127.0.0.${host}`)).status);
       expect(statuses).to.deep.equal([...(isUrgent ? [200, 429] : [503, 503]), 200, 200, 429]);

@@ -32,7 +32,10 @@ const SEATS = [1, 2, 3, 4];
 describe("a repeated request of an EST client", () => {
   let world: EstWorld;
   let members: TestMember[];
-  const opened = new Map<number, { service: EstService; issued: IssuedBook; queue: IssuanceQueue; close(): Promise<void> }>();
+  const opened = new Map<
+    number,
+    { service: EstService; issued: IssuedBook; queue: IssuanceQueue; close(): Promise<void> }
+  >();
   let folder: string;
   let used = 0;
 
@@ -229,7 +232,7 @@ describe("a repeated request of an EST client", () => {
     await nextTurn();
     waiting.push(...others());
     expect(await codeOf(device.ask(1))).to.equal("overloaded");
-    const changed = forged.csr.with(-40, (forged.csr.at(-40) as number) ^ 1);
+    const changed = forged.csr.with(forged.csr.length - 40, (forged.csr.at(-40) as number) ^ 1);
     expect(await codeOf(forged.ask(1, changed))).to.equal("bad-signature");
     release();
     await Promise.all(waiting);

@@ -48,7 +48,10 @@ describe("the rota of signers", () => {
   it("asks a slow member last, and doubles the rest of one that fails again", async () => {
     const rota = new Rota([2, 3, 4], 1, () => now);
     const respond = (seat: number, milliseconds: number) =>
-      rota.timed(seat, Promise.resolve().then(() => (now += milliseconds)));
+      rota.timed(
+        seat,
+        Promise.resolve().then(() => (now += milliseconds)),
+      );
     const firsts = (): Set<number | undefined> => new Set([1, 2, 3].map(() => rota.next(1)[0]));
     await respond(2, 100);
     await respond(3, 800);
