@@ -5,9 +5,14 @@ import { fileURLToPath } from "node:url";
 import { brotliCompressSync } from "node:zlib";
 
 import { expect } from "chai";
-import type { Browser, BrowserContext } from "playwright-core";
+import type { Browser, BrowserContext, Page } from "playwright-core";
 
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
+import type { Page as List } from "../../src/explorer/lines.js";
+import type { DeviceDetail } from "../../src/explorer/views/fleets/view.js";
+import type { InventoryDetail } from "../../src/explorer/views/inventory/view.js";
+import type { Health } from "../../src/explorer/views/overview/view.js";
+import type { DeviceReport, DeviceStatus, FleetSummary } from "../../src/ca/client/registrar/answers/answers.js";
 import { encodeCertificate } from "../../src/ca/core/certificate.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
@@ -26,7 +31,9 @@ import {
   until,
 } from "../explorer/browser.js";
 import { Proxy } from "../base/ledger/support/proxy.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
+import { Comparison, repeated } from "./explorer-comparison.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";
 
@@ -247,6 +254,121 @@ describe("the explorer over a live swarm", () => {
     await proxy.start();
     await page.waitForSelector('[data-phase="live"]');
     await page.close();
+  });
+
+  describe("with faults, and a registrar's folder, compared with the commands", () => {
+    let compared: Comparison;
+    let made: { readonly base: number; readonly fleetId: number };
+    before(async () => {
+      compared = await Comparison.open(mesh);
+      made = await compared.makeDevices();
+    });
+    after(() => compared?.close());
+
+    /** Opens a page with the explorer's key, and waits for a text. */
+    async function showing(path: string, text: RegExp, name: string): Promise<Page> {
+      const { page } = await openPage(context, compared.url);
+      await page.goto(`${compared.url}${path}#key=${compared.key}`);
+      await until(page, `${text}.test(document.querySelector('main')?.innerText)`);
+      await settled(page);
+      await picture(page, name);
+      return page;
+    }
+
+    it("devices, their certificates, refusals and revocations are those of `fleet devices` and `fleet show`", async () => {
+      const { base: first, fleetId } = made;
+      await repeated(async () => {
+        const { devices } = await compared.command<{ devices: DeviceStatus[] }>(
+          "fleet",
+          "devices",
+          "--fleet",
+          String(fleetId),
+        );
+        expect(devices.map(({ state }) => state)).to.deep.equal([
+          "active",
+          "revoked",
+          "never-enrolled",
+          "revoked",
+          "never-enrolled",
+        ]);
+        expect(devices[4]?.lastRefusal).not.to.equal(null);
+        // Another validator may note the same refusal later.
+        const settledPart = ({ lastRefusal, ...rest }: DeviceStatus) => ({ ...rest, refusal: lastRefusal?.code });
+        await compared.agrees<List<DeviceStatus>>(`/inventory/devices?fleet=${fleetId}`, ({ items }) =>
+          expect(items.map(settledPart)).to.deep.equal(devices.map(settledPart)),
+        );
+        const shown = await compared.command<DeviceReport>("fleet", "show", "SN-0400");
+        expect(shown.certificates).to.have.length(1);
+        await compared.agrees<InventoryDetail>(`/inventory/devices/${first}`, ({ device: one }) =>
+          expect(one).to.deep.equal(shown),
+        );
+        for (const { index, state } of devices) {
+          await compared.agrees<DeviceDetail>(`/devices/${index}`, ({ revoked }) =>
+            expect(revoked).to.equal(state === "revoked"),
+          );
+        }
+      });
+      await compared.agrees<DeviceDetail>(`/devices/${first + 3}`, ({ changes }) =>
+        expect(changes[0]).to.include({ origin: "registrar", registrar: mesh.registrar.address.toLowerCase() }),
+      );
+      await (
+        await showing(`/devices/${first + 1}`, /SN-0401[^]*Ordered by the device itself/, "device-revoked-itself")
+      ).close();
+      await (await showing(`/inventory?fleet=${fleetId}`, /SN-0404/, "inventory-live")).close();
+    });
+
+    it("committee, validators, fleets, heads and totals are those of `mesh status` and `fleet list`", async () => {
+      await repeated(async () => {
+        const status = await compared.status("--check");
+        const { fleets } = await compared.command<{ fleets: FleetSummary[] }>("fleet", "list");
+        await compared.expectMesh(status, fleets);
+      });
+      await compared.expectRequests(() => device!.agent.renew());
+    });
+
+    it("with two of four validators killed, pages and `mesh status` name them, and say that the mesh cannot sign", async () => {
+      const killed = [await mesh.inSeat(2), await mesh.inSeat(4)];
+      try {
+        await Promise.all(killed.map((validator) => validator.kill()));
+        const { code, stdout, stderr } = await swarmkeepInProcess([
+          "mesh",
+          "status",
+          "--check",
+          "--mesh",
+          mesh.meshFile,
+        ]);
+        expect([code === 0, stderr.includes("cannot-sign")]).to.deep.equal([false, true]);
+        expect(stdout)
+          .to.match(/signing +NO/)
+          .and.to.match(/seat 2 +DOWN/)
+          .and.to.match(/seat 4 +DOWN/);
+        const status = await compared.status();
+        expect(status.signing.canSign).to.equal(false);
+        const dead = status.members.filter(({ seat }) => seat === 2 || seat === 4);
+        expect(dead.map(({ state, answers }) => `${state} ${answers}`)).to.deep.equal(["active false", "active false"]);
+        await repeated(() =>
+          compared.agrees<Health>("/health", ({ level, seats, words }) => {
+            const down = seats.filter(({ isDown }) => isDown).map(({ seat }) => seat);
+            expect([level, down]).to.deep.equal(["bad", [2, 4]]);
+            expect(words).to.contain("The swarm cannot sign");
+          }),
+        );
+        for (const [path, name] of [
+          ["/", "overview-down"],
+          ["/validators", "validators-down"],
+        ] as const) {
+          const page = await showing(path, /cannot sign[^]*\bdown\b/, name);
+          await until(page, "document.querySelectorAll('main .badge.bad').length === 2");
+          await page.close();
+        }
+      } finally {
+        await Promise.all(killed.map((validator) => validator.restart()));
+        await Promise.all(mesh.validators.map((validator) => validator.inOffice()));
+      }
+      await repeated(() =>
+        compared.agrees<Health>("/health", ({ seats }) => expect(seats.some(({ isDown }) => isDown)).to.equal(false)),
+      );
+    });
   });
 
   it("the first view stays within its size limit", async () => {
