@@ -265,4 +265,12 @@ export const recordsAt1M: readonly OffchainFigure[] = (
       100,
     ],
   ] as const
-).map(([operation, unit, goal]) => ({ operation, unit, goal, measure, isUnmeasured: true, best: undefined, source: undefined }));
+).map(([operation, unit, goal]) => ({
+  operation,
+  unit,
+  goal,
+  measure,
+  isUnmeasured: true,
+  best: undefined,
+  source: undefined,
+}));
