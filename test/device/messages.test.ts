@@ -223,6 +223,7 @@ describe("the commands for messages", () => {
       ["digits", ["--received-at", earlier], EXIT.refused, "message-future"],
       ["bare", ["--received-at", `${signedAt + 30}`, "--max-age", "29s"], EXIT.refused, "message-stale"],
       ["digits", ["--received-at", "yesterday"], EXIT.usage, "bad-time"],
+      ["digits", ["--received-at", earlier.slice(0, 10)], EXIT.usage, "bad-time"],
       ["digits", ["--received-at", `${signedAt + 86_400}`], EXIT.usage, "bad-time"],
       ["content", [], EXIT.refused, "malformed"],
     ] as const) {
@@ -250,5 +251,18 @@ describe("the commands for messages", () => {
     expect((await onDevice("device", "revoke", "--reason", "key-compromise")).stderr).to.equal("");
     const asking = onBackend("digits", "--validator", tls.mesh.validator(2).endpoint);
     expect(await refusal(asking)).to.deep.equal([EXIT.refused, "revoked"]);
+
+    // A member that serves its last proof from before the revocation cannot hide it, in either place of the list.
+    tls.mesh.nextHead();
+    const before = await readFile(file("proof"));
+    tls.mesh.validator(1).handle = () => ({ body: before });
+    tls.mesh.validator(3).misbehaviour = "garbage";
+    for (const seats of [[1, 2, 3], [3, 2, 1], [1]]) {
+      const asked = seats.flatMap((seat) => ["--validator", tls.mesh.validator(seat).endpoint]);
+      const outcome = await refusal(onBackend("digits", "--memory", file(`heads-${seats.join("")}`), ...asked));
+      expect(outcome).to.deep.equal(seats.includes(2) ? [EXIT.refused, "revoked"] : [0, undefined]);
+    }
+    const unanswered = onBackend("digits", "--validator", tls.mesh.validator(3).endpoint);
+    expect(await refusal(unanswered)).to.deep.equal([EXIT.refused, "malformed"]);
   });
 });

@@ -19,6 +19,25 @@ export function fetchProof(setting: CommandTrust, index: number, algorithm: Grou
   });
 }
 
+/**
+ * Asks all validators, and returns the proof with the newest head: one of them may serve an older head that is still valid.
+ * @throws the first validator's problem if none has a valid proof
+ */
+export async function fetchNewestProof(
+  setting: CommandTrust,
+  index: number,
+  algorithm: GroupAlgorithm,
+): Promise<Uint8Array> {
+  const asked = setting.endpoints.map((endpoint) =>
+    fetchProof({ ...setting, endpoints: [endpoint] }, index, algorithm),
+  );
+  const [newest] = (await Promise.allSettled(asked))
+    .flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []))
+    .map((proof) => ({ proof, ...decodeDrlProof(proof).head }))
+    .toSorted((a, b) => b.issued - a.issued || b.number - a.number);
+  return newest?.proof ?? asked[0] ?? fetchProof(setting, index, algorithm);
+}
+
 /** Accepts valid proofs, including those that show a revoked device. */
 function checkShowsDevice(proof: Uint8Array, index: number): void {
   try {

@@ -23,7 +23,7 @@ import { verifyMessage } from "../core/verify-message.js";
 import { withDevice } from "./device/device.js";
 import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "./device/nearby.js";
 import { withTrustOptions } from "./drl.js";
-import { fetchProof } from "./fetch-proof.js";
+import { fetchNewestProof } from "./fetch-proof.js";
 
 interface SignOptions extends DiscoverOptions {
   readonly audience: string;
@@ -92,7 +92,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
   const drlProof =
     options.proof !== undefined
       ? await readObject(options.proof)
-      : options.validator && (await fetchProof(setting, index, COSE_ALG.bls));
+      : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls));
   const { trust, checks } = setting;
   const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), checks });
   if (!result.accepted) throw result.refusal;
@@ -105,7 +105,8 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
 function timeOfReceipt(text: string): number {
   // Queues write fractions of seconds.
   const seconds = secondsOf(text.replace(/\.\d+(?=Z$|[+-]\d\d:\d\d$|$)/, ""));
-  if (seconds !== undefined) return seconds;
+  // A day alone would stand for its start, when the key of a device that was revoked on that day was still accepted.
+  if (seconds !== undefined && !/^\s*\d+-\d+-\d+\s*$/.test(text)) return seconds;
   throw new SwarmkeepError(`--received-at must be a time, not ${JSON.stringify(text.slice(0, 80))}`, {
     kind: "usage",
     code: "bad-time",

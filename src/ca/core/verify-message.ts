@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { algorithmOf, verifyByDevice } from "../../base/encoding/cose-key.js";
@@ -89,7 +90,7 @@ function judge(request: MessageVerification, receivedAt: number): AcceptedMessag
   const certificate = decodeCertificate(message.certificate);
 
   if (message.audience !== request.audience) {
-    const [found, wanted] = [JSON.stringify(message.audience), JSON.stringify(request.audience)];
+    const [found, wanted] = [visibleText(JSON.stringify(message.audience)), JSON.stringify(request.audience)];
     throw new Refusal("wrong-audience", `the message is intended for ${found}, not for ${wanted}`, {
       advice: "Sign and verify with the same audience.",
     });

@@ -125,6 +125,11 @@ describe("a signed message", () => {
     expect(verdict(changed(message, { certificate: ofSameKey, serial }))).to.equal("bad-signature");
   });
 
+  it("puts no control characters of a stranger's audience into a refusal", () => {
+    const result = verify(changed(message, { audience: "a\u009b2J\u2028\u202eb" }));
+    expect(result.accepted || result.refusal.message).to.contain(String.raw`"a\u009b2J\u2028\u202eb"`);
+  });
+
   it("passes as no other object, and no other object as a message", async () => {
     for (const decode of [decodeAnswer, decodePresentation, decodeRequest, decodeDeviceRevocation, decodeCertificate]) {
       expectRefusal(() => decode(message), "malformed");
