@@ -135,6 +135,8 @@ describe("explorer at scale", () => {
       // The generated heads have no valid root for a proof.
       const isProof = path === "/revocation/proofs/:index";
       if (view === undefined || example === undefined || asksNode || isProof || method === "POST") continue;
+      // Private views do not read the index.
+      if (view.manifest.isPrivate) continue;
       const given = new URL(example, "http://explorer");
       const values = Object.fromEntries(given.searchParams);
       for (const [i, part] of path.split("/").entries()) {
