@@ -134,6 +134,7 @@ describe("the health of a mesh", () => {
     expect(health.words).to.contain("if they are down, no other may fail");
     const silent = health.seats.filter((seat) => seat.silent !== undefined).map(({ seat }) => seat);
     expect(silent).to.deep.equal([3, 6]);
+    expect(health.findings.map(({ title }) => title)).not.to.include("Committee");
   });
 
   it("does not count a head that a member posted itself as one that it missed", async () => {

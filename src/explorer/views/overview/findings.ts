@@ -139,7 +139,7 @@ function chain(facts: Facts): Finding {
 }
 
 /** @param isSigning false if signatures are overdue */
-function committee({ office, began, now, labels }: Facts, isSigning: boolean): Finding {
+function committee({ office, began, now, labels }: Facts, isSigning: boolean): Finding | undefined {
   const title = "Committee";
   if (began === undefined)
     return { level: "bad", title, detail: "The mesh has not started: its genesis document has not been submitted." };
@@ -178,10 +178,11 @@ function committee({ office, began, now, labels }: Facts, isSigning: boolean): F
       ...(away.length === 0 ? {} : { remedy: checkValidators(away) }),
     };
   }
+  if (!isComplete) return undefined;
   return {
     level: "good",
     title,
-    detail: `${n} members in office for epoch ${epoch}; ${t} are needed for a signature${isComplete ? `, so ${margin} may fail` : ""}.`,
+    detail: `${n} members in office for epoch ${epoch}; ${t} are needed for a signature, so ${margin} may fail.`,
     path: "/validators",
   };
 }
