@@ -5,7 +5,6 @@ import { indexParameter } from "../../base/net/parameters.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
 import { type CommitmentAnswer, PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
-import { END_OF_INDEXES } from "../record/entries.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -197,10 +196,10 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
       handle: async (exchange) => {
         limited(exchange);
         const { query } = exchange;
-        const [from = 0, to = END_OF_INDEXES, count] = ["from", "to", "count"].map((name) =>
-          query.has(name) ? Math.min(indexParameter(query.get(name)), END_OF_INDEXES) : undefined,
+        const [offset, count] = ["offset", "count"].map((name) =>
+          query.has(name) ? indexParameter(query.get(name)) : undefined,
         );
-        return { body: await signedDigests(issuing.issued, indexParameter(query.get("period")), { from, to }, count) };
+        return { body: await signedDigests(issuing.issued, indexParameter(query.get("period")), { offset, count }) };
       },
     },
     { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.placeOf("ed25519")) }) },

@@ -261,10 +261,10 @@ export class IssuedBook {
    * Yields SHA-256 of the first `count` messages that this validator signed in a period, as hexadecimal text in order of
    * device and k. Later signatures do not change the result.
    */
-  async *digests(period: number, count: number, range = ALL_DEVICES): AsyncGenerator<readonly string[]> {
+  async *digests(period: number, count: number): AsyncGenerator<readonly string[]> {
     if (count === 0 || this.countOf(period) === 0) return;
     const filter = { where: "substr(entry, 7, 6) = ? AND own BETWEEN 1 AND ?", values: [keyOf(period), count] };
-    for await (const entries of this.#claims.pages(range, filter)) yield entries.map((one) => one.slice(SERIAL_DIGITS));
+    for await (const entries of this.#claims.pages(ALL_DEVICES, filter)) yield entries.map((one) => one.slice(SERIAL_DIGITS));
   }
 
   /** Ends the periods before `period`, for which nothing more is signed. `tidy` deletes their rows. */

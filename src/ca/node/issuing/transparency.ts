@@ -14,7 +14,6 @@ import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { bytesOf } from "../../record/entries.js";
-import type { DeviceRange } from "../../record/pages.js";
 import type { IssuedBook } from "./issued-book.js";
 
 const KIND = { typ: COSE_TYP.healthStatement, algorithm: COSE_ALG.es256 } as const;
@@ -115,26 +114,33 @@ function statementPending(period: number, count: number): HttpError {
 }
 
 /**
- * Returns the digests of a range of devices in a period, in the order of the tree: CBOR array of 32-byte strings.
+ * Returns the digests of a period in the order of the tree: CBOR array of 32-byte strings. Pages are selected by position,
+ * since anyone may ask, and a range of devices would show when each device of any fleet gets a certificate.
  * @param count that of a statement, to leave out later signatures
+ * @param offset number of digests before the page; undefined for all
  * @throws SwarmkeepError `too-many-digests`
  */
 export async function signedDigests(
   issued: Signatures,
   period: number,
-  range: DeviceRange,
-  count = issued.countOf(period),
+  { count = Infinity, offset }: { readonly count?: number | undefined; readonly offset?: number | undefined } = {},
 ): Promise<Uint8Array> {
+  const all = Math.min(count, issued.countOf(period));
+  if (offset === undefined && all > MAXIMUM_DIGESTS) {
+    throw new SwarmkeepError(`period ${period} has more than ${MAXIMUM_DIGESTS} digests`, {
+      kind: "usage",
+      code: "too-many-digests",
+      advice: "Request them in pages, with the parameters `count` and `offset`.",
+    });
+  }
+  const first = offset ?? 0;
+  const end = Math.min(all, first + MAXIMUM_DIGESTS);
   const found: Uint8Array[] = [];
-  for await (const digests of issued.digests(period, count, range)) {
-    if (found.length + digests.length > MAXIMUM_DIGESTS) {
-      throw new SwarmkeepError(`the requested devices have more than ${MAXIMUM_DIGESTS} digests in period ${period}`, {
-        kind: "usage",
-        code: "too-many-digests",
-        advice: "Request fewer devices at a time, with the parameters `from` and `to`.",
-      });
-    }
-    for (const digest of digests) found.push(bytesOf(digest));
+  let passed = 0;
+  for await (const digests of issued.digests(period, first < end ? all : 0)) {
+    for (const digest of digests.slice(Math.max(0, first - passed), end - passed)) found.push(bytesOf(digest));
+    passed += digests.length;
+    if (passed >= end) break;
   }
   return encodeCbor(found);
 }

@@ -3,12 +3,11 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { MerkleStream, merkleRoot } from "../../../../src/base/crypto/merkle.js";
-import { decodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { decodeCbor, encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
 import { HealthStatements, MAXIMUM_DIGESTS, signedDigests } from "../../../../src/ca/node/issuing/transparency.js";
-import { ALL_DEVICES } from "../../../../src/ca/node/record/entry-table.js";
-import { claimEntry } from "../../../../src/ca/record/entries.js";
+import { bytesOf, claimEntry, digits } from "../../../../src/ca/record/entries.js";
 import { closedLater, removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 
@@ -46,8 +45,9 @@ describe("health statements", () => {
     expect(payloadOf(first)).to.deep.equal([7, 3, merkleRoot(sha256, digests), 1_000]);
     await sign(2);
     expect(await statements.statement(7, 1_029)).to.equal(first);
-    expect(read(await signedDigests(book, 7, ALL_DEVICES, 3))).to.deep.equal(digests);
-    expect(read(await signedDigests(book, 7, { from: 2, to: 5 }))).to.deep.equal([2, 3].map(digestOf));
+    expect(read(await signedDigests(book, 7, { count: 3 }))).to.deep.equal(digests);
+    expect(read(await signedDigests(book, 7, { offset: 1 }))).to.deep.equal([2, 3, 5].map(digestOf));
+    expect(read(await signedDigests(book, 7, { count: 3, offset: 3 }))).to.deep.equal([]);
     expect(payloadOf(await statements.statement(7, 1_030))[1]).to.equal(4);
     await book.forgetBefore(8);
     expect(payloadOf(await statements.statement(7, 1_060))).to.deep.equal([7, 0, new Uint8Array(32), 1_060]);
@@ -66,6 +66,20 @@ describe("health statements", () => {
     const statements = await statementsOf(issued);
     for (const now of [1_000, 2_000]) expect(await codeOf(statements.statement(7, now))).to.equal("statement-pending");
     expect(passes).to.equal(1);
-    expect(await codeOf(signedDigests(issued, 7, ALL_DEVICES))).to.equal("too-many-digests");
+    expect(await codeOf(signedDigests(issued, 7))).to.equal("too-many-digests");
+  });
+
+  it("have their digests in pages by position, which say nothing about devices", async () => {
+    const all = Array.from({ length: 2 * MAXIMUM_DIGESTS + 5 }, (_, i) => digits(i, 32));
+    const issued = {
+      countOf: () => all.length,
+      async *digests() {
+        for (let at = 0; at < all.length; at += 5_000) yield all.slice(at, at + 5_000);
+      },
+    };
+    for (const offset of [0, MAXIMUM_DIGESTS, 2 * MAXIMUM_DIGESTS]) {
+      const page = encodeCbor(all.slice(offset, offset + MAXIMUM_DIGESTS).map(bytesOf));
+      expect(Buffer.compare(await signedDigests(issued, 7, { offset }), page)).to.equal(0);
+    }
   });
 });
