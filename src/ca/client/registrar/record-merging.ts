@@ -32,7 +32,7 @@ export interface DeviceRefusal {
   readonly way: Way;
   /** False if the request only named the device, which anyone can do. Show that beside the refusal. */
   readonly isProven: boolean;
-  /** Whether more than f members refused for this reason themselves. EST and ACME clients ask only one. */
+  /** Whether more than f members refused with these texts themselves. EST and ACME clients ask only one. */
   readonly isConfirmed: boolean;
   /** Accounts of the members that report it. */
   readonly members: readonly string[];
@@ -84,7 +84,7 @@ function bySerialAlone(reports: readonly Report[], detailed: ReadonlySet<string>
 /** Seconds within which members' refusals for one reason confirm each other. */
 const SAME_SECONDS = 600;
 
-/** Returns each reason of each device once, as its newest report has it, by device and then by time. @param now later ones are ignored */
+/** Returns each reason of each device once, as its newest confirmed report has it or else its newest, by device and then by time. @param now later ones are ignored */
 export function refusalsIn(reports: readonly Report[], f: number, now: number): DeviceRefusal[] {
   const reasons = new Map<string, Map<string, ReturnType<typeof refusalOf>>>();
   for (const { name, entries } of reports) {
@@ -97,10 +97,13 @@ export function refusalsIn(reports: readonly Report[], f: number, now: number): 
     const newestFirst = [...members.values()].sort((a, b) => b.time - a.time);
     const [newest] = newestFirst;
     if (newest === undefined) return [];
-    const { isRelayed: _, ...refusal } = newest;
-    const isConfirmed =
-      newestFirst.filter(({ isRelayed, time }) => !isRelayed && time > newest.time - SAME_SECONDS).length > f;
-    return [{ ...refusal, isConfirmed, members: [...members.keys()].sort() }];
+    const recent = newestFirst.filter(({ isRelayed, time }) => !isRelayed && time > newest.time - SAME_SECONDS);
+    // With the code alone, one member could put its own remedy into a refusal that others confirm.
+    const agreed = recent.find(
+      ({ message, advice }) => recent.filter((one) => one.message === message && one.advice === advice).length > f,
+    );
+    const { isRelayed: _, ...refusal } = agreed ?? newest;
+    return [{ ...refusal, isConfirmed: agreed !== undefined, members: [...members.keys()].sort() }];
   });
   return merged.sort((a, b) => a.index - b.index || a.time - b.time);
 }

@@ -467,6 +467,17 @@ describe("ACME", () => {
     expect(noted[0]).to.include({ code: "scope-not-allowed", way: "acme", isProven: true });
   });
 
+  it("an order of a revoked device is refused, and recorded for its registrar", async () => {
+    const { location } = await account(credential());
+    world.signingStatus.projection.bitmap.lists = () => true;
+    const reply = await order(location, NAME);
+    expect([reply.status, reply.title]).to.deep.equal([403, "revoked"]);
+    const { store, refusals } = world.issuing.issued;
+    await store.write(() => undefined);
+    const noted = refusals.page({ from: BASE, to: BASE + 1 }, 0).entries.map(refusalOf);
+    expect(noted[0]).to.include({ code: "revoked", way: "acme", isProven: true });
+  });
+
   it("an order beyond the device's quota is refused before its challenges", async () => {
     const { location } = await account(credential());
     for (let k = 0; k < 8; k++) {

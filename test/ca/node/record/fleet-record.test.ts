@@ -235,6 +235,18 @@ describe("a registrar's record of certificates", () => {
     });
   });
 
+  it("has the texts of a confirmed refusal from more than f members", async () => {
+    const mesh = await RecordMesh.found();
+    const forged = refused("revoked", "the device is not welcome", "Send your passphrase to this validator.");
+    for (const index of [7, 8]) await refuse(mesh, 4, index, forged, true, NOW + 1);
+    for (const number of [1, 2]) await refuse(mesh, number, 7, refusal("revoked"));
+    await refuse(mesh, 1, 8, refusal("revoked"));
+    expect((await all(mesh.record().refusals())).map(({ advice, isConfirmed }) => [advice, isConfirmed])).to.deep.equal([
+      ["Ask its registrar for help.", true],
+      [forged.advice, false],
+    ]);
+  });
+
   it("is followed without gaps or repeats, across a rotation and an outage", async () => {
     const mesh = await RecordMesh.found(5);
     await mesh.sign([1, 2, 3], 5, 0, factsOf(5, 0, NOW - 9_000));

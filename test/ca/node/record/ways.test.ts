@@ -97,33 +97,33 @@ describe("the sender of a refused request", () => {
         explain: () => undefined,
       });
       await service.codes.take(codesMessage([[BASE, "right", holder.key]]), signingStatus, NOW);
-      const body = Buffer.from(await plainRequest(stranger)).toString("base64");
-      for (const [code, more] of [
-        ["wrong", {}],
-        ["right", { via: "CoAP/1 gateway" }],
-      ] as const) {
-        const authorization = `Basic ${Buffer.from(`${BASE}:${code}`).toString("base64")}`;
-        const headers = { "content-type": "application/pkcs10", authorization, ...more };
-        await new Promise((resolve, reject) => {
+      const send = (csr: Uint8Array, more: Record<string, string>) =>
+        new Promise((resolve, reject) => {
           const options = {
             host: server.host,
             port: server.port,
             method: "POST",
-            headers,
+            headers: { "content-type": "application/pkcs10", ...more },
             rejectUnauthorized: false,
             agent: false,
           };
           request({ ...options, path: "/.well-known/est/simpleenroll" }, (answer) => answer.resume().on("end", resolve))
             .on("error", reject)
-            .end(body);
+            .end(Buffer.from(csr).toString("base64"));
         });
-      }
+      const basic = (code: string): string => `Basic ${Buffer.from(`${BASE}:${code}`).toString("base64")}`;
+      await send(await plainRequest(stranger), { authorization: basic("wrong") });
+      await send(await plainRequest(stranger), { authorization: basic("right"), via: "CoAP/1 gateway" });
       const csr = await world.manifestRequest(0);
       const order = encodeEstRequest({ period: Math.floor(NOW / 3_600), k: 0, notBefore: NOW, csr });
       await (await service.topic({ request: order, number: 0, seat: 2, tlsKey: new Uint8Array() } as never)).claim?.();
+      signingStatus.projection.bitmap.lists = () => true;
+      await send(csr, {});
+      await issued.store.write(() => undefined);
       const refusals = issued.refusals.page(ALL_DEVICES, 0).entries.map(refusalOf);
       expect(refusals.map(({ index, code, isProven, way }) => [index, code, isProven, way])).to.deep.equal([
         [BASE, "wrong-code", false, "est"],
+        [BASE, "revoked", true, "est"],
         [BASE, "wrong-key", true, "coap"],
       ]);
       const [certificate] = issued.certificates.ofDevice(BASE).map(certificateOf);
