@@ -33,6 +33,10 @@ const MAXIMUM_LOOKUPS = 64;
 const OVERLAP_SECONDS = 3_600;
 /** Refusals of each kind and device that are taken from one member, which so cannot displace those of the others. */
 const RELAYED = { proven: 4, unproven: 1 } as const;
+/** Refusals that are taken from one member beyond the number that f + 1 have, 8 MB: nobody confirms them, so it could fill the disk. */
+export const MAXIMUM_RELAYED = 16_384;
+/** Refusals that wait for the disk at once, ahead of claims. */
+const RELAYED_AT_ONCE = 64;
 
 export interface HandoverOptions extends SerialRules {
   readonly signingStatus: SigningStatus;
@@ -76,8 +80,13 @@ export class Handover {
   readonly #earlier = new Map<string, Earlier>();
   readonly #lookups = new Map<number, Promise<boolean>>();
   readonly #since: Record<Table, number>;
-  /** Whether n - f members reported all certificates, and the time from which they have them. */
-  #record: { readonly isWhole: boolean; readonly begins: number } = { isWhole: true, begins: Infinity };
+  /** Committees of which fewer than n - f members reported their certificates. */
+  readonly #lacking = new Set<Office>();
+  /** Time from which the members have all certificates. */
+  #begins = Infinity;
+  /** By account: the number of refusals taken from it. */
+  readonly #relayed = new Map<string, number>();
+  #relayLimit = MAXIMUM_RELAYED;
 
   constructor(options: HandoverOptions) {
     this.#options = options;
@@ -103,14 +112,14 @@ export class Handover {
 
   /** Takes over the certificates, and notes how complete they are. @returns false if too few members reported them */
   async takeOverCertificates(): Promise<boolean> {
-    const { issued, office, time, periodSeconds } = this.#options;
+    const { issued, office, before, time, periodSeconds } = this.#options;
     await this.takeOver("certificates");
-    const { isWhole, begins: reported } = this.#record;
-    const earliest = Math.min(reported, issued.state.begins ?? Infinity, this.#since.claims * periodSeconds);
+    const isWhole = this.#lacking.size === 0;
+    const earliest = Math.min(this.#begins, issued.state.begins ?? Infinity, this.#since.claims * periodSeconds);
+    const begins = isWhole ? earliest : time;
+    // The previous committee is asked once more, at the next handover. An earlier one has had that chance.
     await issued.remember(
-      isWhole
-        ? { known: officeName(office), through: time, begins: earliest }
-        : { begins: issued.state.begins ?? time },
+      this.#lacking.has(before) ? { begins } : { known: officeName(office), through: time, begins },
     );
     return isWhole;
   }
@@ -172,8 +181,10 @@ export class Handover {
     });
     const isFew = reports.length < n - f;
     if (isFew) remaining.set(table, reports.length);
-    if (table === "certificates" && isFew) this.#record = { ...this.#record, isWhole: false };
+    if (table === "certificates" && isFew) this.#lacking.add(from);
     await this.#store(table, reports, f, members.filter(({ isOutdated }) => isOutdated).length > f);
+    // So few can confirm nothing, and one of them could go on with short pages for ever.
+    if (isFew && reports.length <= f) return range.to;
     const names = [...later, officeName(from)];
     const isLast = isGone || table === "refusals" || (table === "certificates" && isFew);
     if (isLast || isChainWhole(reports, new Set(names), f)) return end;
@@ -199,18 +210,25 @@ export class Handover {
       const certificates = confirmedCertificates(countsOf(reports), f);
       await issued.certificates.store(certificates.filter(isNew));
       const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
-      this.#record = { ...this.#record, begins: Math.min(this.#record.begins, begins) };
+      this.#begins = Math.min(this.#begins, begins);
       this.taken.certificates += certificates.length;
     } else {
       const latest = seconds(clock) + CLOCK_SKEW_SECONDS;
-      for (const { entries } of reports.filter(({ name }) => name !== account)) {
+      this.#relayLimit += reports.map(({ entries }) => entries.length).toSorted((a, b) => b - a)[f] ?? 0;
+      for (const { name, entries } of reports.filter((report) => report.name !== account)) {
         const relayed = byDevice(entries).flatMap((own) => {
           const all = own.map(refusalOf).filter(({ time }) => time <= latest);
           const newest = (isProven: boolean, count: number) =>
             all.filter((one) => one.isProven === isProven).slice(-count);
           return [...newest(true, RELAYED.proven), ...newest(false, RELAYED.unproven)];
         });
-        await Promise.all(relayed.map((refusal) => issued.refusals.add({ ...refusal, isRelayed: true })));
+        const before = this.#relayed.get(name) ?? 0;
+        const taken = relayed.slice(0, this.#relayLimit - before);
+        this.#relayed.set(name, before + taken.length);
+        while (taken.length > 0) {
+          const some = taken.splice(0, RELAYED_AT_ONCE);
+          await Promise.all(some.map((refusal) => issued.refusals.add({ ...refusal, isRelayed: true })));
+        }
       }
     }
   }

@@ -236,7 +236,7 @@ export class Inheritance {
     before: Before,
     times: { readonly time: number; readonly periodSeconds: number; readonly patience: number },
   ): Promise<void> {
-    const { issued, signingStatus, clock, log } = this.#options;
+    const { issued, signingStatus, clock } = this.#options;
     const { office, stop } = pending;
     // Its own records count as its report, unless another process signed for it, which it may have to find out first.
     while (signingStatus.doubts() !== undefined && !signingStatus.isDisputed) await clock.sleep(RETRY, stop.signal);
@@ -248,16 +248,10 @@ export class Inheritance {
     await removeReports(issued.store);
     pending.handover = handover;
     try {
-      if (this.#known !== officeName(office)) {
-        await handover.takeOver("claims");
-        await this.#write(office);
-        failpoint("inheritance.after-write");
-        log.info({ slots: handover.taken.claims, offices: handover.offices }, "counters taken over");
-      }
-      const isWhole = await handover.takeOverCertificates();
-      if (!isWhole) log.warn({}, "too few previous members reported their certificates: the record may lack some");
-      await handover.takeOver("refusals");
-      log.info({ certificates: handover.taken.certificates }, "record of certificates taken over");
+      const claims = this.#takeClaims(handover, pending, times.patience, signal);
+      // Claims can wait for absent members for whole periods, which must not keep the record from registrars.
+      await Promise.race([claims, clock.sleep(times.patience, signal)]);
+      await Promise.all([claims, this.#takeRecord(handover)]);
     } finally {
       over.abort();
       handover.close();
@@ -265,6 +259,28 @@ export class Inheritance {
     stop.signal.throwIfAborted();
     await removeReports(issued.store);
     if (this.#pending === pending) this.#pending = undefined;
+  }
+
+  /** Resolves when the earlier claims are known, or no longer count: members that never return must not delay every later handover. */
+  async #takeClaims(handover: Handover, pending: Pending, patience: number, signal: AbortSignal): Promise<void> {
+    const { issued, clock, log } = this.#options;
+    if (this.#known === officeName(pending.office)) return;
+    const untilOver = async (): Promise<void> => {
+      do await clock.sleep(patience, signal);
+      while (issued.state.firstPeriod <= pending.lastPeriod);
+    };
+    await Promise.race([handover.takeOver("claims"), untilOver()]);
+    await this.#write(pending.office);
+    failpoint("inheritance.after-write");
+    log.info({ slots: handover.taken.claims, offices: handover.offices }, "counters taken over");
+  }
+
+  async #takeRecord(handover: Handover): Promise<void> {
+    const { log } = this.#options;
+    const isWhole = await handover.takeOverCertificates();
+    if (!isWhole) log.warn({}, "too few previous members reported their certificates: the record may lack some");
+    await handover.takeOver("refusals");
+    log.info({ certificates: handover.taken.certificates }, "record of certificates taken over");
   }
 
   async #write(office: Office): Promise<void> {

@@ -264,7 +264,8 @@ export class IssuedBook {
   async *digests(period: number, count: number): AsyncGenerator<readonly string[]> {
     if (count === 0 || this.countOf(period) === 0) return;
     const filter = { where: "substr(entry, 7, 6) = ? AND own BETWEEN 1 AND ?", values: [keyOf(period), count] };
-    for await (const entries of this.#claims.pages(ALL_DEVICES, filter)) yield entries.map((one) => one.slice(SERIAL_DIGITS));
+    for await (const entries of this.#claims.pages(ALL_DEVICES, filter))
+      yield entries.map((one) => one.slice(SERIAL_DIGITS));
   }
 
   /** Ends the periods before `period`, for which nothing more is signed. `tidy` deletes their rows. */

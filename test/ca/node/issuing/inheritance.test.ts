@@ -13,14 +13,17 @@ import {
   encodeSerialsRequest,
 } from "../../../../src/ca/core/issued-serials.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import { END_OF_INDEXES, claimEntry, claimOf, hexOf } from "../../../../src/ca/record/entries.js";
+import { MAXIMUM_RELAYED } from "../../../../src/ca/node/issuing/handover.js";
+import { END_OF_INDEXES, claimEntry, claimOf, hexOf, refusalEntry } from "../../../../src/ca/record/entries.js";
 import { decodeHandoverRequest, encodeHandoverRequest, encodeRecordPage } from "../../../../src/ca/record/pages.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import {
   type Member,
+  NOW,
   PERIOD,
   PERIOD_SECONDS,
+  PHASE_SECONDS,
   RecordMesh,
   down,
   factsOf,
@@ -49,6 +52,11 @@ function released(records: readonly IssuedRecord[], known: string | null = "1/1/
       known,
     });
   };
+}
+
+/** Lets the time for which absent members are waited for pass, again and again. */
+async function patiently(mesh: RecordMesh, isDone: () => boolean): Promise<void> {
+  for (await mesh.clock.sleep(1); !isDone(); await mesh.clock.sleep(1)) await mesh.time.advance(1000 * PHASE_SECONDS);
 }
 
 describe("counters taken over by a committee", () => {
@@ -141,6 +149,66 @@ describe("counters taken over by a committee", () => {
     await mesh.settled([5], true);
     expect(devicesAt(mesh.at(5))).to.deep.equal([50_000]);
     expect(asked).to.be.above(0);
+  });
+
+  it("keep neither the record nor later handovers waiting for members that never return", async () => {
+    const mesh = await RecordMesh.found(6);
+    const office = [1, 2, 5, 6];
+    const members = office.map((number) => mesh.at(number));
+    await mesh.sign([1, 2, 3], 7);
+    mesh.at(3).answer = mesh.at(4).answer = down;
+    await mesh.rotate(office);
+    await patiently(mesh, () => members.every(({ issued }) => issued.state.begins === NOW));
+    const { items, begins } = await mesh.record().certificatesOf(7);
+    expect([items.length, begins], "the registrar learns of the gap").to.deep.equal([1, NOW]);
+    const learning = codeOf(mesh.at(5).inheritance.learn({ index: 7, period: PERIOD }));
+    await mesh.time.advance(2_000);
+    expect(await learning).to.equal("counters-pending");
+
+    const isSettled = () => members.every(({ inheritance }) => !inheritance.isPending);
+    for (const { issued } of members) await issued.forgetBefore(PERIOD + 1);
+    await patiently(mesh, isSettled);
+    await mesh.rotate(office);
+    await patiently(mesh, isSettled);
+    // The clock stands still from here on.
+    await mesh.rotate(office);
+    await mesh.settled(office);
+    expect((await mesh.record().certificatesOf(7)).items).to.have.length(1);
+  });
+
+  it("do not make the record wait for the short pages of the only member that is left", async () => {
+    const mesh = await RecordMesh.found(5);
+    mesh.at(1).answer = mesh.at(2).answer = mesh.at(3).answer = down;
+    let asked = 0;
+    mesh.at(4).answer = async (_path, body) => {
+      const { table, from } = decodeHandoverRequest(body);
+      if (table === "certificates") asked += 1;
+      return encodeRecordPage({ entries: [], end: from + 1, known: "1/1/1", begins: 0 });
+    };
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    await patiently(mesh, () => mesh.at(5).inheritance.recordReaches > 0);
+    expect([mesh.at(5).inheritance.recordReaches, asked]).to.deep.equal([END_OF_INDEXES, 1]);
+  });
+
+  it("are followed by a limited number of refusals from one member", async () => {
+    const mesh = await RecordMesh.found(5);
+    const texts = { code: "invented", message: "", advice: "" };
+    const invented = { ...texts, time: NOW, isProven: true, isRelayed: false, way: "own" } as const;
+    const { answer } = mesh.at(4);
+    mesh.at(4).answer = async (path, body, reader) => {
+      const { table, from, to } = decodeHandoverRequest(body);
+      if (table !== "refusals") return answer(path, body, reader);
+      const entries = Array.from({ length: MAXIMUM_RELAYED / 2 + 1 }, (_, i) =>
+        refusalEntry({ ...invented, index: from + i }),
+      );
+      return encodeRecordPage({ entries, end: from === 0 ? entries.length : to, known: null, begins: 0 });
+    };
+    const { refusals } = mesh.at(5).issued;
+    let added = 0;
+    refusals.add = async () => void (added += 1);
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    await mesh.settled([5]);
+    expect(added).to.equal(MAXIMUM_RELAYED);
   });
 
   it("are read from members of a release, whose serials enter the record without details", async () => {

@@ -241,10 +241,12 @@ describe("a registrar's record of certificates", () => {
     for (const index of [7, 8]) await refuse(mesh, 4, index, forged, true, NOW + 1);
     for (const number of [1, 2]) await refuse(mesh, number, 7, refusal("revoked"));
     await refuse(mesh, 1, 8, refusal("revoked"));
-    expect((await all(mesh.record().refusals())).map(({ advice, isConfirmed }) => [advice, isConfirmed])).to.deep.equal([
-      ["Ask its registrar for help.", true],
-      [forged.advice, false],
-    ]);
+    expect((await all(mesh.record().refusals())).map(({ advice, isConfirmed }) => [advice, isConfirmed])).to.deep.equal(
+      [
+        ["Ask its registrar for help.", true],
+        [forged.advice, false],
+      ],
+    );
   });
 
   it("is followed without gaps or repeats, across a rotation and an outage", async () => {

@@ -27,6 +27,7 @@ import { closedLater, scratchFolder } from "../../../base/runtime/scratch.js";
 import { address } from "../../../committee/node/addresses.js";
 
 export const PERIOD_SECONDS = 3_600;
+export const PHASE_SECONDS = 1_000_000;
 export const NOW = 1_900_000_000;
 export const PERIOD = Math.floor(NOW / PERIOD_SECONDS);
 export const RULES = { meshId: new Uint8Array(32).fill(3), periodSeconds: PERIOD_SECONDS };
@@ -97,7 +98,7 @@ export class RecordMesh {
   readonly #members = new Map<number, Member>();
   readonly #offices: { readonly office: Office; readonly time: number }[] = [];
   readonly #projection = {
-    genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), phaseSeconds: 1_000_000n } },
+    genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), phaseSeconds: BigInt(PHASE_SECONDS) } },
     fleets: FLEETS,
     office: undefined as Office | undefined,
     takeoverOf: (one: Office) => ({ before: this.#offices[Number(one.ceremony) - 2]?.office }),
