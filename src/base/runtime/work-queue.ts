@@ -53,8 +53,8 @@ interface Waiting {
 }
 
 /**
- * Lets keys, such as tenants, take turns. In a full queue the key with the most waiting work loses its newest, so one
- * key can use the whole queue but cannot keep another out.
+ * Lets keys, such as tenants, take turns; the one with the least work in progress comes first. In a full queue the key
+ * with the most waiting work loses its newest, so one key can use the whole queue but cannot keep another out.
  */
 export class FairQueue {
   /** Has one call of `#next` for each piece of work. */
@@ -63,13 +63,27 @@ export class FairQueue {
   readonly #room: () => number;
   /** In the order of their turns; no list is empty. */
   readonly #waiting = new Map<string, Waiting[]>();
+  /** Pieces of work in progress by key, also those that have given up their place. No key has more than `atOnce`. */
+  readonly #running = new Map<string, number>();
+  readonly #atOnce: number;
+  readonly #patience: number | undefined;
   #count = 0;
+  /** Calls of `#next` that found only keys at their limit, and have to be repeated. */
+  #owed = 0;
 
   /**
    * @param whenFull returns the error for refused work of a key
    * @param room returns how many pieces of work may wait now; by default 4,096
+   * @param patience milliseconds after which work in progress gives up its place, and delays only its own key
    */
-  constructor(atOnce: number, whenFull: (key: string) => Error, room: () => number = () => MAXIMUM_WAITING) {
+  constructor(
+    atOnce: number,
+    whenFull: (key: string) => Error,
+    room: () => number = () => MAXIMUM_WAITING,
+    patience?: number,
+  ) {
+    this.#atOnce = atOnce;
+    this.#patience = patience;
     this.#places = new WorkQueue(atOnce);
     this.#whenFull = whenFull;
     this.#room = room;
@@ -95,7 +109,8 @@ export class FairQueue {
       if (stays || this.#count < this.#room()) {
         this.#count++;
         void this.#places.run(() => this.#next());
-      } else if (!this.#refuseOneOfMore(own.length + 1)) return refuse(this.#whenFull(key));
+      } else if (this.#refuseOneOfMore(own.length + 1)) this.#repeatOwed();
+      else return refuse(this.#whenFull(key));
       own.push({ stays, begin: () => Promise.resolve().then(work).then(resolve, refuse), refuse });
       this.#waiting.set(key, own);
     });
@@ -111,12 +126,47 @@ export class FairQueue {
     return true;
   }
 
-  #next(): Promise<void> {
-    const [key, waiting] = this.#waiting.entries().next().value as [string, Waiting[]];
+  #repeatOwed(): void {
+    if (this.#owed === 0) return;
+    this.#owed--;
+    void this.#places.run(() => this.#next());
+  }
+
+  /** Returns the first of the waiting keys with the least work in progress; undefined if all are at their limit. */
+  #leastServed(): string | undefined {
+    let [chosen, least]: [string | undefined, number] = [undefined, this.#atOnce];
+    for (const key of this.#waiting.keys()) {
+      const running = this.#running.get(key) ?? 0;
+      if (running < least) [chosen, least] = [key, running];
+      if (least === 0) break;
+    }
+    return chosen;
+  }
+
+  #countRunning(key: string, change: number): void {
+    const running = (this.#running.get(key) ?? 0) + change;
+    if (running === 0) this.#running.delete(key);
+    else this.#running.set(key, running);
+  }
+
+  /** Begins one piece of work, and resolves when its place is free. */
+  async #next(): Promise<void> {
+    const key = this.#leastServed();
+    if (key === undefined) return void this.#owed++;
+    const waiting = this.#waiting.get(key) as Waiting[];
     const first = waiting.shift() as Waiting;
     this.#count--;
     this.#waiting.delete(key);
     if (waiting.length > 0) this.#waiting.set(key, waiting);
-    return first.begin();
+    this.#countRunning(key, 1);
+    return new Promise((free) => {
+      const timer = this.#patience === undefined ? undefined : setTimeout(free, this.#patience).unref();
+      void first.begin().then(() => {
+        clearTimeout(timer);
+        this.#countRunning(key, -1);
+        this.#repeatOwed();
+        free();
+      });
+    });
   }
 }

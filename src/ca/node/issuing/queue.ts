@@ -15,6 +15,11 @@ import { FairQueue } from "../../../base/runtime/work-queue.js";
 /** Certificates in progress. */
 const AT_ONCE = 8;
 /**
+ * A certificate that takes longer waits for a member that hangs. A fleet can arrange that for its own requests, so such
+ * a certificate then delays only that fleet.
+ */
+const PATIENCE_MILLISECONDS = 2_000;
+/**
  * Waiting requests: as many as are served in this time, well within the time limits of clients. The most leave half of
  * a server's slots to other requests.
  */
@@ -53,6 +58,7 @@ export class IssuanceQueue {
     AT_ONCE,
     (lane) => this.#refusal(lane),
     () => Math.min(WAITING.most, Math.max(WAITING.least, WAITING.milliseconds / this.#spacing)),
+    PATIENCE_MILLISECONDS,
   );
   readonly #putOff = new BoundedMap<number, true>(PUT_OFF);
   /** Mean milliseconds of recent certificates. */

@@ -1,4 +1,5 @@
 /** The queue of certificates, with a fake clock. Devices from 1,000,000 on are of a second fleet. */
+import { mock } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { expect } from "chai";
@@ -17,12 +18,14 @@ describe("the queue of certificates", () => {
   let [working, most] = [0, 0];
 
   beforeEach(() => {
+    mock.timers.enable({ apis: ["setTimeout"] });
     clock = new FakeClock(0);
     [served, working, most] = [[], 0, 0];
     let draws = 0;
     const random = (): number => (++draws * 0.618_034) % 1;
     queue = new IssuanceQueue({ fleetOf: (index) => (index < OTHER ? 1n : 2n), now: () => clock.now(), random });
   });
+  afterEach(() => mock.timers.reset());
 
   /** Returns 0 once the request is served, or its Retry-After. */
   const ask = (request: QueuedRequest, milliseconds = 200): Promise<number> =>
@@ -80,6 +83,28 @@ describe("the queue of certificates", () => {
     await Promise.all(answers);
     const [first] = (await Promise.all(crowd(130, { index: OTHER }).slice(120))).filter((seconds) => seconds > 0);
     expect(first, "its Retry-After is not that of the crowd").to.equal(2);
+  });
+
+  it("serves another fleet while the requests of one hang, and these when they have ended", async () => {
+    const hanging = Array.from({ length: 120 }, (_, index) => ask({ index }, 60_000));
+    await nextTurn();
+    hanging.push(...Array.from({ length: 8 }, (_, i) => ask({ index: 120 + i }, 60_000)));
+    mock.timers.tick(2_000);
+    await nextTurn();
+    expect(working, "the fleet gets no further place").to.equal(8);
+    const others = Array.from({ length: 20 }, (_, i) => ask({ index: OTHER + i }));
+    await pass(1);
+    expect(served).to.have.length(20);
+    await pass(3_600);
+    const waits = await Promise.all([...hanging, ...others]);
+    expect([served.length, waits.filter((seconds) => seconds > 0).length]).to.deep.equal([128, 20]);
+  });
+
+  it("shares the places between a fleet with slow requests and one with fast ones", async () => {
+    for (let i = 0; i < 60; i++) void ask({ index: i }, 1_500);
+    for (let i = 0; i < 60; i++) void ask({ index: OTHER + i }, 50);
+    await pass(1);
+    expect(served).to.have.length(60);
   });
 
   it("gives repeats no turn of their fleet, and never refuses a request that stays", async () => {
