@@ -31,7 +31,7 @@ import type { DeviceIdentity } from "./identity.js";
 import type { Mesh } from "./mesh.js";
 import { JOIN_METHOD_BITS, type JoinMethod } from "./provisioning.js";
 import { Patience } from "./patience.js";
-import { isCrowded, isOutdated, judgeFailures } from "./refusals.js";
+import { isCrowded, isOutdated, isOverloaded, judgeFailures } from "./refusals.js";
 import type { DeviceStore, PendingRequest } from "./store.js";
 import { type SigningChecks, signIssuance } from "./swarm-signing.js";
 import { keepX509 } from "./x509-files.js";
@@ -142,7 +142,9 @@ export async function obtainCertificate(context: IssuanceContext, options: Issua
         request = { ...freshTimes(context, options, request), ...startOf(context, verdict.period) };
       else {
         // With a newer committee list, endpoints, pins or shares may have changed: try again immediately.
-        const isNewer = !isPutOff && (await mesh.refresh([], signal));
+        // The word of at most f members that they are overloaded does not explain why others failed.
+        const overloaded = error.failures.filter((one) => isOverloaded(one.error)).length;
+        const isNewer = (!isPutOff || overloaded <= mesh.quorum.f) && (await mesh.refresh([], signal));
         blocked = verdict.isBlocked ? blocked + 1 : 0;
         if (blocked === BLOCKED_ROUNDS) {
           request = { ...freshTimes(context, options, request), k: request.k + 1 };

@@ -28,6 +28,8 @@ export class MemberTimes {
   readonly #latencies: Map<number, number>;
   /** End of each member's Retry-After, in milliseconds since 1970, by account. */
   readonly #busyUntil = new Map<string, number>();
+  /** The same after a member's queue has refused a certificate. It does not delay heads and revocations. */
+  readonly #putOffUntil = new Map<string, number>();
 
   constructor(options: MemberTimesOptions) {
     this.#options = options;
@@ -74,24 +76,29 @@ export class MemberTimes {
     this.#latencies.set(seat, Math.max(milliseconds, this.#latencies.get(seat) ?? 0));
   }
 
-  /** Records the Retry-After of a member. */
-  rest({ account }: CommitteeMember, seconds: number, now: number, isOverloaded = false): void {
-    const longest = isOverloaded ? MAXIMUM_REST_SECONDS.overloaded : MAXIMUM_REST_SECONDS.usual;
-    this.#busyUntil.set(bytesToHex(account), now + 1000 * Math.min(seconds, longest));
+  /** Records the Retry-After of a member. @param isPutOff whether it holds only for certificates */
+  rest({ account }: CommitteeMember, seconds: number, now: number, isPutOff = false): void {
+    const longest = isPutOff ? MAXIMUM_REST_SECONDS.overloaded : MAXIMUM_REST_SECONDS.usual;
+    (isPutOff ? this.#putOffUntil : this.#busyUntil).set(bytesToHex(account), now + 1000 * Math.min(seconds, longest));
   }
 
-  isAvailable({ account }: CommitteeMember, now: number): boolean {
-    return (this.#busyUntil.get(bytesToHex(account)) ?? 0) <= now;
+  isAvailable(member: CommitteeMember, now: number, isIssuance = false): boolean {
+    return this.#endOfRest(member, isIssuance) <= now;
+  }
+
+  #endOfRest({ account }: CommitteeMember, isIssuance: boolean): number {
+    const name = bytesToHex(account);
+    return Math.max(this.#busyUntil.get(name) ?? 0, isIssuance ? (this.#putOffUntil.get(name) ?? 0) : 0);
   }
 
   /**
    * Time at which `needed` of the members can be asked, in milliseconds since 1970; 0 if there are fewer. Members that
    * failed count only if there are too few others: one that is down never rests, and would be asked alone.
    */
-  untilAvailable(members: readonly CommitteeMember[], needed: number): number {
+  untilAvailable(members: readonly CommitteeMember[], needed: number, isIssuance = false): number {
     const answering = members.filter(({ seat }) => this.#latencies.get(seat) !== Infinity);
     const counted = answering.length >= needed ? answering : members;
-    const times = counted.map(({ account }) => this.#busyUntil.get(bytesToHex(account)) ?? 0).sort((a, b) => a - b);
+    const times = counted.map((member) => this.#endOfRest(member, isIssuance)).sort((a, b) => a - b);
     return times[needed - 1] ?? 0;
   }
 }

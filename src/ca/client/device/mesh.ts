@@ -53,6 +53,8 @@ export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<Commit
   readonly exclude?: ReadonlySet<number>;
   /** Seats to ask first. No spare member is asked in addition, since all of these are needed. */
   readonly first?: ReadonlySet<number> | undefined;
+  /** Whether it is for a certificate, for which members with a full queue rest longer. */
+  readonly isIssuance?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -325,7 +327,8 @@ export class Mesh {
     } catch (error) {
       if (request.signal?.aborted !== true) {
         const retryAfter = error instanceof RemoteError ? error.retryAfter : undefined;
-        if (retryAfter !== undefined) this.#times.rest(member, retryAfter, clock.now(), isOverloaded(error));
+        const isPutOff = isOverloaded(error) && request.path.split("?")[0] === CA_PATH.issue;
+        if (retryAfter !== undefined) this.#times.rest(member, retryAfter, clock.now(), isPutOff);
         else if (!(error instanceof RemoteError)) this.#times.failed(member);
       }
       throw error;
@@ -368,11 +371,11 @@ export class Mesh {
     return this.#introductions?.authorities ?? [];
   }
 
-  /** Waits until the Retry-After of this many members is over. */
+  /** Waits until this many members may be asked for a certificate. */
   async untilRested(needed: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const members = this.committee.members.filter(({ endpoint }) => endpoint !== "");
-    const wait = this.#times.untilAvailable(members, needed) - clock.now();
+    const wait = this.#times.untilAvailable(members, needed, true) - clock.now();
     if (wait > 0) await clock.sleep(wait, signal);
   }
 
@@ -387,17 +390,17 @@ export class Mesh {
     options: AskingOptions<Part> = {},
   ): Promise<Gathered<CommitteeMember, Part>> {
     const { clock, store } = this.#options;
-    const { exclude = new Set<number>(), first = new Set<number>(), findInvalid, signal } = options;
+    const { exclude = new Set<number>(), first = new Set<number>(), findInvalid, isIssuance, signal } = options;
     const members = this.#times.withSecondChance(
       this.#ordered()
         .filter(({ seat }) => !exclude.has(seat))
         .toSorted((a, b) => Number(first.has(b.seat)) - Number(first.has(a.seat))),
       needed,
     );
-    const wait = this.#times.untilAvailable(members, needed) - clock.now();
+    const wait = this.#times.untilAvailable(members, needed, isIssuance) - clock.now();
     if (wait > 0) await clock.sleep(wait, signal);
     const now = clock.now();
-    const available = members.filter((member) => this.#times.isAvailable(member, now));
+    const available = members.filter((member) => this.#times.isAvailable(member, now, isIssuance));
     const spare = first.size > 0 ? 0 : SPARE;
     const patienceMilliseconds = this.#times.patience;
     try {

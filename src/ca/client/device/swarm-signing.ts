@@ -36,7 +36,7 @@ export async function signByBls(
   checks: SigningChecks,
 ): Promise<Uint8Array> {
   const ask: AskPartial = (member, stop) => askPartial(mesh, member, { path, body, signed, as, signal: stop }, checks);
-  return combineByBls(mesh, signed.message, ask, { checks, signal });
+  return combineByBls(mesh, signed.message, ask, { checks, signal, isIssuance: path === CA_PATH.issue });
 }
 
 /** Requests a partial signature from a member. */
@@ -47,10 +47,10 @@ export async function combineByBls(
   mesh: Mesh,
   message: Uint8Array,
   ask: AskPartial,
-  { checks, signal }: { readonly checks: SigningChecks; readonly signal?: AbortSignal | undefined },
+  { checks, ...asking }: { readonly checks: SigningChecks } & Pick<AskingOptions, "isIssuance" | "signal">,
 ): Promise<Uint8Array> {
   const combiner = blsCombiner<Uint8Array>(mesh, checks, message, (partial) => partial);
-  await mesh.ask(mesh.quorum.t, ask, { findInvalid: combiner.findInvalid, signal });
+  await mesh.ask(mesh.quorum.t, ask, { ...asking, findInvalid: combiner.findInvalid });
   return combiner.signature();
 }
 
@@ -140,6 +140,7 @@ export async function signIssuance(
       ...(byBls && { findInvalid: combiner.findInvalid }),
       exclude,
       first: ahead?.seats,
+      isIssuance: true,
       signal,
     });
   };

@@ -292,6 +292,25 @@ describe("enrolment of a device", () => {
     });
   }
 
+  it("gets a head at once after full queues have put it off", async () => {
+    const { agent } = await makeDevice(mesh);
+    await agent.adoptBundle(mesh.bundle);
+    overload([1, 2, 3, 4], 86_400);
+    await expectFailure(agent.enrol({ attempts: 1 }), "too-few-validators");
+    const before = mesh.clock.now();
+    await agent.head();
+    expect(mesh.clock.now()).to.equal(before);
+  });
+
+  it("looks for a newer list if a validator is gone, although another says that it is overloaded", async () => {
+    const { agent } = await makeDevice(mesh);
+    await agent.adoptBundle(mesh.bundle);
+    mesh.validator(3).misbehaviour = "dead";
+    overload([4], 190);
+    await agent.enrol();
+    expect(mesh.validators.flatMap(({ calls }) => calls).filter((path) => path.endsWith("bundle"))).to.not.be.empty;
+  });
+
   it("takes new times and the next serial if validators of a release refuse its late repeat", async () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
