@@ -144,11 +144,16 @@ const RECENT = 1_024;
 /** Limit for one certificate. A client that leaves does not end the work: it finds the certificate when it returns. */
 const SIGNING_MILLISECONDS = 60_000;
 
+/** The request alone does not determine the device: its proof does, and a key can be registered twice. */
+function recentName({ identity, fields: { index, generation, scope } }: Order): string {
+  return `${bytesToHex(identity)} ${index} ${generation} ${scope}`;
+}
+
 type Accepted = ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: Forwarded };
 
 export class EstEnrolment {
   readonly #options: EnrollingOptions;
-  /** By request. */
+  /** By `recentName`. */
   readonly #recent = new BoundedMap<string, { readonly certificate: Uint8Array; readonly until: number }>(RECENT);
   /** Requests that wait or are in progress: concurrent requests with one code count as one. */
   readonly #working = new Set<string>();
@@ -168,7 +173,7 @@ export class EstEnrolment {
     const request = { period: this.#period().number, k: 0, notBefore: nowSeconds(), csr, ...proofs };
     // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
     const accepted = await this.#judge(request, signal, (one) => expectOpen(uses, one, nowSeconds()));
-    const recent = this.#recent.get(bytesToHex(accepted.order.identity));
+    const recent = this.#recent.get(recentName(accepted.order));
     const isKept = recent !== undefined && recent.until > nowSeconds();
     const certificate = isKept ? recent.certificate : await this.#inTurn(csr, accepted, signal);
     if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
@@ -209,7 +214,8 @@ export class EstEnrolment {
     try {
       const isRepeat = uses.find(identity, nowSeconds()) !== undefined;
       const certificate = await queue.run({ index, isRepeat, signal }, () => this.#collect(csr, accepted));
-      this.#recent.set(name, { certificate, until: repeatableFrom(decodeDeviceCertificate(certificate)) });
+      const until = repeatableFrom(decodeDeviceCertificate(certificate));
+      this.#recent.set(recentName(accepted.order), { certificate, until });
       return certificate;
     } catch (error) {
       if (isRefusal(error, "host-names-changed")) await naming.learn(index, signal, true);

@@ -43,8 +43,9 @@ export async function settle({ own, fresh, f, collect }: Settling): Promise<Uint
   const terms = agreed ?? (own?.period === fresh.period && own.k + 1 === fresh.k ? { ...fresh, k: own.k } : fresh);
   return collect({ terms, rule: bound.length > f ? TERMS.any : TERMS.same, mayAbstain: true }).catch(
     (error: unknown) => {
-      // The members that are bound to these terms are needed, and may be back soon.
-      throw error instanceof SwarmkeepError && isUsedError(error) ? tooFewToSign(error) : error;
+      // The members that are bound to these terms are needed, and may be back soon. The client chose no time.
+      const isPassing = isUntimely(error) || (error instanceof SwarmkeepError && isUsedError(error));
+      throw isPassing ? tooFewToSign(error) : error;
     },
   );
 }

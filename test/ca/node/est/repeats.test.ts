@@ -7,10 +7,12 @@ import { expect } from "chai";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
 import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { refused } from "../../../../src/base/statements/errors.js";
 import { type EstProof, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
 import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { EstService } from "../../../../src/ca/node/est/service.js";
+import { settle } from "../../../../src/ca/node/est/settling.js";
 import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
 import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
 import { IssuanceQueue } from "../../../../src/ca/node/issuing/queue.js";
@@ -205,6 +207,22 @@ describe("a repeated request of an EST client", () => {
     for (const seat of SEATS) expect(await codeOf(device.ask(seat, other))).to.equal("code-used");
     setTime(START + 1_800);
     for (const seat of SEATS) expect(await codeOf(device.ask(seat)), "when it is due").to.equal("code-used");
+  });
+
+  it("does not get the certificate of another device with the same key", async () => {
+    const [first, { index }] = [await newDevice("code"), await newDevice()];
+    await first.ask(1);
+    const codes = codesMessage([[index, "again", first.holder.key]], { expiry: START + 86_400 });
+    for (const seat of SEATS) await at(seat).service.codes.take(codes, world.signingStatus, START);
+    const proof = { code: { index, characters: "again" } };
+    const certificate = await at(1).service.enrol(first.csr, proof, new AbortController().signal);
+    expect(decodeDeviceCertificate(certificate).index).to.equal(index);
+  });
+
+  it("is put off, not refused, if members refuse the times that the server has chosen", async () => {
+    const own = { period: 1, k: 0, notBefore: START };
+    const collect = () => Promise.reject(refused("clock-skew", "too late", "Set the clock."));
+    expect(await codeOf(settle({ own, fresh: { ...own, k: 1 }, f: 1, collect }))).to.equal("too-few-validators");
   });
 
   it("is not signed with a past start on the word of one member", async () => {
