@@ -28,10 +28,17 @@ export function countedPeers(peers: Peers, participation: Participation): Peers 
 }
 
 /**
- * Answers after which a member is asked again: it is a block behind, or has signed a certificate in which the asking
- * member took no part.
+ * Answers after which a member is asked again: it is a block behind, has signed a certificate in which the asking
+ * member took no part, or took no part in one that a client asks for again.
  */
-const ASKED_AGAIN: readonly string[] = ["statement-unknown", "serial-taken", "request-used", "code-used"];
+const ASKED_AGAIN: readonly string[] = [
+  "statement-unknown",
+  "serial-taken",
+  "request-used",
+  "code-used",
+  "clock-skew",
+  "wrong-period",
+];
 
 /** Excludes members whose response was no longer needed, and members that are asked again. */
 function isOwed(error: unknown, signal: AbortSignal | undefined): boolean {
