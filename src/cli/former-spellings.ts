@@ -51,6 +51,11 @@ export const FORMER_FLAGS: Readonly<Record<string, Readonly<Record<string, strin
   "beacon verify": { "--key": "--group-key" },
 };
 
+/** Keeps a number an index, also if it is the serial number of a device: a script must not revoke that one. */
+function collectIndex(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, /^(0|[1-9][0-9]*)$/.test(text) ? `index:${text}` : text];
+}
+
 /** A hidden flag that sets the value of another one, so that defaults, conflicts and requirements apply to both. */
 class FormerFlag extends Option {
   readonly #present: Option;
@@ -60,6 +65,7 @@ class FormerFlag extends Option {
     this.#present = present;
     this.hideHelp();
     if (present.parseArg !== undefined) this.parseArg = present.parseArg;
+    if (flag === "--index" && present.flags.endsWith("<device...>")) this.argParser(collectIndex);
   }
 
   override attributeName(): string {

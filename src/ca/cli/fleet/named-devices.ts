@@ -55,7 +55,8 @@ export async function namedDevices(
   } catch (error) {
     // A damaged file must not delay the revocation of a stolen device.
     const indexes = texts.map((text) => Number(/^index:([0-9]{1,9})$/.exec(text)?.[1]));
-    if (!(error instanceof SwarmkeepError) || error.kind !== "environment" || indexes.some(Number.isNaN)) throw error;
+    const isDamage = error instanceof SyntaxError || (error instanceof SwarmkeepError && error.kind === "environment");
+    if (!isDamage || indexes.some(Number.isNaN)) throw error;
     warn(context, error.message);
     return indexes.map((index) => ({ index, by: "index", device: undefined }));
   }
@@ -85,8 +86,8 @@ export function labelsOf(devices: readonly FoundDevice[]) {
 }
 
 /**
- * Shows devices before a permanent change, and asks at a terminal. Scripts are not asked, and see nothing new for devices
- * without labels.
+ * Shows devices before a permanent change, and asks at a terminal. Indexes of devices without labels need neither, since
+ * scripts written for the releases have these, and may run at a terminal.
  * @param change completes "about to", such as `revoke permanently`
  * @throws SwarmkeepError `not-confirmed`
  */
@@ -98,7 +99,7 @@ export async function confirmDevices(
   { write, ask }: Terminal = ownTerminal(),
 ): Promise<void> {
   const { labels } = labelsOf(devices);
-  if (ask === undefined && labels === undefined) return;
+  if (labels === undefined && (ask === undefined || devices.every(({ by }) => by === "index"))) return;
   if (ask === undefined && globals.json === true) return write(`${safeJson({ about: change, labels })}\n`);
   const lines = devices.slice(0, LISTED).map(({ index, device }) => {
     const place = device === undefined ? "" : `, fleet ${device.fleetId}, batch ${device.batch}`;

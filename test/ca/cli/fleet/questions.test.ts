@@ -1,4 +1,5 @@
 /** Output and options of the commands that list and name devices. test/e2e/inventory.test.ts runs them on a mesh. */
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -7,12 +8,15 @@ import { parse } from "csv-parse/sync";
 import { deviceScreen } from "../../../../src/ca/cli/fleet/device-screen.js";
 import { sinceOf } from "../../../../src/ca/cli/fleet/follow.js";
 import { type Format, listingText } from "../../../../src/ca/cli/fleet/listing.js";
-import { confirmDevices } from "../../../../src/ca/cli/fleet/named-devices.js";
+import { confirmDevices, namedDevices } from "../../../../src/ca/cli/fleet/named-devices.js";
 import { filterOf } from "../../../../src/ca/cli/fleet/questions.js";
 import { openDeviceFinder } from "../../../../src/ca/client/registrar/answers/device-finder.js";
+import type { RegistrarFolder } from "../../../../src/ca/client/registrar/registrar-folder.js";
+import { contextOf } from "../../../../src/cli/shared/command.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { expectSentence } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
+import { parsed } from "../../../cli/parsed.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
 import { NOW, answersOf, issued, makeRegistrar, refusal } from "../../client/registrar/answers/registrar.js";
 
@@ -119,13 +123,39 @@ describe("a device on the command line", () => {
     expect(await confirm("SN-0417", "", { isAgreed: true })).to.deep.equal(["done", shown]);
     expect(await confirm("0")).to.deep.equal(["done", shown]);
     expect(await confirm("512")).to.deep.equal(["done", ""]);
+    expect(await confirm("512", "n")).to.deep.equal(["done", ""]);
     const [, line = ""] = await confirm("0", undefined, { json: true });
     expect(JSON.parse(line)).to.have.nested.property("labels[0].serialNumber", "SN-0417");
   });
 
+  /** Returns the indexes that a command line names in a registrar's folder. */
+  async function indexesOf(line: string, folder = path): Promise<number[]> {
+    const { options } = await parsed(line.split(" "));
+    const registrar = { folder: { path: folder } } as RegistrarFolder;
+    const devices = await namedDevices(contextOf({}), registrar, options["device"] as string[]);
+    return devices.map(({ index }) => index);
+  }
+
+  it("is an index after --index, as in the releases, also if that is the serial number of another device", async () => {
+    expect(await indexesOf("revoke --device 9000")).to.deep.equal([4]);
+    expect(await indexesOf("revoke --index 9000 4 --index 0")).to.deep.equal([9_000, 4, 0]);
+    expect(await indexesOf("fleet export lamps --index 4 SN-0419 002")).to.deep.equal([4, 2, 1]);
+  });
+
+  it("is found by its index in a folder with a damaged file", async () => {
+    const folder = await makeRegistrar(false);
+    await mkdir(join(folder, "serials"));
+    for (const file of ["serials/1.json", "batches/lamps/inventory.bin"]) {
+      await writeFile(join(folder, file), "{");
+      expect(await indexesOf("revoke --index 4", folder), file).to.deep.equal([4]);
+    }
+    expect(await codeOf(indexesOf("revoke --device 4", folder))).to.equal("inventory-damaged");
+  });
+
   it("is refused if it is ambiguous, before the ledger is asked", async () => {
     for (const words of [
-      ["revoke", "--index", "0", "4"],
+      ["revoke", "--device", "0", "4"],
+      ["revoke", "--index", "003"],
       ["revoke", "--hold", "--device", "003"],
       ["shards", "delegate", "--fleet", "1", "--out", join(path, "key"), "--device", "twin"],
       ["shards", "open", "sealed", "--out", join(path, "opened"), "--device", "twin"],
