@@ -1,4 +1,4 @@
-/** Applies the context that a command line or the environment names. Flags and the other variables win over it. */
+/** Applies the context that a command line or the environment names. Flags win over it. */
 import type { Command } from "commander";
 
 import type { GlobalOptions } from "./shared/command.js";
@@ -33,10 +33,6 @@ export async function useContext(program: Command, group: Command): Promise<void
   const named = await chosenContext(globals, isUp ? findContext : readContext);
   if (named === undefined || (isUp && named.folders?.[OWN_MESH] === undefined)) return;
   program.setOptionValue("named", named);
-  const variable = process.env["SWARMKEEP_DATA"];
-  if (globals.data === undefined && variable !== undefined && globals.json !== true) {
-    process.stderr.write(`warning: SWARMKEEP_DATA (${variable}) wins over the folder of context ${named.name}\n`);
-  }
   if (named.mesh !== undefined) offerMesh(group, named.mesh);
 }
 

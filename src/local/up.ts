@@ -211,7 +211,7 @@ function contextLines(name: string): string[] {
   ];
 }
 
-/** Prefers the context to SWARMKEEP_DATA, which would win over all contexts in that shell. */
+/** Prefers the context to SWARMKEEP_DATA, which would switch SWARMKEEP_CONTEXT off in that shell. */
 function keySteps({ next, candidatesFile }: FirstKey, contextName: string | undefined): readonly string[] {
   if (contextName === undefined) return next;
   return [

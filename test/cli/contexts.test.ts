@@ -64,8 +64,14 @@ describe("named contexts", () => {
     });
     expect(await pathsOf("mesh status --data x", "operator", inShell)).to.deep.equal(own);
     expect(await pathsOf("mesh status", "operator", { ...inShell, SWARMKEEP_DATA: "x" })).to.deep.equal(own);
-    const { stderr } = await swarmkeep("device show --context plant", { SWARMKEEP_DATA: file("x") });
-    expect(stderr).to.contain(`warning: SWARMKEEP_DATA (${file("x")}) wins`);
+  });
+
+  it("wins by its flag over SWARMKEEP_DATA, for the roles whose folder it names", async () => {
+    await writeContext({ name: "trial", folders: { registrar: file("trial") } });
+    const folderOf = async (line: string, role: string) => (await pathsOf(line, role, { SWARMKEEP_DATA: "x" })).folder;
+    expect(await folderOf("revoke --index 1 --context plant", "registrar")).to.equal(file("plant"));
+    expect(await folderOf("revoke --index 1 --context trial", "registrar")).to.equal(file("trial"));
+    expect(await folderOf("device show --context trial", "device")).to.equal("x");
   });
 
   it("keeps its mesh file from a command that is given another source", async () => {

@@ -48,7 +48,7 @@ export type Printable =
 /** Environment of one command. */
 export interface CommandContext {
   readonly globals: GlobalOptions;
-  /** The data folder of a role: `--data`, else SWARMKEEP_DATA, else that of the named context, else `~/.swarmkeep/<role>`. */
+  /** The data folder of a role: `--data`, else the one that the context names, else SWARMKEEP_DATA, else `~/.swarmkeep/<role>`. */
   dataFolder(role: string): string;
   /**
    * The passphrase for a new folder, or for the existing `folder`. The passphrase file is read once, since it may be a
@@ -123,6 +123,8 @@ export function contextOf(
     globals,
     dataFolder: (role) =>
       globals.data ??
+      globals.named?.folders?.[role] ??
+      globals.named?.folder ??
       process.env["SWARMKEEP_DATA"] ??
       globals.named?.folderOf(role) ??
       join(homedir(), ".swarmkeep", role),
