@@ -55,7 +55,10 @@ describe("completion and manual pages", () => {
     await mkdir(join(folder, "messages"));
     await writeFile(join(folder, "mesh.json"), "");
     await mkdir(join(folder, ".swarmkeep", "contexts"), { recursive: true });
-    await writeFile(join(folder, ".swarmkeep", "contexts", "plant.json"), "{}");
+    // Only the first is the name of a context.
+    for (const name of ["plant", "pl;echo", "pl$(echo)", "pl x"]) {
+      await writeFile(join(folder, ".swarmkeep", "contexts", `${name}.json`), "{}");
+    }
     await mkdir(join(folder, "scripts"));
     for (const [shell, name] of Object.entries({ bash: "bash", zsh: "_swarmkeep", fish: "fish" })) {
       await writeFile(join(folder, "scripts", name), (await swarmkeepInProcess(["completion", shell])).stdout);

@@ -9,8 +9,8 @@ import { commandsFrom, optionsOf, wordsOf } from "./help.js";
 /** The values that a shell can offer: paths, names of contexts, listed words, or nothing. */
 type Values = "file" | "folder" | "context" | "none" | readonly string[];
 
-/** Prints the names of the contexts (src/cli/shared/contexts.ts), in all three shells. */
-const LIST_CONTEXTS = `sh -c 'ls "\${SWARMKEEP_CONTEXTS:-$HOME/.swarmkeep/contexts}" 2>/dev/null' | sed -n 's/[.]json$//p'`;
+/** Prints the names of the contexts (src/cli/shared/contexts.ts), in all three shells. Omits other files, since bash inserts words unquoted. */
+const LIST_CONTEXTS = `sh -c 'ls "\${SWARMKEEP_CONTEXTS:-$HOME/.swarmkeep/contexts}" 2>/dev/null' | sed -n '/^[A-Za-z0-9][A-Za-z0-9._-]*$/s/[.]json$//p'`;
 
 /** Names of operands and of options' values that are paths. */
 const FILES = /^(file|path|module|record|disclosure|presentation|first|second)$/;
