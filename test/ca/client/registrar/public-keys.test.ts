@@ -44,6 +44,11 @@ describe("public keys of devices", () => {
 
   for (const [kind, rows] of Object.entries({
     "with commas and quotes": ["serial,public key", ...DIGITS.map((key, i) => `"L-${i}, left",${key}`), ","],
+    "with each key in two forms": [
+      "key,spki",
+      ...KEYS.map((key, i) => `${DIGITS[i]},${Buffer.from(subjectPublicKeyInfo(key)).toString("base64")}`),
+    ],
+    "with keys for signatures": ["serial,signature key", ...DIGITS.map((key, i) => `L-${i},${key}`)],
     "with semicolons": ["Nummer;Schlüssel;;", ...DIGITS.map((key, i) => `${i};0x${key};;`), ";;;", ""],
     "with titles above the heading": [
       "sep=,",

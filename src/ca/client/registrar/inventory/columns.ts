@@ -1,4 +1,6 @@
 /** Decides which column of a table has which role. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { quotedText } from "../../../../base/statements/text.js";
 import { looksLikeMac } from "./heading-row.js";
 import { ROLES, type Role, certaintyOf, isSameHeading, namesNoKey, namesSecret } from "./headings.js";
@@ -122,8 +124,13 @@ function keyColumn(
       .some(({ cells }) => keyIn(cells[column] as string) !== undefined);
   const namedWithKeys = named.filter(hasKeys);
   const valid = namedWithKeys.length > 0 ? namedWithKeys : possible.filter(hasKeys);
-  const row = rows.find(({ cells }) => valid.filter((column) => keyIn(cells[column] ?? "") !== undefined).length > 1);
-  if (row !== undefined || (namedWithKeys.length > 1 && rows[0] !== undefined)) {
+  const keysOf = ({ cells }: Row): string[] =>
+    valid.flatMap((column) => keyIn(cells[column] ?? "") ?? []).map(({ key }) => bytesToHex(key.bytes));
+  const all = valid.length > 1 ? rows.map(keysOf) : [];
+  const row = rows[all.findIndex((keys) => new Set(keys).size > 1)];
+  // Factories give one key in several forms, such as a point and a certificate.
+  const isOneKey = all.every((keys) => keys.length === 0 || keys.length === valid.length);
+  if (row !== undefined || (namedWithKeys.length > 1 && !isOneKey)) {
     const names = valid.map((column) => columnName(headings, column)).join(" and ");
     throw new ListProblem(
       `${place(row ?? (rows[0] as Row))} has several columns that could be the key, which is ambiguous: ${names}`,

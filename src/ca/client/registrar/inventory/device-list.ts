@@ -135,7 +135,7 @@ class DeviceList {
   #read(table: DeviceTable, row: Row): void {
     const { places, take } = this.#order;
     const number = places.lines.push(row.line) - 1;
-    // A workbook can refer to one long text many times.
+    // The empty cells of a workbook take no bytes.
     for (const cell of row.cells) this.#characters += cell.length + 1;
     if (this.#characters > MAXIMUM_LIST) throw new ListProblem(`it has more than ${MAXIMUM_LIST} characters`, SPLIT);
     try {

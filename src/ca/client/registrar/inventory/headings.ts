@@ -28,7 +28,8 @@ const PATTERNS: Readonly<Record<Role, readonly RegExp[]>> = {
 };
 const SECRET =
   /^private$|\b(priv(ate)? ?key|privater schl\w+|secret|psk|pre ?shared|password|passphrase|seed|(app|nwk) ?s? ?key)\b/;
-const DIGEST = /\b(hash|sha ?\d*|digest|checksum|fingerprint|thumbprint|signature|token|key id|url|file|path)\b/;
+const DIGEST =
+  /\b(hash|sha ?\d*|digest|checksum|fingerprint|thumbprint|signature(?!.* (pub)?key)|token|key id|url|file|path)\b/;
 
 /** Lower case, without accents, remarks in brackets and punctuation. */
 function wordsOf(heading: string): string {

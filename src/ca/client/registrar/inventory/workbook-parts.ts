@@ -28,6 +28,8 @@ export interface XmlVisitor {
 }
 
 export interface WorkbookParts {
+  /** Bytes that a file of this size may unpack to. */
+  readonly limit: number;
   has(name: string): boolean;
   read(name: string, visitor: XmlVisitor): Promise<void>;
   close(): void;
@@ -40,8 +42,10 @@ export async function openWorkbookParts(source: ListSource, size: number): Promi
     content ? openZipBytes(Buffer.from(content.buffer, content.byteOffset, size), options) : openZipFile(path, options),
   );
   try {
-    const entries = await entriesOf(zip, size);
+    const limit = Math.min(MAXIMUM_LIST, Math.max(ALWAYS_ALLOWED, MAXIMUM_RATIO * size));
+    const entries = await entriesOf(zip, limit);
     return {
+      limit,
       has: (name) => entries.has(name.toLowerCase()),
       async read(name, visitor) {
         const entry = entries.get(name.toLowerCase());
@@ -58,7 +62,7 @@ export async function openWorkbookParts(source: ListSource, size: number): Promi
 }
 
 /** Checks the declared sizes; the library ends a part that exceeds its own. */
-async function entriesOf(zip: ZipFile, size: number): Promise<Map<string, Entry>> {
+async function entriesOf(zip: ZipFile, limit: number): Promise<Map<string, Entry>> {
   if (zip.entryCount > MAXIMUM_PARTS) {
     throw new ListProblem(`it has ${zip.entryCount} parts, above the limit of ${MAXIMUM_PARTS}`, SAVE_AGAIN);
   }
@@ -67,7 +71,6 @@ async function entriesOf(zip: ZipFile, size: number): Promise<Map<string, Entry>
     for await (const entry of zip.eachEntry()) entries.set(entry.fileName.toLowerCase(), entry);
   });
   const unpacked = [...entries.values()].reduce((sum, entry) => sum + entry.uncompressedSize, 0);
-  const limit = Math.min(MAXIMUM_LIST, Math.max(ALWAYS_ALLOWED, MAXIMUM_RATIO * size));
   if (unpacked <= limit) return entries;
   throw new ListProblem(
     `it unpacks to ${unpacked} bytes, above the limit of ${limit} for its size`,

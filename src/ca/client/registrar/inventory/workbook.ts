@@ -32,6 +32,8 @@ interface Workbook {
   readonly formats: readonly string[];
   /** Whether day 0 is in 1904, as in old workbooks of the Mac. */
   readonly is1904: boolean;
+  /** Characters that cells may still have. A few bytes can refer to a long string, so the unpacked size is no bound. */
+  room: number;
 }
 
 type Attribute = (name: string) => string | undefined;
@@ -62,7 +64,7 @@ export async function sheetsOf(parts: WorkbookParts): Promise<Sheet[]> {
       .slice(0, 1)
       .map(({ path }) => path);
 
-  const workbook = { strings: new SharedStrings(), formats: [] as string[], is1904: false };
+  const workbook = { strings: new SharedStrings(), formats: [] as string[], is1904: false, room: parts.limit };
   const sheets: Sheet[] = [];
   const paths = new Set<string>();
   let listed = 0;
@@ -161,6 +163,9 @@ function rowVisitor(workbook: Workbook, visit: (row: Row) => void): XmlVisitor {
   const texts = textVisitor("c", (raw) => {
     const text = cell.type === "s" && raw !== "" ? workbook.strings.at(Number(raw)) : shown(raw, cell, workbook);
     if (text === undefined) throw new ListProblem(`row ${line} refers to a string that the workbook lacks`, SAVE_AGAIN);
+    if ((workbook.room -= text.length) < 0) {
+      throw new ListProblem(`its cells up to row ${line} have too much text for its size`, "Save the list as CSV.");
+    }
     const value = cleanCell(text.replace(/\r\n?/g, "\n"));
     if (value === "") return;
     if (column >= MAXIMUM_COLUMNS) throw new ListProblem(`row ${line} has more than ${MAXIMUM_COLUMNS} columns`);

@@ -43,13 +43,17 @@ function zip(parts: Readonly<Record<string, string>>, claims: { size?: number; c
   ]);
 }
 
-function workbook(sheets: readonly string[], claims: Parameters<typeof zip>[1] = {}): Buffer {
+function workbook(sheets: readonly string[], claims: Parameters<typeof zip>[1] = {}, shared?: string): Buffer {
   const relations = (...all: readonly string[]): string =>
     `<Relationships>${all.map((one) => `<Relationship ${one}/>`).join("")}</Relationships>`;
   return zip(
     {
       "_rels/.rels": relations('Type="a/officeDocument" Target="/xl/book.xml"'),
-      "xl/_rels/book.xml.rels": relations(...sheets.map((_, i) => `Id="r${i}" Type="a/worksheet" Target="${i}.xml"`)),
+      "xl/_rels/book.xml.rels": relations(
+        ...sheets.map((_, i) => `Id="r${i}" Type="a/worksheet" Target="${i}.xml"`),
+        'Type="a/sharedStrings" Target="strings.xml"',
+      ),
+      ...(shared !== undefined && { "xl/strings.xml": `<sst><si><t>${shared}</t></si></sst>` }),
       "xl/book.xml": `<workbook>${sheets.map((_, i) => `<sheet name="S${i}" r:id="r${i}"/>`).join("")}</workbook>`,
       ...Object.fromEntries(sheets.map((rows, i) => [`xl/${i}.xml`, `<x:worksheet>${rows}</x:worksheet>`])),
     },
@@ -87,6 +91,15 @@ describe("a workbook", () => {
       [7, "A-1"],
       [8, ""],
     ]);
+  });
+
+  it("may repeat a long string only as often as it could unpack it, also one of spaces", async () => {
+    const listOf = (length: number, shared: string): Buffer => {
+      const rows = Array.from({ length }, (_, i) => `<row><c><v>${i}</v></c><c t="s"><v>0</v></c></row>`);
+      return workbook([row("serial", "note") + rows.join("")], {}, shared.repeat(60_000));
+    };
+    expect((await read(listOf(2, "x"))).rows?.[1]?.[3]).to.have.length(60_000);
+    await expectRefused(listOf(300, " "), "its cells up to row 281 have too much text for its size");
   });
 
   it("is refused if it is ambiguous, damaged or beyond a limit", async () => {
