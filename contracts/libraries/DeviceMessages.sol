@@ -65,6 +65,8 @@ library DeviceMessages {
     error CertificateNotInForce(uint64 notBefore, uint64 expires);
     /// @notice The certificate is of generation `found`, and the group keys of `current`: the device has to renew it.
     error CertificateOfOtherKeys(uint64 found, uint64 current);
+    /// @notice The mesh has moved to the trust anchor `successor`: confirm that with its operators, and use that anchor.
+    error AnchorSuperseded(address successor);
     /// @notice The swarm of this mesh did not sign this certificate for device `device`.
     error DeviceNotCertified(uint64 device);
     /// @notice Device `device` is revoked, or held by its registrar.
@@ -77,7 +79,7 @@ library DeviceMessages {
 
     /// @notice Reverts unless a device signed `message` for this contract on this chain, and {verifyCertificate}
     /// accepts its certificate. Validity and revocation are those of this block, whatever time the message names.
-    /// @param anchor The mesh's first trust anchor, from its mesh file.
+    /// @param anchor The trust anchor of the mesh's contracts in use. No other one is trusted.
     /// @param scope The scope that the certificate must have, exactly.
     /// @return device Index of the signer.
     function verify(
@@ -102,7 +104,7 @@ library DeviceMessages {
 
     /// @notice Reverts unless the group keys in office signed `certificate`, it is valid now and has this scope, and
     /// its device is neither revoked nor held by its registrar. Certificates are public: this authenticates no sender.
-    /// @param anchor The mesh's first trust anchor, from its mesh file.
+    /// @param anchor The trust anchor of the mesh's contracts in use. No other one is trusted.
     function verifyCertificate(
         ITrustAnchor anchor,
         string memory scope,
@@ -119,7 +121,7 @@ library DeviceMessages {
 
     /// @return domain The external_aad of the mesh's signed objects.
     function _verifyCertificate(
-        ITrustAnchor first,
+        ITrustAnchor anchor,
         string memory scope,
         Certificate calldata certificate
     ) private view returns (bytes32 domain) {
@@ -131,7 +133,7 @@ library DeviceMessages {
         }
         // The swarm signs only whether y is odd.
         if (!P256.isValidPublicKey(certificate.x, certificate.y)) revert DeviceNotCertified(certificate.device);
-        ITrustAnchor anchor = _inOffice(first);
+        _requireInUse(anchor);
         if (IRevocationList(anchor.revocations()).isRevoked(certificate.device)) {
             revert DeviceRevoked(certificate.device);
         }
@@ -152,16 +154,14 @@ library DeviceMessages {
         revert DeviceNotCertified(certificate.device);
     }
 
-    /// @dev Follows the moves of the mesh (docs/protocol.md, section 3.9), since the contracts that it has left get no
-    /// more revocations. Anchors of release 1 lack `hasMovedOn`. A predecessor is older than its successor, so the
-    /// loop ends.
-    function _inOffice(ITrustAnchor anchor) private view returns (ITrustAnchor) {
+    /// @dev Contracts that the mesh has left (docs/protocol.md, section 3.9) get no more revocations. The successor is
+    /// not followed: a thief of the group keys could name its own, and a recovery would not undo that. Anchors of
+    /// release 1 lack `hasMovedOn`.
+    function _requireInUse(ITrustAnchor anchor) private view {
         ITrustAnchor.Successor memory next = anchor.successor();
-        while (next.chainId == block.chainid && _hasTakenOver(ITrustAnchor(next.anchor), anchor)) {
-            anchor = ITrustAnchor(next.anchor);
-            next = anchor.successor();
+        if (next.chainId == block.chainid && _hasTakenOver(ITrustAnchor(next.anchor), anchor)) {
+            revert AnchorSuperseded(next.anchor);
         }
-        return anchor;
     }
 
     function _hasTakenOver(ITrustAnchor next, ITrustAnchor previous) private view returns (bool) {

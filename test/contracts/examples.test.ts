@@ -27,7 +27,7 @@ import { blstBls } from "../../src/base/runtime/blst.js";
 import { COSE_ALG } from "../../src/base/statements/cose.js";
 import { certificateFields, expectRefusal, issue, p256Holder, signedMessage } from "../ca/core/fixtures.js";
 import { GROUP_SECRET, SCOPES, connection, gasOf, officeOf, openMesh, secretOf, word } from "./mesh.js";
-import { FIRST_BATCH, deploySuccessor, nameSuccessor, prepare, revoke, use } from "./move-fixture.js";
+import { FIRST_BATCH, deploySuccessor, nameSuccessor, prepare, use } from "./move-fixture.js";
 import { release1 } from "./releases.js";
 
 const { ethers, networkHelpers } = connection;
@@ -227,16 +227,14 @@ describe("the example contract for readings of devices", () => {
     await expect(send({ signedAt: now + 1, certificate: renewed })).to.emit(readings, "ReadingSubmitted");
   });
 
-  it("follows a mesh of the first release to its next contracts, once they have taken over", async () => {
+  it("refuses everything once the mesh has moved, and trusts no successor by itself", async () => {
     const first = openMesh(connection, 1n, { deploy: release1(connection) });
     const { mesh, readings, now, send, refuses } = await deployOn(first);
     await expect(send()).to.emit(readings, "ReadingSubmitted");
     const next = await prepare(mesh);
     await expect(send({ signedAt: now + 1 })).to.emit(readings, "ReadingSubmitted");
     await next.groupKeys.takeOver();
-    await expect(send({ signedAt: now + 2 })).to.emit(readings, "ReadingSubmitted");
-    await revoke(next, [1], [1n << 4n]);
-    await refuses(send({ signedAt: now + 3 }), "DeviceRevoked");
+    await refuses(send({ signedAt: now + 2 }), "AnchorSuperseded").withArgs(next.anchor.target);
   });
 
   it("stays with its contracts while the named successor has no genesis", async () => {

@@ -13,6 +13,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   AlreadyJailed: ["`account` is already jailed until `until`: it is punished once per jail term."],
   AlreadyPunished: ["This equivocation was already punished."],
+  AnchorSuperseded: [
+    "The mesh has moved to the trust anchor `successor`: confirm that with its operators, and use that anchor.",
+  ],
   BaseMoved: [
     "The manifest was made for indexes from `base` on, but the next batch begins at `next`: another batch was registered first.",
   ],
