@@ -165,7 +165,7 @@ async function serve(
       metrics,
       registrar: registrar && ((work) => withFleetAnswers(registrar, work)),
       onProblem: (message) => void process.stderr.write(`${message}\n`),
-    });
+    }).catch(nameListenOption);
     const { url, inventoryUrl } = explorer;
     const own =
       inventoryUrl === undefined ? "" : `\nThe registrar's inventory is at ${inventoryUrl} (keep this address private)`;
@@ -180,6 +180,18 @@ async function serve(
   } finally {
     await folder?.close();
   }
+}
+
+/** The server's own advice cannot name an option. */
+function nameListenOption(error: unknown): never {
+  if (!(error instanceof SwarmkeepError) || error.code !== "port-in-use") throw error;
+  throw new SwarmkeepError(error.message, {
+    kind: error.kind,
+    code: error.code,
+    advice: "Stop the program that uses it, or choose another port with --listen HOST:PORT.",
+    details: error.details,
+    cause: error,
+  });
 }
 
 /** Enough for two committees, which have at most 32 members each. */

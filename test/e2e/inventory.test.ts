@@ -133,7 +133,7 @@ describe("a fleet from a spreadsheet", () => {
   it("says why a device gets no certificate, and what helps", async () => {
     const { state, revocation, lastRefusal } = await show("lampe 19; süd");
     expect([state, revocation?.reason, lastRefusal?.code]).to.deep.equal(["revoked", "keyCompromise", "revoked"]);
-    expect(lastRefusal?.remedy).to.contain("registrar");
+    expect(lastRefusal?.remedy).to.contain("A revocation is permanent");
     expect(lastRefusal?.isProven).to.equal(true);
   });
 

@@ -1,10 +1,12 @@
 /** A registrar's private data in the explorer: who gets it, and how users' texts are shown. */
 import { get } from "node:http";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 import type { Browser, Page } from "playwright-core";
 
+import { writeMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import {
   DEVICE_STATES,
@@ -18,6 +20,8 @@ import type { Page as List } from "../../src/explorer/lines.js";
 import { RegistrarAccess } from "../../src/explorer/registrar-access.js";
 import type { RunningExplorerServer } from "../../src/explorer/server.js";
 import type { Inventory, InventoryLine } from "../../src/explorer/views/inventory/view.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import {
   DESK,
@@ -130,7 +134,7 @@ describe("a registrar's data in the explorer", function () {
     time += 1e6;
   });
   after(async () => {
-    await Promise.all([open?.close(), server?.close(), registrar.close()]);
+    await Promise.all([open?.close(), server?.close(), registrar.close(), removeScratchFolders()]);
     stage?.close();
   });
 
@@ -172,6 +176,14 @@ describe("a registrar's data in the explorer", function () {
   it("is refused on other addresses than loopback, before the folder is opened", async () => {
     const { stderr } = await swarmkeepInProcess(["explorer", "--registrar-data", "absent", "--listen", "0.0.0.0:8480"]);
     expect(stderr).to.contain("private-on-network");
+  });
+
+  it("leaves a second explorer on its port with the option that chooses another", async () => {
+    const file = join(await scratchFolder(), "mesh.json");
+    await writeMeshFile(file, { ...TEST_MESH, rpc: [open.url] });
+    const words = ["explorer", "--mesh", file, "--in-memory", "--listen", new URL(open.url).host];
+    const { stderr } = await swarmkeepInProcess(words);
+    expect(stderr).to.contain("port-in-use").and.contain("--listen HOST:PORT");
   });
 
   it("has as many devices in each list as its number says", async () => {
@@ -232,6 +244,12 @@ describe("a registrar's data in the explorer", function () {
 
     const shows = (page: Page, text: string): Promise<void> =>
       until(page, `document.querySelector('main').innerText.includes(${JSON.stringify(text)})`);
+
+    it("names the option that adds the inventory", async () => {
+      const { page } = await openPage(await browser.newContext({ viewport: DESK }), open.url);
+      await page.goto(`${open.url}/inventory`);
+      await shows(page, "start it with swarmkeep explorer --registrar-data FOLDER.");
+    });
 
     it("opens with the printed address, and shows long and hostile names as text", async () => {
       const { page, complaints, strays } = await openPage(await browser.newContext({ viewport: DESK }), server.url);

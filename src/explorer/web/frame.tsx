@@ -243,7 +243,14 @@ function View({ match }: { match: Match | undefined }): JSX.Element {
   }, [view]);
   if (match === undefined) return <Missing>This page does not exist.</Missing>;
   if (present !== undefined && present.size > 0 && !present.has(match.view.manifest.name)) {
-    if (match.view.manifest.isPrivate) return <Missing>This explorer runs without a registrar's folder.</Missing>;
+    if (match.view.manifest.isPrivate) {
+      return (
+        <Missing>
+          This explorer runs without a registrar's folder. To see the inventory, start it with{" "}
+          <code>swarmkeep explorer --registrar-data FOLDER</code>.
+        </Missing>
+      );
+    }
     return <Missing>This mesh has no contracts for {match.view.manifest.title.toLowerCase()}.</Missing>;
   }
   if (failed)

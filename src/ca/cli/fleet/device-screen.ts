@@ -44,7 +44,7 @@ function stateInWords({ state, certificate }: DeviceReport, now: number): string
 }
 
 function certificateInWords({ serial, kind, notBefore, expires }: CertificateEntry, now: number): string {
-  const way = { own: "agent", unknown: "at most" }[kind] ?? kind.toUpperCase();
+  const way = { own: "own protocol", unknown: "at most" }[kind] ?? kind.toUpperCase();
   return `${serial}  ${when(notBefore)} to ${when(expires)}  ${way}${expires <= now ? ", ended" : ""}`;
 }
 

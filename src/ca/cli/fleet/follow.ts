@@ -9,6 +9,7 @@ import { type CommandContext, action } from "../../../cli/shared/command.js";
 import { withSharedRegistrar } from "../../../cli/shared/sessions.js";
 import { nowSeconds } from "../../../cli/shared/trust.js";
 import { withLedger } from "../../../committee/client/ledger.js";
+import { type FleetLedger, readFleetLedger } from "../../client/registrar/answers/fleet-ledger.js";
 import { FleetRecord, type RecordEvent } from "../../client/registrar/fleet-record.js";
 import { type InventoryDevice, openInventory } from "../../client/registrar/inventory/inventory.js";
 import { safeJson, writeAll } from "./listing.js";
@@ -51,8 +52,20 @@ async function* recorded(record: FleetRecord, since: number): AsyncGenerator<Rec
   }
 }
 
-/** Adds the labels of each device. @param folder the registrar's */
-async function* linesOf(events: AsyncIterable<RecordEvent>, folder: string, fleet: number): AsyncGenerator<string> {
+/**
+ * Adds the labels of each device. Drops unconfirmed refusals of indexes outside the fleet, which one member can invent.
+ * @param folder the registrar's
+ * @param ledger as of the start; later batches are known from the folder
+ */
+export async function* linesOf(
+  events: AsyncIterable<RecordEvent> | Iterable<RecordEvent>,
+  folder: string,
+  fleet: number,
+  ledger: FleetLedger,
+): AsyncGenerator<string> {
+  const batches = ledger.projection.fleets.get(BigInt(fleet))?.batches ?? [];
+  const isRegistered = (index: number): boolean =>
+    batches.some(({ base, count }) => base <= index && index < base + count);
   let inventory = await openInventory(folder);
   let device: InventoryDevice | undefined;
   for await (const event of events) {
@@ -63,6 +76,7 @@ async function* linesOf(events: AsyncIterable<RecordEvent>, folder: string, flee
       inventory = await openInventory(folder);
       device = await find();
     }
+    if (event.type === "refusal" && !event.isConfirmed && device === undefined && !isRegistered(event.index)) continue;
     const { serial: serialNumber = null, mac = null, name = null } = device ?? {};
     yield `${safeJson({ ...event, fleet, serialNumber, mac, name })}\n`;
   }
@@ -71,11 +85,12 @@ async function* linesOf(events: AsyncIterable<RecordEvent>, folder: string, flee
 async function follow(context: CommandContext, options: FollowOptions): Promise<void> {
   const fleetId = parseCount(options.fleet, "--fleet");
   const given = options.since === undefined ? undefined : sinceOf(options.since, nowSeconds());
-  await withSharedRegistrar(context, ({ mesh, wallet, folder }) =>
+  await withSharedRegistrar(context, ({ mesh, wallet, folder, address }) =>
     withLedger(mesh, async (ledger) => {
       const record = new FleetRecord({ ledger, wallet, fleetId });
       const events = options.once === true ? recorded(record, given ?? 0) : untilStopped(context, record, given);
-      await writeAll(linesOf(events, folder.path, fleetId)).finally(() => record.close());
+      const fleets = await readFleetLedger(ledger, address);
+      await writeAll(linesOf(events, folder.path, fleetId, fleets)).finally(() => record.close());
     }),
   );
 }

@@ -7,7 +7,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { visibleText } from "../../../base/statements/text.js";
 import { type CommandContext, type Printable, alignColumns, toJson } from "../../../cli/shared/command.js";
 
-const FORMATS = ["table", "json", "csv"] as const;
+const FORMATS = ["table", "json", "csv", "excel"] as const;
 export type Format = (typeof FORMATS)[number];
 
 export interface FormatOptions {
@@ -35,10 +35,21 @@ export interface Listing<Row> {
 const PAGE_ROWS = 5_000;
 /** Characters of a cell in a table; CSV and JSON have all. */
 const CELL_WIDTH = 40;
+/** Without it, Excel reads CSV in a legacy encoding. Other readers take it for a part of the first heading. */
+const BYTE_ORDER_MARK = "\ufeff";
+
+export function isCsv(format: Format): boolean {
+  return format === "csv" || format === "excel";
+}
 
 export function withFormats(command: Command): Command {
   return command
-    .addOption(new Option("--format <format>", "form of the output; by default a table").choices(FORMATS))
+    .addOption(
+      new Option(
+        "--format <format>",
+        "form of the output; by default a table; excel is CSV with a byte order mark",
+      ).choices(FORMATS),
+    )
     .addOption(new Option("--csv", "the same as --format csv").conflicts("format"));
 }
 
@@ -102,7 +113,8 @@ export async function* listingText<Row extends Printable>(
     else {
       const cells = page.map((row) => shown.map(({ cell }) => cell(row)));
       if (isFirst) cells.unshift(shown.map(({ heading }) => heading));
-      yield format === "csv"
+      if (isFirst && format === "excel") yield BYTE_ORDER_MARK;
+      yield isCsv(format)
         ? cells.map((row) => `${row.map(csvCell).join(",")}\r\n`).join("")
         : `${alignColumns(cells.map((row) => row.map(tableCell))).join("\n")}\n`;
     }

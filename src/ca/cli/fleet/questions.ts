@@ -18,7 +18,17 @@ import {
 } from "../../client/registrar/answers/answers.js";
 import type { RegistrarAnswers } from "../../client/registrar/answers/registrar-answers.js";
 import { deviceScreen } from "./device-screen.js";
-import { type Column, type FormatOptions, formatOf, listingText, safeJson, withFormats, writeAll } from "./listing.js";
+import {
+  type Column,
+  type Format,
+  type FormatOptions,
+  formatOf,
+  isCsv,
+  listingText,
+  safeJson,
+  withFormats,
+  writeAll,
+} from "./listing.js";
 import { DEVICE, warn, warnIfPadded } from "./named-devices.js";
 import { withFleetAnswers } from "./sources.js";
 
@@ -99,16 +109,24 @@ const DEVICE_COLUMNS: readonly Column<DeviceStatus>[] = [
     heading: "last refusal",
     cell: ({ lastRefusal: one }) => one && (one.isProven ? one.code : `${one.code} (unproven)`),
   },
-  { heading: "refused at", cell: ({ lastRefusal }) => timeCell(lastRefusal?.time), isDetail: true },
-  { heading: "reason", cell: ({ lastRefusal }) => lastRefusal?.reason, isDetail: true },
-  { heading: "remedy", cell: ({ lastRefusal }) => lastRefusal?.remedy, isDetail: true },
+  { heading: "refusal time", cell: ({ lastRefusal }) => timeCell(lastRefusal?.time), isDetail: true },
+  { heading: "refusal reason", cell: ({ lastRefusal }) => lastRefusal?.reason, isDetail: true },
+  { heading: "refusal remedy", cell: ({ lastRefusal }) => lastRefusal?.remedy, isDetail: true },
+];
+
+type CsvRow = DeviceStatus & Pick<DeviceReport, "revocation">;
+
+const CSV_COLUMNS: readonly Column<CsvRow>[] = [
+  ...DEVICE_COLUMNS,
+  { heading: "revocation", cell: ({ revocation }) => revocation?.kind },
+  { heading: "revocation time", cell: ({ revocation }) => timeCell(revocation?.time) },
+  { heading: "revocation reason", cell: ({ revocation }) => revocation?.reason },
 ];
 
 const REPORT_COLUMNS: readonly Column<DeviceReport>[] = [
-  ...DEVICE_COLUMNS,
+  ...CSV_COLUMNS,
   { heading: "certificates", cell: ({ certificates }) => certificates.map(({ serial }) => serial).join(" ") },
   { heading: "last renewal", cell: ({ lastRenewal }) => timeCell(lastRenewal) },
-  { heading: "revocation", cell: ({ revocation }) => revocation?.reason ?? revocation?.kind },
   { heading: "attestation", cell: ({ attestation }) => attestation.state },
   { heading: "shards", cell: ({ shards }) => shards?.state },
 ];
@@ -137,10 +155,17 @@ async function list(context: CommandContext, options: FormatOptions): Promise<vo
 async function devices(context: CommandContext, options: FilterOptions & FormatOptions): Promise<void> {
   const format = formatOf(context, options);
   const filter = filterOf(options);
-  await answering(context, async (answers) => {
-    const columns = withInventory(DEVICE_COLUMNS, answers.headings(filter));
-    await writeAll(listingText(format, { name: "devices", columns, rows: answers.devices(filter) }));
-  });
+  await answering(context, (answers) => writeAll(devicesText(answers, filter, format)));
+}
+
+/** Only CSV has the revocations, whose times take a request to the ledger for each block. */
+export function devicesText(answers: RegistrarAnswers, filter: DeviceFilter, format: Format): AsyncGenerator<string> {
+  const [name, headings, rows] = ["devices", answers.headings(filter), answers.devices(filter)];
+  if (!isCsv(format)) return listingText(format, { name, columns: withInventory(DEVICE_COLUMNS, headings), rows });
+  async function* withRevocations(): AsyncGenerator<CsvRow> {
+    for await (const row of rows) yield { ...row, revocation: await answers.revocation(row.index) };
+  }
+  return listingText(format, { name, columns: withInventory(CSV_COLUMNS, headings), rows: withRevocations() });
 }
 
 async function show(context: CommandContext, options: FormatOptions, text = ""): Promise<void> {
@@ -148,7 +173,7 @@ async function show(context: CommandContext, options: FormatOptions, text = ""):
   await answering(context, async (answers) => {
     const report = await answers.report((await answers.find(text)).index);
     if (report.serialNumber === null && report.name === null) warnIfPadded(context, text, report.index);
-    if (format === "csv") {
+    if (isCsv(format)) {
       const columns = withInventory(REPORT_COLUMNS, Object.keys(report.columns));
       return writeAll(listingText(format, { name: "devices", columns, rows: [report] }));
     }

@@ -42,7 +42,7 @@ export function Ends({ certificate: { expires } }: { certificate: CertificateEnt
 }
 
 const PROTOCOLS: Readonly<Record<string, string>> = {
-  own: "Swarmkeep's own",
+  own: "own",
   est: "EST",
   acme: "ACME",
   coap: "CoAP",

@@ -6,10 +6,10 @@ import { expect } from "chai";
 import { parse } from "csv-parse/sync";
 
 import { deviceScreen } from "../../../../src/ca/cli/fleet/device-screen.js";
-import { sinceOf } from "../../../../src/ca/cli/fleet/follow.js";
+import { linesOf, sinceOf } from "../../../../src/ca/cli/fleet/follow.js";
 import { type Format, listingText } from "../../../../src/ca/cli/fleet/listing.js";
 import { confirmDevices, namedDevices } from "../../../../src/ca/cli/fleet/named-devices.js";
-import { filterOf } from "../../../../src/ca/cli/fleet/questions.js";
+import { devicesText, filterOf } from "../../../../src/ca/cli/fleet/questions.js";
 import { openDeviceFinder } from "../../../../src/ca/client/registrar/answers/device-finder.js";
 import type { RegistrarFolder } from "../../../../src/ca/client/registrar/registrar-folder.js";
 import { contextOf } from "../../../../src/cli/shared/command.js";
@@ -18,7 +18,16 @@ import { expectSentence } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
 import { parsed } from "../../../cli/parsed.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
-import { NOW, answersOf, issued, makeRegistrar, refusal } from "../../client/registrar/answers/registrar.js";
+import {
+  NOW,
+  answersOf,
+  entryOf,
+  event,
+  issued,
+  ledgerOf,
+  makeRegistrar,
+  refusal,
+} from "../../client/registrar/answers/registrar.js";
 
 const HIDDEN = /[^\P{Cc}\n]|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/u;
 const FORMULAS = ["=1+1", "+1", "-1", "@SUM(A1)", " =1", "\t=1", "\r=1", "\n=1", "＝1", "a;=1", 'a;"=1', '",=1'];
@@ -26,8 +35,12 @@ const CONTROLS = ["\u001b[2J", "\u009b2J", "\u007f", "a\rb", "a\u202eb", "a\u202
 
 async function textOf(format: Format, texts: readonly string[], heading = "text"): Promise<string> {
   const columns = [{ heading, cell: (text: string) => text }];
+  return joined(listingText(format, { name: "texts", columns, rows: texts }));
+}
+
+async function joined(parts: AsyncIterable<string>): Promise<string> {
   let all = "";
-  for await (const part of listingText(format, { name: "texts", columns, rows: texts })) all += part;
+  for await (const part of parts) all += part;
   return all;
 }
 
@@ -62,6 +75,13 @@ describe("lists of devices", () => {
     }
   });
 
+  it("have one byte order mark for Excel, and none in plain CSV", async () => {
+    const texts = Array.from({ length: 5_001 }, () => "Süd");
+    const csv = await textOf("csv", texts);
+    expect(csv).not.to.contain("\ufeff");
+    expect(await textOf("excel", texts)).to.equal(`\ufeff${csv}`);
+  });
+
   it("take filters and times from options", () => {
     expect(filterOf({ overdue: true, state: ["held"], where: ["a=b=c"], expiresWithin: "2h" })).to.deep.include({
       states: ["held", "overdue", "expired"],
@@ -91,6 +111,7 @@ describe("a device on the command line", () => {
     for (const part of [
       "active, certified until 2027-01-15T08:58:20Z (in 58 min)",
       `${issued(4, 100).serial}  2027-01-15T07:58:20Z to`,
+      "own protocol",
       "and 37 earlier",
       "last renewal   2027-01-15T07:58:20Z (100 s ago)",
       "the reason of bad-signature",
@@ -99,6 +120,45 @@ describe("a device on the command line", () => {
     ]) {
       expect(screen).to.contain(part);
     }
+  });
+
+  it("has its revocation and its refusal apart in CSV, with a remedy for the registrar", async () => {
+    const events = [
+      event("revocations", "Revoked", { reason: 1n, entries: entryOf(0) }, 10),
+      event("revocations", "Held", { fleetId: 1n, entries: entryOf(1) }, 20),
+      event("attestations", "AttestationHeld", { entries: entryOf(2) }, 20),
+      event("revocations", "Revoked", { reason: 1n, entries: `0x00000002${entryOf(1).slice(10)}` }, 30),
+    ];
+    const answers = await answersOf(path, { events, refusals: [0, 1, 2, 3].map((i) => refusal(i, 5, "revoked")) });
+    const rows = parse(await joined(devicesText(answers, {}, "csv")), { columns: true }) as Record<string, string>[];
+    const listed = rows.filter((row) => row["revocation"] !== "");
+    expect(
+      listed.map((row) => [row["index"], row["revocation"], row["revocation time"], row["revocation reason"]]),
+    ).to.deep.equal([
+      ["0", "revoked", "2027-01-15T07:43:30Z", "keyCompromise"],
+      ["1", "held", "2027-01-15T07:43:40Z", ""],
+      ["2", "held-for-attestation", "2027-01-15T07:43:40Z", ""],
+      ["513", "revoked", "2027-01-15T07:43:50Z", "keyCompromise"],
+    ]);
+    const remedies = ["swarmkeep fleet provision", "--release --device index:1", "passes an attestation", "try again"];
+    for (const [index, remedy] of remedies.entries()) {
+      expect(rows[index]).to.include({
+        "refusal reason": "the reason of revoked",
+        "refusal time": "2027-01-15T07:59:55Z",
+      });
+      expect(rows[index]?.["refusal remedy"]).to.contain(remedy);
+      expect(deviceScreen(await answers.report(index), NOW))
+        .to.contain(remedy)
+        .and.not.contain("The remedy of");
+    }
+  });
+
+  it("is followed with unconfirmed refusals only if it belongs to the fleet", async () => {
+    const refused = (index: number, isConfirmed = false) =>
+      ({ type: "refusal", ...refusal(index, 5, "clock-skew"), isConfirmed }) as const;
+    const events = [...[5, 6, 256, 511, 512, 513, 514].map((index) => refused(index)), refused(768, true)];
+    const lines = (await joined(linesOf(events, path, 1, ledgerOf()))).trimEnd().split("\n");
+    expect(lines.map((line) => (JSON.parse(line) as { index: number }).index)).to.deep.equal([5, 512, 513, 768]);
   });
 
   it("is shown before a permanent change, which only a terminal has to confirm", async () => {

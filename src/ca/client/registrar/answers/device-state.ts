@@ -26,6 +26,24 @@ export function standingOf(
   return { state: stateOf(listing, record, now), certificate, lastIssued: certificate?.notBefore ?? null, lastRefusal };
 }
 
+/** Replaces the advice of the refusal `revoked`, which sends the device to its registrar, by the registrar's next step. */
+export function withRegistrarRemedy(
+  record: DeviceRecord,
+  listing: Revocation["kind"] | undefined,
+  index: number,
+): DeviceRecord {
+  const { lastRefusal } = record;
+  if (lastRefusal?.code !== "revoked") return record;
+  const remedy = {
+    revoked:
+      "A revocation is permanent: provision the device again, with a new key and index (`swarmkeep fleet provision`).",
+    held: `End the hold with \`swarmkeep revoke --release --device index:${index}\`.`,
+    "held-for-attestation": "The hold ends when the device passes an attestation.",
+    none: "The device is neither revoked nor held now: let it try again.",
+  }[listing ?? "none"];
+  return { ...record, lastRefusal: { ...lastRefusal, remedy } };
+}
+
 function stateOf(listing: Revocation["kind"] | undefined, record: DeviceRecord | undefined, now: number): DeviceState {
   if (listing !== undefined) return listing === "revoked" ? "revoked" : "held";
   if (record === undefined) return "unknown";

@@ -11,6 +11,7 @@ import { type Fleet, type PartState, Projection } from "../../../../base/ledger/
 import { logsOf } from "../../../../base/ledger/source.js";
 import { REVOCATION_REASON } from "../../../../base/statements/cose.js";
 import { type MeshLedger, blockTime } from "../../../../committee/client/ledger.js";
+import { WORD_BITS } from "../../../core/drl.js";
 import type { Revocation } from "./answers.js";
 
 /** Leaves out heads, ceremonies and records of attestation, which are nearly all events of an old mesh. */
@@ -36,12 +37,21 @@ const FOLLOWED: ReadonlySet<string> = new Set<LedgerEvent["name"]>([
 const LISTED_BY = { revoked: "Revoked", held: "Held", "held-for-attestation": "AttestationHeld" } as const;
 type Listing = LedgerEventNamed<(typeof LISTED_BY)[Revocation["kind"]]>;
 
+interface ListingInWord {
+  readonly event: Listing;
+  /** The devices of this event alone. */
+  readonly devices: RevocationBitmap;
+}
+
 export class FleetLedger {
   readonly projection = new Projection();
   /** By number. */
   readonly fleets: readonly Fleet[];
   readonly #events: readonly LedgerEvent[];
   readonly #timeOf: (block: number) => Promise<number>;
+  /** By block: a list asks for the revocation of each of its devices. */
+  readonly #times = new Map<number, number>();
+  #byWord: ReadonlyMap<number, readonly ListingInWord[]> | undefined;
 
   /** @param parts states of optional parts, for `projection.stateOf` */
   constructor(
@@ -77,19 +87,34 @@ export class FleetLedger {
   async revocation(index: number): Promise<Revocation | null> {
     const kind = this.listing(index);
     if (kind === undefined) return null;
-    const all = this.#events.filter((event): event is Listing => event.name === LISTED_BY[kind] && lists(event, index));
+    this.#byWord ??= listingsByWord(this.#events);
+    const all = (this.#byWord.get(Math.floor(index / WORD_BITS)) ?? [])
+      .filter(({ event, devices }) => event.name === LISTED_BY[kind] && devices.lists(index))
+      .map(({ event }) => event);
     // A move repeats revocations without their reasons, and holds without their fleets.
     const latest = all.findLast((event) => event.name !== "Held" || event.args.fleetId !== 0n);
     const event = ((kind === "revoked" ? undefined : latest) ?? all[0]) as Listing;
     const reason = event.name === "Revoked" ? reasonName(Number(event.args.reason)) : null;
-    return { kind, reason, block: event.blockNumber, time: await this.#timeOf(event.blockNumber) };
+    const block = event.blockNumber;
+    const time = this.#times.get(block) ?? (await this.#timeOf(block));
+    this.#times.set(block, time);
+    return { kind, reason, block, time };
   }
 }
 
-function lists({ args }: Listing, index: number): boolean {
-  const alone = new RevocationBitmap();
-  alone.change(0, args.entries, (_, mask) => ({ revoked: mask, held: 0n }));
-  return alone.lists(index);
+function listingsByWord(events: readonly LedgerEvent[]): Map<number, ListingInWord[]> {
+  const names: readonly string[] = Object.values(LISTED_BY);
+  const byWord = new Map<number, ListingInWord[]>();
+  for (const event of events.filter((one): one is Listing => names.includes(one.name))) {
+    const devices = new RevocationBitmap();
+    devices.change(0, event.args.entries, (before, mask) => ({ revoked: before.revoked | mask, held: 0n }));
+    for (const word of devices.touchedWords()) {
+      const listings = byWord.get(word) ?? [];
+      listings.push({ event, devices });
+      byWord.set(word, listings);
+    }
+  }
+  return byWord;
 }
 
 function reasonName(reason: number): string {

@@ -14,10 +14,19 @@ import {
   type FleetAnswers,
   type FleetSummary,
   type KnownDevice,
+  type Revocation,
   type ShardStanding,
 } from "./answers.js";
 import type { DeviceFinder } from "./device-finder.js";
-import { type DeviceRecord, NO_RECORD, type Standing, fitsStanding, needsRecord, standingOf } from "./device-state.js";
+import {
+  type DeviceRecord,
+  NO_RECORD,
+  type Standing,
+  fitsStanding,
+  needsRecord,
+  standingOf,
+  withRegistrarRemedy,
+} from "./device-state.js";
 import type { FleetLedger } from "./fleet-ledger.js";
 
 /** The merged record of the validators. */
@@ -135,6 +144,10 @@ export class RegistrarAnswers implements FleetAnswers {
     };
   }
 
+  revocation(index: number): Promise<Revocation | null> {
+    return this.#sources.ledger.revocation(index);
+  }
+
   async #summary({ fleetId, policy }: Fleet): Promise<FleetSummary> {
     const fleet = Number(fleetId);
     const batches = this.#selected({ fleet });
@@ -153,7 +166,9 @@ export class RegistrarAnswers implements FleetAnswers {
   }
 
   #standing(records: Records | undefined, index: number): Standing {
-    return standingOf(this.#sources.ledger.listing(index), records && (records.get(index) ?? NO_RECORD), this.now);
+    const listing = this.#sources.ledger.listing(index);
+    const record = records && withRegistrarRemedy(records.get(index) ?? NO_RECORD, listing, index);
+    return standingOf(listing, record, this.now);
   }
 
   #recordOf(fleet: number): Promise<Records> {

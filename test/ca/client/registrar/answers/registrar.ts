@@ -119,9 +119,13 @@ export interface World {
   readonly begins?: number;
 }
 
+export function ledgerOf(events: readonly LedgerEvent[] = []): FleetLedger {
+  return new FleetLedger(OWN, [...REGISTERED, ...events], async (block) => NOW - 1_000 + block, [ShardBook]);
+}
+
 export async function answersOf(path: string, world: World = {}): Promise<RegistrarAnswers> {
   const { events = [], certificates = [], refusals = [], failure, begins = 0 } = world;
-  const ledger = new FleetLedger(OWN, [...REGISTERED, ...events], async (block) => NOW - 1_000 + block, [ShardBook]);
+  const ledger = ledgerOf(events);
   const pagesOf = <Item extends { readonly index: number }>(all: readonly Item[]) =>
     async function* ({ from = 0, to = 1_024 } = {}) {
       if (failure !== undefined) throw failure;
