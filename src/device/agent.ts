@@ -12,6 +12,7 @@ import {
   decodeCertificate,
 } from "../ca/core/certificate.js";
 import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../ca/core/drl.js";
+import { HeadMemory } from "../ca/core/head-memory.js";
 import { verifyCertificateRequest } from "../ca/core/x509/pkcs10.js";
 import { makePresentation } from "../ca/core/presentation.js";
 import { MESSAGE_ID_LENGTH, signMessage } from "../ca/core/signed-message.js";
@@ -92,7 +93,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     random,
     onAnswer,
   });
-  const memory = await openHeadMemory(store.headPath);
+  const onDisk = await openHeadMemory(store.headPath);
+  const memory = store.isShared === true ? new HeadMemory(onDisk.mark, () => undefined) : onDisk;
   const jitter = random();
   const newestCrl = await store.newestCrl();
   const context = { store, mesh, checks, clock, random };
@@ -170,6 +172,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     (await readIfPresent(store.folder.file("shard-map.cbor"))) === undefined ? undefined : agent.shards();
   /** The code `revoked` also stands for a hold. The request for a map tells them apart, and erases after a revocation. */
   const checkShards = async (signal: AbortSignal | undefined): Promise<void> => {
+    if (store.isShared === true) return;
     await (await usedShards())?.map(signal && { signal }).catch(() => undefined);
   };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
@@ -318,7 +321,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
         if (index !== provisioning.index || !(error instanceof Refusal) || error.code !== "revoked") throw error;
         await checkShards(signal);
         const advice =
-          "If its machine failed an attestation or missed one, repair it and run `swarmkeep device renew`. Otherwise ask the fleet's registrar.";
+          "A revocation is permanent: the device has to be registered again. A hold ends when the fleet's registrar releases it or, after a failed or missed attestation, with a repair and `swarmkeep device renew`.";
         throw new Refusal("revoked", error.message, { advice, cause: error });
       }
       if (index === provisioning.index) await store.saveProof(proof);

@@ -95,7 +95,19 @@ export type TlsFolderEvent =
  * ```
  */
 export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSignal): Promise<TlsFileName[]> {
-  return writeMaterial(options, await partialTlsMaterial(options, signal));
+  const material = await partialTlsMaterial(options, signal);
+  if (material.isListed) options.onWarning?.(listedWarning(options));
+  return writeMaterial(options, material);
+}
+
+function listedWarning({ agent }: TlsFolderOptions): SwarmkeepError {
+  const { index } = agent.provisioning;
+  return new SwarmkeepError(`the revocation list names this device, ${index}, so peers refuse its certificate`, {
+    kind: "refused",
+    code: "revoked",
+    advice: "Ask the fleet's registrar: a hold can be released, a revocation is permanent.",
+    details: { index },
+  });
 }
 
 async function writeMaterial(options: TlsFolderOptions, partial: PartialTlsMaterial): Promise<TlsFileName[]> {
@@ -217,11 +229,14 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   const { onEvent = () => undefined } = options;
   const settled = { ...options, issuer: await chosenIssuer(options) };
   let isTold = false;
+  let wasListed = false;
   let crlEnds: readonly number[] = [];
   const untold = new Set<TlsFileName>();
   while (!signal.aborted) {
     try {
       const material = await partialTlsMaterial(settled, signal);
+      if (material.isListed && !wasListed) options.onWarning?.(listedWarning(options));
+      wasListed = material.isListed;
       const files = await writeMaterial(settled, material);
       crlEnds = material.crlEnds;
       if (files.length > 0) onEvent({ event: "written", files });

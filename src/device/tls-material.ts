@@ -2,7 +2,8 @@
 import type { KeyObject } from "node:crypto";
 
 import type { DeviceKey } from "../base/encoding/cose-key.js";
-import { pem } from "../base/encoding/pem.js";
+import { derInteger } from "../base/encoding/der.js";
+import { parsePem, pem } from "../base/encoding/pem.js";
 import { isSameKey } from "../base/encoding/same-key.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
@@ -30,7 +31,8 @@ export interface IssuerOptions {
   readonly issuer?: IssuerName | undefined;
   /**
    * Called with `p256` for each file that could not be renewed, so that the previous one stays (`no-twin`,
-   * `no-crl-twin`), and once if the device's key is one that most TLS libraries refuse (`ed25519-key`).
+   * `no-crl-twin`), and once if the device's key is one that most TLS libraries refuse (`ed25519-key`). A TLS
+   * folder also calls it, with either issuer, once when its revocation list names the device (`revoked`).
    */
   readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
 }
@@ -47,6 +49,14 @@ export interface PartialTlsMaterial extends Omit<TlsMaterial, "key"> {
   readonly inTpm?: SwarmkeepError;
   /** The nextUpdate of each list that the swarm signs, in seconds since 1970. */
   readonly crlEnds: readonly number[];
+  /** Whether `crl` names the device's own certificate. */
+  readonly isListed: boolean;
+}
+
+/** Searches a verified list for the serial, a hash of 16 bytes: decoding all entries would cost a small device too much. */
+function lists(crl: Uint8Array, certificate: Uint8Array): boolean {
+  const serial = derInteger(decodeDeviceCertificate(certificate).serial);
+  return Buffer.from(crl.buffer, crl.byteOffset, crl.length).includes(Buffer.from(serial));
 }
 
 /** @throws SwarmkeepError `issuer-unknown` */
@@ -93,7 +103,7 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
       if (isReplaced && error instanceof SwarmkeepError && error.code === "key-missing") return { key: undefined };
       throw error;
     });
-    return { ...twins, ...own };
+    return { ...twins, ...own, isListed: parsePem(twins.crl).some(({ der }) => lists(der, certificate)) };
   }
   const list = await agent.crl(signal);
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
@@ -104,6 +114,7 @@ export async function partialTlsMaterial(source: TlsSource, signal?: AbortSignal
     ca: files.ca,
     crl: pem("X509 CRL", list),
     crlEnds: [readCrlFrame(list).nextUpdate],
+    isListed: lists(list, certificate),
   };
 }
 

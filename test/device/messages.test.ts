@@ -1,7 +1,7 @@
 /** Signed messages of an enrolled device: its agent, the commands, the examples of docs/applications.md, and a verifier in Python. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -10,15 +10,18 @@ import { expect } from "chai";
 import * as verify from "../../src/api/verify.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import type { Transport } from "../../src/ca/client/device/transport.js";
 import type { EnrolOptions } from "../../src/device/agent.js";
 import { initDevice } from "../../src/device/open.js";
+import { sharedSigner } from "../../src/device/shared-signer.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW, anchor, chainId, hex, meshId } from "../ca/core/fixtures.js";
 import { EXIT, PASSPHRASE } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { runExample } from "../docs/api-examples.js";
 import { run } from "../tools.js";
-import { expectFailure, keySecret, makeDevice } from "./device-fixture.js";
+import { PASSPHRASE as DEVICE_PASSPHRASE, expectFailure, keySecret, makeDevice } from "./device-fixture.js";
 import { TestMesh, checks } from "./mesh-fixture.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
 
@@ -30,7 +33,7 @@ describe("messages of a device's agent", () => {
 
   async function enrolled(options: EnrolOptions = {}) {
     const mesh = await TestMesh.create(4);
-    const { agent } = await makeDevice(mesh);
+    const { agent, path } = await makeDevice(mesh);
     await agent.enrol({ x509: false, validators: [mesh.validator(1).endpoint], ...options });
     const now = (): number => Math.floor(mesh.clock.now() / 1000);
     const verdict = (message: Uint8Array, more: Partial<verify.MessageVerification> = {}): string => {
@@ -39,7 +42,7 @@ describe("messages of a device's agent", () => {
       return result.accepted ? Buffer.from(result.content).toString() : result.refusal.code;
     };
     const calls = (): number => mesh.validators.reduce((sum, validator) => sum + validator.calls.length, 0);
-    return { mesh, agent, now, verdict, calls };
+    return { mesh, agent, path, now, verdict, calls };
   }
 
   it("need one revocation proof for three quarters of its lifetime, and have ids of their own", async () => {
@@ -80,7 +83,54 @@ describe("messages of a device's agent", () => {
     await expectFailure(agent.revoke("stolen" as never), "bad-reason");
     expect(mesh.revoked.size).to.equal(0);
     await agent.revoke("keyCompromise");
-    await expectFailure(agent.signMessage("1", { audience }), "revoked");
+    const refusal = await expectFailure(agent.signMessage("1", { audience }), "revoked");
+    expect(refusal)
+      .to.have.property("advice")
+      .that.matches(/^A revocation is permanent.* A hold ends .*attestation/);
+    await agent.close();
+  });
+
+  it("are signed beside an open agent, without a change of its folder", async () => {
+    const { mesh, agent, path, verdict } = await enrolled();
+    const state = async (): Promise<unknown[]> =>
+      Promise.all(
+        (await readdir(path, { recursive: true })).sort().map(async (name) => {
+          const { ino, mtimeMs } = await stat(join(path, name));
+          return [name, ino, mtimeMs];
+        }),
+      );
+    const sign = sharedSigner(path, DEVICE_PASSPHRASE, {}, { transport: mesh.transport, clock: mesh.clock });
+    mesh.nextHead();
+    const before = await state();
+    expect(verdict(await sign("fetched", { audience }))).to.equal("fetched");
+    expect(await state()).to.deep.equal(before);
+    await agent.drlProof();
+    expect(verdict(await sign("stored", { audience, offline: true }))).to.equal("stored");
+    await agent.close();
+  });
+
+  it("are signed with the new key if a renewal erases the previous one meanwhile", async () => {
+    const { mesh, agent, path, verdict } = await enrolled({ newKey: KEY_TYPE.ed25519 });
+    let renewal: ReturnType<typeof agent.renew> | undefined;
+    // The proof is requested after the certificate is read, and before its key is.
+    const transport: Transport = (...target) => {
+      const client = mesh.transport(...target);
+      return {
+        ...client,
+        async request(request) {
+          await (renewal ??= agent.renew({ x509: false, newKey: KEY_TYPE.p256 }));
+          return client.request(request);
+        },
+      };
+    };
+    const message = await sharedSigner(
+      path,
+      DEVICE_PASSPHRASE,
+      {},
+      { transport, clock: mesh.clock },
+    )("1", { audience });
+    expect(verdict(message)).to.equal("1");
+    expect(verify.decodeCertificate(verify.decodeSignedMessage(message).certificate).key.type).to.equal(KEY_TYPE.p256);
     await agent.close();
   });
 
@@ -205,6 +255,9 @@ describe("the commands for messages", () => {
     expect(await refusal(sign())).to.deep.equal([EXIT.usage, "no-certificate"]);
     expect((await onDevice("device", "enroll", "--no-x509")).stderr).to.equal("");
     expect((await sign("--offline", "--out", file("bare"))).stdout).to.contain("without a revocation proof");
+    const running = await openDeviceStore(file("device"));
+    const beside = await sign("--out", file("beside")).finally(() => running.close());
+    expect((await onBackend("beside")).stdout, beside.stderr).to.match(/^accepted/);
     await writeFile(file("digits"), (await sign()).stdout);
 
     const accepted = await onBackend("digits", "--out", file("verified"));

@@ -72,6 +72,24 @@ describe("the folder with a device's TLS files", () => {
     expect((await readdir(options.folder)).sort(), "nothing half-written beside them").to.deep.equal([...ALL].sort());
   });
 
+  it("warns once when the list names the device itself, and again after a release", async () => {
+    const warnings: string[] = [];
+    options = { ...options, onWarning: ({ code }) => warnings.push(code) };
+    mesh.revoked.add(256);
+    nextCrl();
+    const { clock } = await keep("true");
+    const counts = [warnings.length];
+    for (const isListed of [true, true, false, true]) {
+      mesh.revoked[isListed ? "add" : "delete"](257);
+      nextCrl();
+      await clock.step();
+      counts.push(warnings.length);
+    }
+    expect(counts).to.deep.equal([0, 1, 1, 1, 2]);
+    await writeTlsFolder(options);
+    expect(warnings).to.deep.equal(["revoked", "revoked", "revoked"]);
+  });
+
   it("changes only files with new content", async () => {
     await writeTlsFolder(options);
     const places = async (): Promise<number[]> => Promise.all(ALL.map(async (name) => (await stat(file(name))).ino));

@@ -107,7 +107,7 @@ describe("a device with the P-256 issuer", () => {
       mesh.headNumber++;
       expect(await write()).to.deep.equal(["crl.pem"]);
       expect((await verify("root.pem")).stderr).to.include("certificate revoked");
-      expect(warnings).to.deep.equal([]);
+      expect(warnings).to.deep.equal(["revoked"]);
     });
   });
 

@@ -17,10 +17,12 @@ import {
   readObject,
 } from "../../cli/shared/trust.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
+import { openDevice } from "../../device/open.js";
+import { sharedSigner } from "../../device/shared-signer.js";
 import { decodeCertificate } from "../core/certificate.js";
 import { MAXIMUM_CONTENT_LENGTH, decodeSignedMessage } from "../core/signed-message.js";
 import { verifyMessage } from "../core/verify-message.js";
-import { withDevice } from "./device/device.js";
+import { interruptible } from "./device/device.js";
 import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "./device/nearby.js";
 import { withTrustOptions } from "./drl.js";
 import { fetchNewestProof } from "./fetch-proof.js";
@@ -68,14 +70,21 @@ export function register(group: Command): void {
 async function sign(context: CommandContext, options: SignOptions, file: string): Promise<void> {
   const { audience, offline = false, out } = options;
   const content = await readInput(file, MAXIMUM_CONTENT_LENGTH);
-  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
-    const message = await agent.signMessage(content, { audience, offline, signal });
-    if (out === undefined) return context.print({ message }, bytesToHex(message));
-    await writeOutput(out, message, PUBLIC_FILE);
-    const hasProof = decodeSignedMessage(message).drlProof !== undefined;
-    const text = `${message.length} bytes in ${out}${hasProof ? "" : ", without a revocation proof"}`;
-    context.print({ file: out, bytes: message.length, hasProof }, text);
+  const folder = context.dataFolder("device");
+  const passphrase = await context.passphrase(folder);
+  // With the lock if it is free, so that the revocation proof is stored for later messages.
+  const device = await openDevice(folder, passphrase, discoveryOf(options)).catch((error: unknown) => {
+    if (error instanceof SwarmkeepError && error.code === "folder-locked") return undefined;
+    throw error;
   });
+  const signer = device?.agent ?? { signMessage: sharedSigner(folder, passphrase, discoveryOf(options)) };
+  const signing = interruptible((signal) => signer.signMessage(content, { audience, offline, signal }));
+  const message = await signing.finally(() => device?.agent.close());
+  if (out === undefined) return context.print({ message }, bytesToHex(message));
+  await writeOutput(out, message, PUBLIC_FILE);
+  const hasProof = decodeSignedMessage(message).drlProof !== undefined;
+  const text = `${message.length} bytes in ${out}${hasProof ? "" : ", without a revocation proof"}`;
+  context.print({ file: out, bytes: message.length, hasProof }, text);
 }
 
 async function verify(context: CommandContext, options: VerifyOptions, file: string): Promise<void> {

@@ -211,6 +211,15 @@ export async function withDevice(
 ): Promise<void> {
   const folder = context.dataFolder("device");
   const device = await openDevice(folder, await context.passphrase(folder), options);
+  try {
+    await interruptible((signal) => work(device, signal));
+  } finally {
+    await device.agent.close();
+  }
+}
+
+/** Runs `work` with a signal that an interruption aborts. */
+export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const stop = (): void =>
     controller.abort(
@@ -222,10 +231,9 @@ export async function withDevice(
     );
   process.once("SIGINT", stop).once("SIGTERM", stop);
   try {
-    await work(device, controller.signal);
+    return await work(controller.signal);
   } finally {
     process.off("SIGINT", stop).off("SIGTERM", stop);
-    await device.agent.close();
   }
 }
 

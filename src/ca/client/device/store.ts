@@ -42,7 +42,7 @@ import {
   syncFolder,
   writeAtomically,
 } from "../../../base/runtime/atomic-file.js";
-import { type DataFolder, hasDataFolder, openDataFolder } from "../../../base/runtime/data-folder.js";
+import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { HighMark } from "../../../base/runtime/high-mark.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
@@ -78,6 +78,8 @@ export type PemFile = (typeof PEM_FILES)[number];
 
 export interface DeviceStore {
   readonly folder: DataFolder;
+  /** Whether it was opened without the folder's lock. */
+  readonly isShared?: boolean;
   readonly provisioning: Provisioning;
   /** @throws SwarmkeepError `device-folder-damaged`, like the other methods that read */
   bundle(): Promise<Uint8Array | undefined>;
@@ -168,6 +170,8 @@ export async function readProvisioning(file: string): Promise<Provisioning> {
 }
 
 /**
+ * @param options `isShared` takes no lock, for an agent that only signs messages: the bundle, proof and facts about
+ * validators that it learns are not stored
  * @throws SwarmkeepError `no-device`, `bad-provisioning`, and those of data folders.
  * @example
  * ```ts
@@ -176,14 +180,21 @@ export async function readProvisioning(file: string): Promise<Provisioning> {
  * await opened.close();
  * ```
  */
-export async function openDeviceStore(path: string): Promise<DeviceStore> {
+export async function openDeviceStore(
+  path: string,
+  options: { readonly isShared?: boolean } = {},
+): Promise<DeviceStore> {
+  const { isShared = false } = options;
   if (!(await hasDataFolder(path))) throw noDevice(path);
-  const folder = await openDataFolder(path, DEVICE_ROLE);
+  const folder = await (isShared ? openSharedFolder : openDataFolder)(path, DEVICE_ROLE);
   try {
     const file = folder.file("provisioning.json");
     const content = await readIfPresent(file);
     if (content === undefined) throw noDevice(path);
-    return storeOf(folder, decodeProvisioning(content, file));
+    const store = storeOf(folder, decodeProvisioning(content, file));
+    if (!isShared) return store;
+    const skip = async (): Promise<void> => undefined;
+    return { ...store, isShared, saveBundle: skip, saveProof: skip, saveLatencies: skip, saveCertifiedMembers: skip };
   } catch (error) {
     await folder.close();
     throw error;
