@@ -28,12 +28,12 @@ import type { ChangeLine, ChangedDevices, HeadLine, RevocationSummary } from "./
 const TONES = { revoked: "bad", held: "warning", released: "good" } as const;
 
 const CHANGES: readonly Column<ChangeLine>[] = [
-  { title: "Time", sort: "", width: 1.3, cell: ({ source }) => <Time at={source.time} /> },
+  { title: "Time", sort: "", width: 1.6, cell: ({ source }) => <Time at={source.time} /> },
   { title: "Change", width: 0.9, cell: ({ kind }) => <Badge tone={TONES[kind]}>{kind}</Badge> },
   {
     title: "Devices",
     sort: "devices",
-    width: 2.6,
+    width: 2.3,
     cell: ({ id, devices, count: many }) => (
       <>
         <Words parts={devices} /> {many === 1 ? null : <a href={`/revocation/changes/${id}`}>(all {count(many)})</a>}
@@ -194,7 +194,7 @@ function Summary({
               "Newest head",
               <>
                 {time > head.expires ? <Badge tone="bad">expired</Badge> : <Badge tone="good">valid</Badge>}{" "}
-                {count(head.number)}, {span(Math.max(0, time - head.issued))} old, ends <Countdown to={head.expires} />;{" "}
+                {count(head.number)}, {span(Math.max(0, time - head.issued))} old, {time > head.expires ? "ended" : "ends"} <Countdown to={head.expires} />;{" "}
                 <From source={head.source} />
               </>,
             ],
