@@ -8,11 +8,15 @@ import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
 import { formatPolicyFile, parsePolicyFile } from "../../src/attestation/evidence/policy-file.js";
 import { policyFor } from "../../src/attestation/evidence/policy-making.js";
 import { encodePolicy } from "../../src/attestation/evidence/policy.js";
-import { ATTESTATION_REASON } from "../../src/ca/core/attestation-record.js";
+import { ATTESTATION_REASON, type AttestationRecord } from "../../src/ca/core/attestation-record.js";
 import { softwareSource } from "../../src/attestation/client/collectors/software.js";
 import { setAppraisalPolicy, withAttestationLog } from "../../src/attestation/client/attestation-log.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { readBatches } from "../../src/attestation/ledger/attestation-log.js";
+import { toHex0x } from "../../src/base/encoding/hex.js";
+import type { Page } from "../../src/explorer/lines.js";
+import type { BatchLine, FleetPolicyLine, RecordLine } from "../../src/explorer/views/attestation/view.js";
+import type { DeviceDetail } from "../../src/explorer/views/fleets/view.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { TPM2 } from "../../src/attestation/evidence/kinds/tpm2.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
@@ -22,6 +26,7 @@ import { bootEvents, claimsAfter, logOf, registersAfter } from "../attestation/e
 import { tpmMachine } from "../attestation/evidence/made-evidence.js";
 import { untilBatchAfter } from "./attestation-log.js";
 import { type Device, type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
+import { expectPages, toldBy } from "./explorer-beside.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
 import { snpVendor } from "./snp-vendor.js";
@@ -57,6 +62,35 @@ describe("attestation in a swarm of processes", () => {
     }
   }
 
+  /** Compares the explorer's pages with the commands, and with the records that the two devices got. */
+  async function expectShown(accepted: AttestationRecord, refused: AttestationRecord): Promise<void> {
+    const metrics = mesh.validators.map(({ place }) => `http://127.0.0.1:${place.sidePort}/metrics`);
+    const told = <T>(...words: string[]): Promise<T> => toldBy(mesh.meshFile, "attest", ...words);
+    await expectPages(
+      mesh.meshFile,
+      async (read) => {
+        const items = async <T>(list: string) => (await read<Page<T>>(`/attestation/${list}`)).items;
+        const { number } = await told<{ number: number }>("log");
+        const totals = { attested: 1, failed: 1, expired: 0, batches: number, unread: 0 };
+        expect(await read("/attestation")).to.deep.equal(totals);
+        expect((await items<BatchLine>("batches")).map((one) => [one.number, one.records, one.root])).to.have.deep.members(
+          (await batches()).map((one) => [one.number, one.records, toHex0x(one.root)]),
+        );
+        const { version, digest } = await told<{ version: number; digest: string }>("policy", "show", `--fleet=${fleet.fleetId}`);
+        const [policy] = await items<FleetPolicyLine>("policies");
+        expect(policy).to.include({ version, policy: `0x${digest}`, devices: 2, attested: 1 });
+        const lines = await items<RecordLine>("devices");
+        for (const [{ index, issued, expires }, state] of [[accepted, "attested"], [refused, "failed"]] as const) {
+          const line = lines.find(({ device }) => device === index);
+          expect(line).to.include({ state, issued, expires, policy: `0x${digest}`, isOfFleet: true });
+          expect((await read<DeviceDetail>(`/devices/${index}`)).attestation).to.deep.include({ state, record: line });
+        }
+        expect((await items<RecordLine>("failed")).map(({ device }) => device)).to.deep.equal([refused.index]);
+      },
+      metrics,
+    );
+  }
+
   it("has the records of all machines, whether or not they satisfy the policy of their fleet", async () => {
     const [good, bad] = devices as [Device, Device];
     const file = join(mesh.folder, "kernel");
@@ -89,6 +123,7 @@ describe("attestation in a swarm of processes", () => {
     expect(refused.reason).to.equal(ATTESTATION_REASON.measurement);
     await mesh.validator(1).kill();
     await untilLogged(2);
+    await expectShown(accepted, refused);
 
     const record = join(mesh.folder, "record.cbor");
     await writeFile(record, accepted.encoded);

@@ -24,6 +24,7 @@ import type { Trends } from "../../src/explorer/views/trends/view.js";
 import type { ValidatorLine } from "../../src/explorer/views/validators/view.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { askOne, makeFleet, openFrom, provisioningOf, untilRead } from "./devices.js";
+import { repeated } from "./explorer-beside.js";
 import type { ScenarioMesh } from "./harness.js";
 import { daemon } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
@@ -33,11 +34,6 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) 
 function totalsOf(fleets: readonly Pick<FleetDetail, "devices" | "revoked" | "held">[]) {
   const total = (name: "devices" | "revoked" | "held"): number => sum(fleets.map((fleet) => fleet[name]));
   return { devices: total("devices"), revoked: total("revoked"), held: total("held") };
-}
-
-/** Repeats commands and their comparison: a validator may answer too late for a command, or a fact change after it. */
-export async function repeated(compare: () => Promise<void>): Promise<void> {
-  await eventually("pages and commands agree", () => compare().then(() => true), 240);
 }
 
 export class Comparison {

@@ -33,7 +33,8 @@ import {
 import { Proxy } from "../base/ledger/support/proxy.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
-import { Comparison, repeated } from "./explorer-comparison.js";
+import { repeated } from "./explorer-beside.js";
+import { Comparison } from "./explorer-comparison.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { eventually } from "./waiting.js";
 
