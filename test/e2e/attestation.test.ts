@@ -73,14 +73,21 @@ describe("attestation in a swarm of processes", () => {
         const { number } = await told<{ number: number }>("log");
         const totals = { attested: 1, failed: 1, expired: 0, batches: number, unread: 0 };
         expect(await read("/attestation")).to.deep.equal(totals);
-        expect((await items<BatchLine>("batches")).map((one) => [one.number, one.records, one.root])).to.have.deep.members(
-          (await batches()).map((one) => [one.number, one.records, toHex0x(one.root)]),
+        expect(
+          (await items<BatchLine>("batches")).map((one) => [one.number, one.records, one.root]),
+        ).to.have.deep.members((await batches()).map((one) => [one.number, one.records, toHex0x(one.root)]));
+        const { version, digest } = await told<{ version: number; digest: string }>(
+          "policy",
+          "show",
+          `--fleet=${fleet.fleetId}`,
         );
-        const { version, digest } = await told<{ version: number; digest: string }>("policy", "show", `--fleet=${fleet.fleetId}`);
         const [policy] = await items<FleetPolicyLine>("policies");
         expect(policy).to.include({ version, policy: `0x${digest}`, devices: 2, attested: 1 });
         const lines = await items<RecordLine>("devices");
-        for (const [{ index, issued, expires }, state] of [[accepted, "attested"], [refused, "failed"]] as const) {
+        for (const [{ index, issued, expires }, state] of [
+          [accepted, "attested"],
+          [refused, "failed"],
+        ] as const) {
           const line = lines.find(({ device }) => device === index);
           expect(line).to.include({ state, issued, expires, policy: `0x${digest}`, isOfFleet: true });
           expect((await read<DeviceDetail>(`/devices/${index}`)).attestation).to.deep.include({ state, record: line });

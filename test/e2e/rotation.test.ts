@@ -12,6 +12,8 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { swarmkeep } from "../cli/command-line.js";
 import { DESK, EPOCH_SHOWN, noBrowser, openPage, picture, settled, startBrowser, until } from "../explorer/browser.js";
 import { makeFleet, openFrom } from "./devices.js";
+import { expectPages } from "./explorer-beside.js";
+import { expectEpochs, expectGas, expectService } from "./explorer-committees.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { changedAccount } from "./acme-account.js";
@@ -199,5 +201,13 @@ describe("rotation of the committee", function () {
     );
     const logs = await Promise.all(mesh.validators.map(({ logFile }) => readFile(logFile, "utf8")));
     expect(logs.some((log) => log.includes("old shares erased"))).to.equal(true);
+    // Without validators nothing changes any more, so the pages can be compared with the commands exactly.
+    await watching?.page.close();
+    await Promise.all(mesh.validators.map((validator) => validator.kill()));
+    await expectPages(mesh.meshFile, async (read) => {
+      await expectEpochs(mesh, read, first + 1n);
+      await expectService(mesh, read, PAID);
+      await expectGas(mesh, read);
+    });
   });
 });

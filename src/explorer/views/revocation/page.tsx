@@ -194,8 +194,8 @@ function Summary({
               "Newest head",
               <>
                 {time > head.expires ? <Badge tone="bad">expired</Badge> : <Badge tone="good">valid</Badge>}{" "}
-                {count(head.number)}, {span(Math.max(0, time - head.issued))} old, {time > head.expires ? "ended" : "ends"} <Countdown to={head.expires} />;{" "}
-                <From source={head.source} />
+                {count(head.number)}, {span(Math.max(0, time - head.issued))} old,{" "}
+                {time > head.expires ? "ended" : "ends"} <Countdown to={head.expires} />; <From source={head.source} />
               </>,
             ],
         head !== undefined && ["Covers", `${count(256 * head.words)} devices, as of block ${count(head.blockNumber)}`],
