@@ -6,6 +6,7 @@ import { cp, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { getBytes, keccak256 } from "ethers";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
@@ -13,12 +14,19 @@ import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js
 import { silentLogger } from "../../src/base/runtime/log.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import type { Page } from "../../src/explorer/lines.js";
+import type { OfferLine, Schedule, VersionDetail, VersionLine } from "../../src/explorer/views/shards/view.js";
+import { encodeHolders } from "../../src/shards/core/shard-map.js";
 import { parseNetworkKey, startIpfsNode } from "../../src/shards/store/ipfs-node.js";
 import { shardTopic } from "../../src/shards/store/ipfs-store.js";
 import { type Fleet, makeFleet, openFrom, untilRead } from "./devices.js";
+import { expectPages } from "./explorer-beside.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { command, daemon, succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
+
+/** `IShardMap.Status`. */
+const STATUSES = ["none", "pending", "active", "grace", "ended", "invalidated"];
 
 describe("keys in shards in a swarm of processes", () => {
   let mesh: ScenarioMesh;
@@ -182,5 +190,34 @@ describe("keys in shards in a swarm of processes", () => {
     expect(await refused(own("reconstruct"), "revoked")).to.contain("a revocation is permanent");
     const again = await succeed(["revoke", "--data", registrar, "--index", String(index)]);
     expect(again.trim(), "asked for again it costs nothing").to.equal(`before       ${index}: already revoked`);
+  });
+
+  it("the explorer shows the versions of the ledger, and the version and the holders of `shards check`", async () => {
+    const { shards: contract } = mesh.ledger.contracts;
+    await expectPages(mesh.meshFile, async (page) => {
+      // The command prints its findings also if a holder fails.
+      const { stdout } = await command(ofFleet("check", "--json")).ended;
+      const checked = JSON.parse(stdout) as { version: number; holders: { holder: string }[] };
+      const { current, latest } = await page<Schedule>(`/shards/${fleetId}/0`);
+      expect(current?.version).to.equal(checked.version);
+      expect(latest.version).to.equal(Number(await contract.latestVersion(fleetId, 0)));
+      const { items } = await page<Page<VersionLine>>(`/shard-versions/${fleetId}/0?limit=200`);
+      expect(items).to.have.length(latest.version);
+      for (const line of items) {
+        const { terms, holdersHash } = await contract.mapOf(fleetId, 0, line.version);
+        const status = await contract.statusAt(fleetId, 0, line.version, Math.floor(Date.now() / 1000));
+        expect(line).to.include({ root: terms.root, status: STATUSES[Number(status)] });
+        for (const name of ["threshold", "shards", "replicas", "validFrom", "graceSeconds", "rotationSeconds"] as const)
+          expect(line[name], name).to.equal(Number(terms[name]));
+        const { keepers = [] } = await page<VersionDetail>(`/shards/${fleetId}/0/${line.version}`);
+        const holders = keepers.map(({ tlsPin, endpoint }) => ({ tlsPin: getBytes(tlsPin), endpoint }));
+        expect(keccak256(encodeHolders(holders)), `holders of version ${line.version}`).to.equal(holdersHash);
+        if (line.version !== checked.version) continue;
+        expect(line.validUntil).to.equal(Number(terms.validUntil));
+        expect(holders.map(({ endpoint }) => endpoint)).to.include.members(checked.holders.map(({ holder }) => holder));
+      }
+      const offers = await page<Page<OfferLine>>(`/shard-offers/${fleetId}`);
+      expect(offers.items.map((offer) => offer.device)).to.deep.equal([fleet.batch.facts.base + 1]);
+    });
   });
 });

@@ -5,12 +5,20 @@ import { readFile } from "node:fs/promises";
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import type { Page } from "../../src/explorer/lines.js";
+import type { KeyLine } from "../../src/explorer/views/keys/view.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
+import { expectPages } from "./explorer-beside.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
 const NAMES = ["10.20.0.0/16", "example.test"];
+
+/** JSON of `keys show`. */
+interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "threshold" | "publicKey"> {
+  readonly custodians: readonly { readonly pin: string; readonly shares: number }[];
+}
 
 describe("the mesh of `swarmkeep up` stored by release 566d5392", () => {
   let mesh: StoredMesh;
@@ -81,6 +89,23 @@ describe("the mesh of `swarmkeep up` stored by release 566d5392", () => {
       await keys("sign", name, sample("message.txt"), "--out", sample("signature"));
       await keys("verify", name, sample("message.txt"), await readFile(sample("signature"), "hex"));
     }
+  });
+
+  it("has its keys in the explorer as `keys show` reports them", async () => {
+    await expectPages(mesh.file("operator", "mesh.json"), async (read) => {
+      const { items } = await read<Page<KeyLine>>("/keys");
+      expect(await read("/key-totals")).to.deep.equal({ keys: items.length, customers: 1 });
+      for (const name of ["ed25519-key", "x25519-key", "bls-key", "prf-key"]) {
+        const shown = JSON.parse(await keys("show", name, "--json")) as ShownKey;
+        const { customer, kind, version, threshold, publicKey, custodians } = shown;
+        const line = items.find((one) => one.publicKey === publicKey);
+        expect(line, name).to.include({ customer, kind, version, threshold });
+        expect(line?.custodians.map(({ pin, shares }) => [pin, shares])).to.have.deep.members(
+          custodians.map(({ pin, shares }) => [pin, shares]),
+        );
+        expect(await read(`/keys/${customer}/${line?.keyId}`)).to.deep.equal(line);
+      }
+    });
   });
 
   it("decrypts ciphertexts of both versions of its transit key", async () => {
