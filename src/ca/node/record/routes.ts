@@ -63,7 +63,7 @@ export function recordRoute(options: RecordRouteOptions): CalledRoute {
       );
     }
     const fleet = signingStatus.projection.fleets.get(BigInt(fleetId));
-    const name = `${fleetId} ${expiry} ${toHex0x(signature)}`;
+    const name = [fleetId, expiry, toHex0x(signature)].join();
     let signer = signers.get(name);
     if (signer === undefined) {
       expectToken(attempts.take(addressKey(exchange.peer.address)), "of this address for the record");
