@@ -72,7 +72,6 @@ const RULES: readonly Rule[] = [
     examples: ["map.delete(map.keys().next().value);", "if (known.size >= MAXIMUM) known.clear();"],
     allowed: {
       "base/collections/bounded-map.ts": "the mechanism",
-      "base/runtime/work-queue.ts": "takes turns among keys",
     },
   },
   {
