@@ -1,6 +1,7 @@
 /** Versions of custody keys from the events of the directory: the current one of each key has no end. */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
+import { ristrettoKey } from "../../../custody/core/threshold-oprf.js";
 import { montgomeryCoordinate } from "../../../custody/core/threshold-x25519.js";
 import { type ShortRecord, decodeShortRecords } from "../../../custody/core/directory.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
@@ -43,6 +44,7 @@ function recordsOf({ name, raw }: IndexedEvent): readonly ShortRecord[] {
 /** As software uses it. */
 function publicKeyOf({ kind, publicKey }: ShortRecord): string {
   try {
+    if (kind === "prf") return toHex0x(ristrettoKey(publicKey));
     return toHex0x(kind === "x25519" ? montgomeryCoordinate(publicKey) : publicKey);
   } catch {
     // Custodians that cheat together can list a key that is not a point.

@@ -27,7 +27,7 @@ export interface KeyLine {
   readonly keyId: string;
   readonly version: number;
   readonly kind: KeyKind;
-  /** As software uses it: for X25519 keys the u-coordinate. */
+  /** As software uses it: for X25519 keys the u-coordinate, for keys that derive others the element of ristretto255. */
   readonly publicKey: string;
   readonly threshold: number;
   readonly custodians: readonly CustodianLine[];
