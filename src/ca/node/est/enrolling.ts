@@ -5,12 +5,15 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { isDeviceKey } from "../../../base/encoding/certified-key.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import { MAXIMUM_SERIALS_PER_DEVICE } from "../../../base/statements/x509.js";
+import { certificateSerial } from "../../core/certificate.js";
 import { judgedCertificate } from "../../core/issuer/twin.js";
 import { decodeDeviceCertificate } from "../../core/x509/x509-leaf.js";
 import type { HostNameRule } from "../../core/est/host-name-rule.js";
@@ -225,12 +228,27 @@ export class EstEnrolment {
     }
   }
 
+  /**
+   * Returns the number for a new certificate. This member may not have signed the one that is renewed: within the same
+   * second, it would otherwise ask for that very certificate again, and the others would sign it.
+   */
+  #nextSerial(index: number, period: number, { certificate }: EstProof, now: number): number {
+    const { issued, context } = this.#options;
+    const next = issued.nextSerial(index, period);
+    const renewed = certificate && decodeDeviceCertificate(certificate);
+    if (renewed === undefined || renewed.notBefore < now) return next;
+    for (let k = next; k < MAXIMUM_SERIALS_PER_DEVICE; k++) {
+      if (equalBytes(certificateSerial({ meshId: context.meshId, index, period, k }), renewed.serial)) return k + 1;
+    }
+    return next;
+  }
+
   async #collect(csr: Uint8Array, { order, proof, forwarded }: Accepted): Promise<Uint8Array> {
-    const { nowSeconds, issued, uses, terms: recentTerms, office } = this.#options;
+    const { nowSeconds, uses, terms: recentTerms, office } = this.#options;
     const [{ signing }, now, period] = [office(), nowSeconds(), this.#period().number];
     const own = uses.find(order.identity, now)?.terms;
     const recent = own === undefined ? recentTerms.find(order.identity, now) : undefined;
-    const next = { period, k: issued.nextSerial(order.serial.index, period), notBefore: now };
+    const next = { period, k: this.#nextSerial(order.serial.index, period, proof, now), notBefore: now };
     const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
     const needs = [...needsOf(order, proof), ...(isNamed ? (["own-names"] as const) : [])];
     const despite = (error: unknown, request: Uint8Array): Uint8Array | undefined =>

@@ -137,6 +137,16 @@ describe("a repeated request of an EST client", () => {
     });
   }
 
+  it("is not taken for a renewal in the same second, at a member that did not sign", async () => {
+    const device = await newDevice();
+    member(4).isAway = true;
+    const certificate = await device.ask(1);
+    member(4).isAway = false;
+    const request = await plainRequest(device.holder);
+    const renewed = await at(4).service.enrol(request, { certificate }, new AbortController().signal);
+    expect([certificate, renewed].map(device.numberOf)).to.deep.equal([0, 1]);
+  });
+
   for (const later of [1, 45, 600]) {
     it(`gets the same certificate from each validator after ${later} s, also while a signer is away`, async () => {
       const device = await newDevice();
