@@ -15,7 +15,9 @@ import { commandsPage } from "./docs/commands-page.js";
 import { errorsPage } from "./docs/errors-page.js";
 
 const project = join(dirname(fileURLToPath(import.meta.url)), "..");
-const docs = readdirSync(join(project, "docs")).filter((name) => name.endsWith(".md"));
+const docs = readdirSync(join(project, "docs"), { recursive: true, encoding: "utf8" }).filter((name) =>
+  name.endsWith(".md"),
+);
 const ofParts = readdirSync(join(project, "src"))
   .map((part) => join("src", part, "README.md"))
   .filter((page) => existsSync(join(project, page)));
@@ -32,7 +34,15 @@ function pathsOfRoutes(): string[] {
 }
 
 const read = (page: string): string => readFileSync(join(project, page), "utf8");
-const protocol = read("docs/protocol.md");
+/** All sections of the protocol, in the order of their numbers. */
+const protocol = readdirSync(join(project, "docs", "protocol"))
+  .flatMap((name) =>
+    read(join("docs", "protocol", name))
+      .split(/^(?=## )/m)
+      .slice(1),
+  )
+  .toSorted((one, other) => parseInt(one.slice(3)) - parseInt(other.slice(3)))
+  .join("\n");
 
 /** Returns the cells of all table rows without code marks; `\|` is part of a cell. */
 const rows = protocol
@@ -42,15 +52,17 @@ const rows = protocol
 
 function rowOf(first: string): string[] {
   const found = rows.find((cells) => cells[1] === first);
-  if (found === undefined) throw new Error(`docs/protocol.md has no table row "${first}"`);
+  if (found === undefined) throw new Error(`docs/protocol has no table row "${first}"`);
   return found;
 }
 
-describe("docs/protocol.md", () => {
+describe("docs/protocol", () => {
   it("opens with a map of all its sections", () => {
     const sections = [...protocol.matchAll(/^## (\d+) /gm)].map(([, number]) => number);
-    const [map = ""] = protocol.split(/^## /m);
-    expect([...map.matchAll(/\[(\d+)\]\(#\1-/g)].map(([, number]) => number)).to.deep.equal(sections);
+    const map = read("docs/protocol.md");
+    expect([...map.matchAll(/\[(\d+)\]\(protocol\/[\w-]+\.md#\1-/g)].map(([, number]) => number)).to.deep.equal(
+      sections,
+    );
   });
 
   it("has exactly the EIP-712 types of the code", () => {

@@ -282,7 +282,7 @@ describe("ACME beside Pebble", () => {
   });
 
   it("the protocol names each difference", () => {
-    const page = readFileSync(new URL("../../../../docs/protocol.md", import.meta.url), "utf8");
+    const page = readFileSync(new URL("../../../../docs/protocol/acme.md", import.meta.url), "utf8");
     const section = page.slice(page.indexOf("Differences from Pebble"));
     const different = Object.entries(EXPECTED).flatMap(([request, both]) => (both.length > 1 ? request : []));
     expect(different.filter((request) => !section.includes(request))).to.deep.equal([]);
