@@ -41,7 +41,9 @@ describe("the pages", () => {
   });
 
   it("have only command lines that the program's parser accepts, in today's spelling", async () => {
-    const pages = readdirSync("docs").filter((name) => name.endsWith(".md") && name !== "commands.md");
+    const pages = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter(
+      (name) => name.endsWith(".md") && name !== "commands.md",
+    );
     const lines = pages.flatMap((page) => commandLines(`docs/${page}`).map((line) => [page, line] as const));
     expect(lines).to.have.length.above(100);
     const wrong: string[] = [];

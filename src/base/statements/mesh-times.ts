@@ -1,5 +1,5 @@
 /**
- * Compares the times of a mesh with those of its chain (docs/operating.md, "Times"). Members act only on final blocks,
+ * Compares the times of a mesh with those of its chain (docs/protocol/times.md). Members act only on final blocks,
  * so each response to an event is delayed by the time that the chain takes to finalise a block. If a phase is shorter
  * than that, every honest member is late and slashed. No input or output.
  */

@@ -1,4 +1,4 @@
-/** Reads public keys that were generated in devices or elsewhere, from any list that an inventory can be (docs/fleets.md). */
+/** Reads public keys that were generated in devices or elsewhere, from any list that an inventory can be (docs/protocol/device-lists.md). */
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { parsePem } from "../../../base/encoding/pem.js";

@@ -30,7 +30,7 @@ describe("parameters by chain", () => {
   });
 
   it("match the manual", () => {
-    const manual = readFileSync(new URL("../../../../docs/operating.md", import.meta.url), "utf8");
+    const manual = readFileSync(new URL("../../../../docs/protocol/times.md", import.meta.url), "utf8");
     const rows = manual.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
     for (const [name, { pace }] of Object.entries(CHAINS)) {
       const { phaseSeconds, headLifetimeSeconds } = CHAIN_PARAMETERS[name as keyof typeof CHAINS];
@@ -41,7 +41,7 @@ describe("parameters by chain", () => {
     }
     for (const [name, value] of Object.entries(CHAIN_PARAMETERS[DEFAULT_CHAIN])) {
       if (name === "minimumStake") continue;
-      expect(rows.find((cells) => cells[1] === name)?.[2], name).to.equal(String(value));
+      expect(rows.findLast((cells) => cells[1] === name)?.[2], name).to.equal(String(value));
     }
   });
 

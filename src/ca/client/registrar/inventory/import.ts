@@ -136,7 +136,7 @@ function badInventory({ path }: ListSource, error: unknown): unknown {
     code: "bad-inventory",
     advice:
       error.advice ??
-      "Correct the row, or choose other columns, such as --column key=3 or key=none. docs/fleets.md lists the accepted forms.",
+      "Correct the row, or choose other columns, such as --column key=3 or key=none. docs/protocol/device-lists.md lists the accepted forms.",
     details: { path },
   });
 }
