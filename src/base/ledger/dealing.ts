@@ -29,7 +29,7 @@ export interface PostedDealing {
 
 /**
  * Fetches and decodes a dealing.
- * @throws LedgerError `behind` if no endpoint has the transaction, `bad-proof` if its bytes do not match the event
+ * @throws LedgerError `behind` or `history-missing` if no endpoint has the transaction, `bad-proof` if its bytes do not match the event
  */
 export async function readDealing(
   source: LedgerSource,
@@ -37,7 +37,7 @@ export async function readDealing(
   event: LedgerEventNamed<"Dealt">,
   { kind, seats, threshold }: DealingShape,
 ): Promise<PostedDealing> {
-  const transaction = await source.transaction(event.transactionHash);
+  const transaction = await source.transaction(event.transactionHash, event.blockNumber);
   const refuse = (what: string, cause?: unknown): LedgerError =>
     new LedgerError(
       "bad-proof",

@@ -9,6 +9,7 @@ import { AnswerTooLarge, RequestTimeout } from "../net/http-request.js";
 import { JsonPoster } from "../net/json-poster.js";
 import { BlockRanges } from "./block-ranges.js";
 import { LedgerError } from "./errors.js";
+import { LAG_BLOCKS, blockAskedFor, historyMissing, reportsPruning } from "./pruning.js";
 import { JsonRpcSocket } from "./socket.js";
 
 export interface EndpointOptions {
@@ -135,7 +136,8 @@ export class Endpoint {
 
   /**
    * Returns the `result` of a JSON-RPC call.
-   * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `too-large`, `rate-limited`, `wrong-chain`, `rpc`
+   * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `too-large`, `rate-limited`, `wrong-chain`,
+   * `history-missing`, `rpc`
    */
   async send(method: string, params: readonly unknown[] = []): Promise<unknown> {
     await this.#checkChain();
@@ -229,7 +231,24 @@ export class Endpoint {
   /** @param isApart whether to avoid the connection of a subscription */
   async #call(method: string, params: readonly unknown[], isApart = false): Promise<unknown> {
     const answer = await this.#reach(() => this.#exchange(method, params, isApart));
-    return this.#expectShape(this.#result(answer, method), method);
+    try {
+      return this.#expectShape(this.#result(answer, method), method);
+    } catch (error) {
+      if (error instanceof LedgerError && error.code === "rpc") await this.#expectUnpruned(error, method, params);
+      throw error;
+    }
+  }
+
+  /** @throws LedgerError `history-missing` if that is the reason of the node's refusal */
+  async #expectUnpruned(refusal: LedgerError, method: string, params: readonly unknown[]): Promise<void> {
+    const said = String(refusal.details["message"]);
+    const reported = reportsPruning(method, refusal.details["code"], said);
+    const block = blockAskedFor(params);
+    const isOld = async (): Promise<boolean> =>
+      block !== undefined && block < Number(await this.#call("eth_blockNumber", [])) - LAG_BLOCKS;
+    if (reported === "perhaps" ? await isOld() : reported) {
+      throw historyMissing(this, block, `it refused ${method} with "${said}"`, refusal);
+    }
   }
 
   async #exchange(method: string, params: readonly unknown[], isApart: boolean): Promise<unknown> {

@@ -32,6 +32,11 @@ const CODES = {
   "endpoints-disagree": ["network", "Find out which endpoint is wrong; validators sign nothing until they agree."],
   /** an endpoint lacks data that another one has: it is still synchronising */
   behind: ["network", "Wait until the node is synchronised."],
+  /** the node has dropped old blocks, logs or transactions; `details` has `endpoint` and `block` */
+  "history-missing": [
+    "environment",
+    "Make a validator of the mesh reachable, whose signed snapshot replaces old events, or name a node that has this block in `rpc` of the mesh file.",
+  ],
   /** a finalised block that was already processed has been replaced */
   reorganised: [
     "network",

@@ -9,6 +9,8 @@ import { BoundedMap } from "../collections/bounded-map.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
+import { expectLogsServed, expectNotPruned } from "./node-history.js";
+import { LAG_BLOCKS } from "./pruning.js";
 import { verifyAccount, verifyHeader, verifyStorage, type VerifiedHeader } from "./state-proof.js";
 
 export interface SourceOptions {
@@ -42,6 +44,8 @@ export interface LedgerTransaction {
 
 /** Final headers in memory: those of a minute on a chain with a block a second. */
 const REMEMBERED_HEADERS = 64;
+/** A reader that continues within this time is ahead of the pruning of any node. */
+const CONTINUES_MS = 10 * 60_000;
 
 export class LedgerSource {
   readonly endpoints: readonly Endpoint[];
@@ -49,6 +53,8 @@ export class LedgerSource {
   finalityBlocks: number;
   /** By number, the last read ones last. */
   readonly #headers = new BoundedMap<number, VerifiedHeader>(REMEMBERED_HEADERS);
+  /** Blocks whose logs were read without a gap, and the time of the last reading. */
+  #read: { readonly from: number; readonly to: number; readonly at: number } | undefined;
 
   constructor(options: SourceOptions) {
     const { endpoints, ownNode } = options;
@@ -107,14 +113,24 @@ export class LedgerSource {
 
   /**
    * Returns logs of `addresses` from block `from` to block `to`, both inclusive and final, in the order of the chain.
-   * @throws LedgerError `endpoints-disagree` if one omits, adds or changes a log
+   * @throws LedgerError `endpoints-disagree` if one omits, adds or changes a log; `history-missing`
    */
   async logs(addresses: readonly string[], from: number, to: number): Promise<readonly LedgerLog[]> {
-    return this.#agreed(
-      `the logs of blocks ${from} to ${to}`,
-      (endpoint) => logsOf(endpoint, addresses, from, to),
-      (logs) => JSON.stringify(logs),
-    );
+    const known = this.#read;
+    const continues =
+      known !== undefined && known.from <= from && from <= known.to + 1 && Date.now() - known.at < CONTINUES_MS;
+    // An endpoint that lags omits the newest logs too; among several, it is waited for as one that disagrees.
+    const isExamined = !continues && (this.endpoints.length === 1 || to - from > LAG_BLOCKS);
+    const ask = async (endpoint: Endpoint): Promise<readonly LedgerLog[]> => {
+      const logs = await logsOf(endpoint, addresses, from, to);
+      // A node that prunes in silence omits the beginning.
+      const lastWithout = (logs[0]?.blockNumber ?? to + 1) - 1;
+      if (isExamined && lastWithout >= from) await expectLogsServed(endpoint, from, lastWithout);
+      return logs;
+    };
+    const agreed = await this.#agreed(`the logs of blocks ${from} to ${to}`, ask, (logs) => JSON.stringify(logs));
+    this.#read = { from: continues ? known.from : from, to: Math.max(to, continues ? known.to : to), at: Date.now() };
+    return agreed;
   }
 
   /**
@@ -138,12 +154,15 @@ export class LedgerSource {
   /**
    * Returns a transaction by hash. The caller has to verify its content (for example a dealing against its hash on the
    * ledger).
+   * @param block its block, which nodes keep longer than their index of transactions
+   * @throws LedgerError `behind`, `history-missing`
    */
-  async transaction(hash: string): Promise<LedgerTransaction> {
+  async transaction(hash: string, block?: number): Promise<LedgerTransaction> {
     return this.#any(async (endpoint) => {
-      const answer = await endpoint.send("eth_getTransactionByHash", [hash]);
+      const answer = await transactionOf(endpoint, hash, block);
       const { from, to, input } = (answer ?? {}) as { from?: unknown; to?: unknown; input?: unknown };
       if (typeof from !== "string" || typeof input !== "string") {
+        if (block !== undefined) await expectNotPruned(endpoint, block, `it does not return transaction ${hash}`);
         throw new LedgerError("behind", `${endpoint.label} does not have transaction ${hash}`, { hash });
       }
       return { hash, from: from.toLowerCase(), to: typeof to === "string" ? to.toLowerCase() : undefined, input };
@@ -197,6 +216,21 @@ export function hexNumber(number: number): string {
   return `0x${number.toString(16)}`;
 }
 
+async function transactionOf(endpoint: Endpoint, hash: string, block: number | undefined): Promise<unknown> {
+  const indexed = await endpoint.send("eth_getTransactionByHash", [hash]).catch((error: unknown) => {
+    // geth refuses while it builds its index.
+    const isRefused = error instanceof LedgerError && (error.code === "rpc" || error.code === "history-missing");
+    if (isRefused && block !== undefined) return null;
+    throw error;
+  });
+  if (indexed !== null || block === undefined) return indexed;
+  const whole = (await endpoint.send("eth_getBlockByNumber", [hexNumber(block), true])) as {
+    transactions?: unknown;
+  } | null;
+  const all = Array.isArray(whole?.transactions) ? (whole.transactions as ({ hash?: unknown } | null)[]) : [];
+  return all.find((one) => one?.hash === hash);
+}
+
 /** The newest block that an endpoint considers final. */
 async function newestFinal(endpoint: Endpoint, finalityBlocks: number): Promise<VerifiedHeader> {
   if (finalityBlocks === 0) return headerOf(endpoint, "finalized");
@@ -214,6 +248,7 @@ async function blockOf(endpoint: Endpoint, number: number): Promise<VerifiedHead
 async function headerOf(endpoint: Endpoint, tag: string): Promise<VerifiedHeader> {
   const answer = await endpoint.send("eth_getBlockByNumber", [tag, false]);
   if (answer !== null) return verifyHeader(answer);
+  if (tag.startsWith("0x")) await expectNotPruned(endpoint, Number(tag), "it returns no such block");
   throw new LedgerError("behind", `${endpoint.label} does not have block ${tag} yet`, { block: tag });
 }
 

@@ -1,0 +1,45 @@
+/**
+ * Recognises the answers of nodes that have dropped old blocks, receipts or indexes (EIP-4444). geth, reth, Nethermind
+ * and Besu answer with the code 4444 of the execution APIs; their older versions and providers have other words.
+ */
+import { LedgerError } from "./errors.js";
+
+const PRUNED_HISTORY = 4444;
+/** Nethermind before 1.39 says "Receipt not available for From block"; Erigon and providers say the rest. */
+const PRUNED =
+  /pruned history|history (has been|is|was) pruned|receipts? (\w+ ){0,4}(not available|unavailable|pruned)|due to pruning|data before \S+ is not available/i;
+/** Words of Besu, Erigon and geth for a block that is pruned, and also for one that has not arrived. */
+const NOT_FOUND = /(block|header) not found|unknown block|failed to get logs for block/i;
+/** Methods that read history, and not state: nodes drop state much earlier, and say "pruned" of it too. */
+const READS_HISTORY = /^eth_get(Logs|Block(By|Receipts)|Header|Transaction(By|Receipt))/;
+/** Blocks by which the servers behind one address may differ. A block further below the head has not just arrived. */
+export const LAG_BLOCKS = 64;
+
+/** Returns whether a JSON-RPC error reports pruned history; "perhaps" if that depends on the age of the block. */
+export function reportsPruning(method: string, code: unknown, message: string): boolean | "perhaps" {
+  if (code === PRUNED_HISTORY) return true;
+  if (!READS_HISTORY.test(method)) return false;
+  return PRUNED.test(message) || (NOT_FOUND.test(message) && "perhaps");
+}
+
+/** Returns the first block that a request names by its number. */
+export function blockAskedFor([first]: readonly unknown[]): number | undefined {
+  const block = typeof first === "object" && first !== null ? (first as { fromBlock?: unknown }).fromBlock : first;
+  return typeof block === "string" && /^0x[0-9a-f]{1,13}$/i.test(block) ? Number(block) : undefined;
+}
+
+/** @param evidence the behaviour of the node that shows the lack */
+export function historyMissing(
+  { label }: { readonly label: string },
+  block: number | undefined,
+  evidence: string,
+  cause?: unknown,
+): LedgerError {
+  const part = block === undefined ? "old history" : `the history of block ${block}`;
+  const message = `the ledger endpoint ${label} lacks ${part}: ${evidence}`;
+  return new LedgerError("history-missing", message, { endpoint: label, block }, cause);
+}
+
+export function isHistoryMissing(error: unknown): error is LedgerError {
+  return error instanceof LedgerError && error.code === "history-missing";
+}
