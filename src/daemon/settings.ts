@@ -58,6 +58,8 @@ export interface MemberFile {
   readonly account: string;
   /** keccak256 of the operator's name, which has one candidate. 32 bytes in hex. */
   readonly operator: string;
+  /** The operator's name, which the owner of the root CA sees before it signs. */
+  readonly name: string;
 }
 
 export const SETTINGS_FILE = "validator.json";
@@ -123,7 +125,7 @@ export async function initialiseValidator(
  * @param operator name of the operator, which distinguishes operators in a mesh
  */
 export async function writeMemberFile(folder: DataFolder, account: string, operator: string): Promise<MemberFile> {
-  const member: MemberFile = { account, operator: id(operator) };
+  const member: MemberFile = { account, operator: id(operator), name: operator };
   await writeAtomically(folder.file(MEMBER_FILE), `${JSON.stringify(member, null, 2)}\n`);
   return member;
 }

@@ -8,8 +8,10 @@ export const EXAMPLES: readonly string[] = [
   "up --validators 7 --scope grp:plant --acme",
   "explorer run --mesh mesh.json",
 
-  'mesh init --name "Plant root CA" --chain sepolia',
+  'mesh init --name "Plant root CA" --chain sepolia --seats 4',
+  "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 0.5ETH",
   "mesh deploy --rpc http://127.0.0.1:8545 --chain-id 31337 --member a.json b.json c.json d.json",
+  "mesh next",
   "mesh status --mesh mesh.json",
   "mesh certify",
   "mesh directory",
@@ -38,6 +40,7 @@ export const EXAMPLES: readonly string[] = [
   "mesh migrate --wait 2h",
 
   "fleet init --mesh mesh.json",
+  "fleet init --scope grp:plant --indexes 10000",
   "fleet provision lamps --identity-keys 100 --scope grp:plant",
   "fleet inventory lamps lamps.xlsx --column serial=S/N",
   "fleet register lamps --quota 8",

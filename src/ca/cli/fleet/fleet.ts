@@ -5,15 +5,17 @@ import type { Command } from "commander";
 import { openBatchFolder } from "../../client/registrar/batch-folder.js";
 import { writeProvisioning } from "../../client/registrar/factory.js";
 import { withLedger } from "../../../committee/client/ledger.js";
+import { MAXIMUM_INDEXES, MAXIMUM_SCOPES } from "../../../committee/client/proposals/kinds/grant.js";
+import { expiryOf } from "../../../committee/client/proposals/proposal-kind.js";
 import { giveCode } from "../../client/registrar/enrolment-code.js";
 import { readKeyToCertify } from "../../client/registrar/public-keys.js";
-import { createRegistrarFolder } from "../../client/registrar/registrar-folder.js";
+import { createRegistrarFolder, prepareRegistrarFolder } from "../../client/registrar/registrar-folder.js";
 import { writeOutput } from "../../../base/runtime/output.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readMeshFile } from "../../../base/runtime/mesh-file.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { when } from "../../../base/statements/time.js";
-import { checkedScope, parseDuration } from "../../../base/runtime/option-values.js";
+import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { type CustodyOptions, custodyPlaces, withCustody, withCustodyOptions } from "../../../cli/shared/custody.js";
 import type { Custody } from "../../../committee/client/custody-link.js";
@@ -22,6 +24,7 @@ import {
   type TokenOptions,
   fastKeystore,
   keystoreCost,
+  missing,
   tokenPlace,
   withTokenOptions,
 } from "../../../cli/shared/options.js";
@@ -47,7 +50,10 @@ export function register(group: Command): void {
       group
         .command("init")
         .description("create a registrar's account, which then needs a grant from the mesh's operators")
-        .requiredOption("--mesh <file>", "mesh.json of the mesh"),
+        .option("--mesh <file>", "mesh.json of the mesh; required if the mesh exists")
+        .option("--scope <scope...>", "before the mesh is founded: request a grant for these scopes in its genesis")
+        .option("--indexes <number>", "number of devices of that grant")
+        .option("--lifetime <time>", "period of that grant", "365d"),
     ),
     "it contains the mesh",
   )
@@ -133,16 +139,51 @@ async function code(
   );
 }
 
-type InitOptions = KeystoreOptions & TokenOptions & CustodyOptions & { readonly mesh: string };
+interface InitOptions extends KeystoreOptions, TokenOptions, CustodyOptions {
+  readonly mesh?: string;
+  readonly scope?: readonly string[];
+  readonly indexes?: string;
+  readonly lifetime: string;
+}
+
+async function keptAccount(options: InitOptions, custody: Custody, label: string) {
+  const place = tokenPlace(options, `swarmkeep registrar ${label}`);
+  const { account } = custodyPlaces(options);
+  if (account) return { custody, place: account };
+  return place && { place, pin: await readPin(), mayExist: options.keyLabel !== undefined };
+}
+
+/** Creates a registrar before its mesh, and its request for a grant in the genesis. */
+async function initBeforeMesh(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
+  const scopes = (options.scope ?? missing("--scope <scope...>")).map(checkedScope);
+  const indexes = parseCount(options.indexes ?? missing("--indexes <number>"), "--indexes", MAXIMUM_INDEXES, 1);
+  if (scopes.length > MAXIMUM_SCOPES || options.mesh !== context.globals.named?.mesh) {
+    throw new SwarmkeepError(
+      `--scope takes up to ${MAXIMUM_SCOPES} scopes, and only for a mesh that is not founded yet`,
+      {
+        kind: "usage",
+        code: "bad-scope",
+        advice: "In a mesh that exists, give only --mesh, and ask its operator for `swarmkeep mesh grant`.",
+      },
+    );
+  }
+  const grant = { scopes, indexes, expiry: Number(expiryOf(options)) };
+  const [folder, kept] = [context.dataFolder("registrar"), await keptAccount(options, custody, "of a new mesh")];
+  const made = await prepareRegistrarFolder(folder, await context.passphrase(), grant, keystoreCost(options), kept);
+  context.print(
+    made,
+    [
+      `account      ${made.account}`,
+      `next         send ${made.initialGrant} to the mesh's operator, and save its mesh.json in ${made.folder}`,
+    ].join("\n"),
+  );
+}
 
 async function init(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
-  const mesh = await readMeshFile(options.mesh);
+  if ((options.scope ?? options.indexes) !== undefined) return initBeforeMesh(context, options, custody);
+  const mesh = await readMeshFile(options.mesh ?? missing("--mesh <file>"));
   const folder = context.dataFolder("registrar");
-  const place = tokenPlace(options, `swarmkeep registrar ${bytesToHex(mesh.meshId).slice(0, 16)}`);
-  const { account } = custodyPlaces(options);
-  const kept = account
-    ? { custody, place: account }
-    : place && { place, pin: await readPin(), mayExist: options.keyLabel !== undefined };
+  const kept = await keptAccount(options, custody, bytesToHex(mesh.meshId).slice(0, 16));
   const registrar = await createRegistrarFolder(folder, await context.passphrase(), mesh, keystoreCost(options), kept);
   try {
     context.print(

@@ -6,6 +6,7 @@
  * account.json     its account, a Web3 keystore, to which grants are given
  * token.json       or: the PKCS#11 token with the account's key, and its address (token-file.ts)
  * custody.json     or: the place of that key in custody (custody-link.ts)
+ * initial-grant.json  its request for a grant in the genesis, if it was created before the mesh
  * seal.json        salt of the sealing key
  * batches/NAME/    a batch of devices (batch-folder.ts)
  * shards/          the generator of shards (../shards/shard-folder.ts)
@@ -20,7 +21,7 @@ import { Wallet } from "ethers";
 import type { Account } from "../../../base/ledger/account.js";
 import { DigestSigner } from "../../../base/ledger/digest-signer.js";
 import { readAccountKeystore, writeAccountKeystore } from "../../../base/runtime/account-keystore.js";
-import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../../base/runtime/mesh-file.js";
@@ -38,6 +39,7 @@ import { type TokenFile, formatTokenFile, parseTokenFile } from "../../../commit
 import { removeUnfinishedBatches } from "./batch-folder.js";
 
 export const REGISTRAR_ROLE = "registrar";
+export const INITIAL_GRANT_FILE = "initial-grant.json";
 const FILE = {
   seal: "seal.json",
   account: "account.json",
@@ -90,28 +92,73 @@ export async function createRegistrarFolder(
 ): Promise<RegistrarFolder> {
   const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
   try {
-    if (await hasAccount(folder)) {
-      throw new SwarmkeepError(`${folder.path} already contains a registrar's account`, {
-        kind: "usage",
-        code: "registrar-exists",
-        advice: "Choose another folder with --data; keys are never overwritten.",
-        details: { path: folder.path },
-      });
-    }
-    const [token, linked] = kept && "custody" in kept ? [undefined, kept] : [kept, undefined];
-    const made = token && (await madeInToken(token));
-    const key = await linked?.custody(linked.place, "secp256k1");
-    const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
-    await writeMeshFile(folder.file(FILE.mesh), mesh);
-    if (linked && key) await linkToCustody(folder.file(FILE.custody), linked.place, key);
-    else if (made === undefined) {
-      await writeAccountKeystore(folder.file(FILE.account), passphrase, Wallet.createRandom(), cost);
-    } else await writeAtomically(folder.file(FILE.token), formatTokenFile(made));
-    return await opened(folder, passphrase, sealer, async () => token?.pin ?? readPin(), linked?.custody);
+    const { sealer, pin, custody } = await createAccount(folder, passphrase, mesh, cost, kept);
+    return await opened(folder, passphrase, sealer, pin, custody);
   } catch (error) {
     await folder.close();
     throw error;
   }
+}
+
+/**
+ * Creates the folder for a mesh that is not founded yet, with the grant that its genesis is asked to contain. It can be
+ * opened once mesh.json is saved in it. @throws the errors of `createRegistrarFolder`
+ */
+export async function prepareRegistrarFolder(
+  path: string,
+  passphrase: string,
+  grant: { readonly scopes: readonly string[]; readonly indexes: number; readonly expiry: number },
+  cost: KdfCost,
+  kept?: AccountToken | AccountInCustody,
+): Promise<{ readonly folder: string; readonly account: string; readonly initialGrant: string }> {
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
+  try {
+    // A repeated command keeps the account, and changes the request.
+    const isRepeated = (await hasAccount(folder)) && (await readIfPresent(folder.file(FILE.mesh))) === undefined;
+    if (!isRepeated) (await createAccount(folder, passphrase, undefined, cost, kept)).sealer.wipe();
+    const { pin, custody } = accessTo(kept);
+    const { wallet, close } = await openAccount(folder, passphrase, pin, custody);
+    close();
+    const [account, initialGrant] = [wallet.address, folder.file(INITIAL_GRANT_FILE)];
+    await writeAtomically(initialGrant, `${JSON.stringify({ account, ...grant }, undefined, 2)}\n`, PUBLIC_FILE);
+    return { folder: folder.path, account, initialGrant };
+  } finally {
+    await folder.close();
+  }
+}
+
+function accessTo(kept: AccountToken | AccountInCustody | undefined) {
+  return {
+    pin: async (): Promise<string> => (kept && "pin" in kept ? kept.pin : readPin()),
+    custody: kept && "custody" in kept ? kept.custody : undefined,
+  };
+}
+
+async function createAccount(
+  folder: DataFolder,
+  passphrase: string,
+  mesh: MeshFile | undefined,
+  cost: KdfCost,
+  kept: AccountToken | AccountInCustody | undefined,
+) {
+  if (await hasAccount(folder)) {
+    throw new SwarmkeepError(`${folder.path} already contains a registrar's account`, {
+      kind: "usage",
+      code: "registrar-exists",
+      advice: "Choose another folder with --data; keys are never overwritten.",
+      details: { path: folder.path },
+    });
+  }
+  const [token, linked] = kept && "custody" in kept ? [undefined, kept] : [kept, undefined];
+  const made = token && (await madeInToken(token));
+  const key = await linked?.custody(linked.place, "secp256k1");
+  const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
+  if (mesh !== undefined) await writeMeshFile(folder.file(FILE.mesh), mesh);
+  if (linked && key) await linkToCustody(folder.file(FILE.custody), linked.place, key);
+  else if (made === undefined) {
+    await writeAccountKeystore(folder.file(FILE.account), passphrase, Wallet.createRandom(), cost);
+  } else await writeAtomically(folder.file(FILE.token), formatTokenFile(made));
+  return { sealer, ...accessTo(kept) };
 }
 
 /**
@@ -218,6 +265,15 @@ async function opened(
   pin: () => Promise<string>,
   custody: Custody | undefined,
 ): Promise<RegistrarFolder> {
+  if ((await readIfPresent(folder.file(FILE.mesh))) === undefined) {
+    sealer.wipe();
+    throw new SwarmkeepError(`the registrar in ${folder.path} has no mesh file yet`, {
+      kind: "usage",
+      code: "no-mesh-file",
+      advice: "Save the mesh.json of the mesh's operator in this folder.",
+      details: { path: folder.path },
+    });
+  }
   const mesh = await readMeshFile(folder.file(FILE.mesh));
   const { wallet, close } = await openAccount(folder, passphrase, pin, custody).catch((error: unknown) => {
     sealer.wipe();

@@ -10,7 +10,9 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../../base/runtime/memory.js";
 import { readMeshFile } from "../../../base/runtime/mesh-file.js";
 import { runUntilStopped } from "../../../base/runtime/signals.js";
+import { quotedText } from "../../../base/statements/text.js";
 import {
+  MEMBER_FILE,
   type ValidatorSettings,
   checkSettings,
   initialiseValidator,
@@ -136,10 +138,12 @@ export function register(group: Command): void {
           const { operator } = options;
           const member = operator === undefined ? { account } : await writeMemberFile(folder, account, operator);
           const pin = settings.customers && { pin: toHex0x(await readTlsPin(folder, passphrase)) };
-          context.print(
-            { folder: folder.path, ...member, ...pin },
-            [describe({ folder: folder.path, ...member, ...pin }), ...news].join("\n"),
-          );
+          const value = { folder: folder.path, ...member, ...pin };
+          const named = operator !== undefined && {
+            name: quotedText(operator),
+            next: `send ${folder.file(MEMBER_FILE)} to the mesh's operator; ${context.next("mesh next")} shows your steps`,
+          };
+          context.print(value, [describe({ ...value, ...named }), ...news].join("\n"));
         } finally {
           await folder.close();
         }

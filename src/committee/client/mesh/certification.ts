@@ -175,6 +175,18 @@ export interface CertifyOptions {
   readonly confirm?: () => Promise<void>;
 }
 
+/** @throws SwarmkeepError `bad-crl-url` */
+export function checkedCrlUrl(crlUrl: string): string {
+  if (!isCrlUrl(crlUrl)) {
+    throw new SwarmkeepError(`${JSON.stringify(crlUrl.slice(0, 80))} is not a valid address of a revocation list`, {
+      kind: "usage",
+      code: "bad-crl-url",
+      advice: "Use http:// and at most 240 visible characters; validators serve the list at /crl/mesh.crl.",
+    });
+  }
+  return crlUrl;
+}
+
 /**
  * Certifies the newest generation on the ledger, unless it is already certified.
  * @throws SwarmkeepError `no-group-keys`, `bad-crl-url`
@@ -185,14 +197,8 @@ export async function certifyGroupKeys(
   sender: TransactionSender,
   { crlUrl, again = false, shared = [], confirm }: CertifyOptions = {},
 ): Promise<Certified> {
-  if (crlUrl !== undefined && !isCrlUrl(crlUrl)) {
-    throw new SwarmkeepError(`${JSON.stringify(crlUrl.slice(0, 80))} is not a valid address of a revocation list`, {
-      kind: "usage",
-      code: "bad-crl-url",
-      advice: "Use http:// and at most 240 visible characters; validators serve the list at /crl/mesh.crl.",
-    });
-  }
-  const facts = { ...(await groupFacts(ledger)), ...(crlUrl === undefined ? {} : { crlUrl }) };
+  const named = crlUrl === undefined ? {} : { crlUrl: checkedCrlUrl(crlUrl) };
+  const facts = { ...(await groupFacts(ledger)), ...named };
   const posted = await certifications(ledger, facts.generation);
   const known = posted.at(-1);
   if (known !== undefined && !again)

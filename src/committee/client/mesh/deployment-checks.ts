@@ -34,19 +34,26 @@ export async function expectDeployable(endpoint: Endpoint, plan: DeploymentPlan)
 
 /**
  * @param members of the genesis; undefined if the deployment has already started: then any funds are sufficient
+ * @param payments wei that the account sends to others after the deployment
  * @throws SwarmkeepError `no-funds`; LedgerError `unfit-node` and those of the connection
  */
-export async function expectFunds(endpoint: Endpoint, account: string, members: number | undefined): Promise<void> {
+export async function expectFunds(
+  endpoint: Endpoint,
+  account: string,
+  members: number | undefined,
+  payments = 0n,
+): Promise<void> {
   const balance = BigInt(String(await endpoint.send("eth_getBalance", [account, "latest"])));
   if (members === undefined && balance > 0n) return;
   const gas = await estimateDeployment(endpoint, account, members ?? 0);
   const price = BigInt(String(await endpoint.send("eth_gasPrice")));
   const cost = gas * price;
-  if (balance > 0n && balance >= cost) return;
+  if (balance > 0n && balance >= cost + payments) return;
   const has = balance === 0n ? "has no funds" : `has ${formatEther(balance)} ETH`;
   const needs = `${(Number(gas) / 1e6).toFixed(0)} million gas at ${formatUnits(price, "gwei")} gwei`;
+  const besides = payments === 0n ? "" : `; --fund needs ${formatEther(payments)} ETH more`;
   throw new SwarmkeepError(
-    `the account ${account} ${has} on chain ${endpoint.chainId}, but the deployment costs about ${formatEther(cost)} ETH: ${needs}`,
+    `the account ${account} ${has} on chain ${endpoint.chainId}, but the deployment costs about ${formatEther(cost)} ETH: ${needs}${besides}`,
     {
       kind: "environment",
       code: "no-funds",

@@ -32,6 +32,7 @@ import {
   genesisDigest,
   genesisStruct,
 } from "./genesis.js";
+import { type GenesisPlan, totalPayment } from "./founders.js";
 import { firstEndpoint, withSender } from "../ledger.js";
 import { deployCompanions } from "./companions.js";
 import { type OperatorFolder, parametersPath } from "./operator-folder.js";
@@ -47,6 +48,10 @@ export interface FoundingOptions {
   readonly confirmations?: number;
   /** Called before steps that take minutes. */
   readonly onWait?: (what: string) => void;
+  /** Wei for gas that each founder is paid afterwards (`payFounders`): the account needs these funds from the start. */
+  readonly fund?: bigint | undefined;
+  /** Called after the checks and before anything is spent or signed; a rejection ends the founding. */
+  readonly confirm?: (plan: GenesisPlan) => Promise<void>;
 }
 
 export interface Founded {
@@ -70,10 +75,14 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
       await awaitFinalBlock(endpoint, parameters.finalityBlocks, options.onWait);
       await expectFitNodes([endpoint], parameters.finalityBlocks);
     }
+    const { members, registrars, fund } = options;
+    const plan = { parameters, members, registrars };
+    const payments = fund === undefined ? 0n : totalPayment(plan, fund);
     // An account that continues a deployment has already paid a part of it.
-    await expectFunds(endpoint, operator.address, begun === undefined ? options.members.length : undefined);
+    await expectFunds(endpoint, operator.address, begun === undefined ? members.length : undefined, payments);
     if (!isFounded) {
       await expectDeployable(endpoint, { parameters, path: parametersPath(operator), onWait: options.onWait });
+      await options.confirm?.(plan);
     }
     const state = begun ?? (await writeDeploymentState(statePath, endpoint));
     const { x, y } = rootCoordinates(operator);
@@ -93,8 +102,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
       AbiCoder.defaultAbiCoder().encode(["bytes32", "bytes32", "bytes32"], [x, y, state.nonce].map(toHex0x)),
     );
     const { anchor: _, shards: __, generations: ___, recovery: ____, ...contracts } = addresses;
-    const { members, registrars } = options;
-    const document = { meshId, contracts, parameters, members, registrars };
+    const document = { meshId, contracts, ...plan };
     const genesis = await genesisCall(operator, endpoint, addresses, document);
     const companions = await withSender(endpoint, operator.wallet, async (sender) => {
       const [created] = await Promise.all([

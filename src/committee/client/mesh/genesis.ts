@@ -1,5 +1,5 @@
 /** The genesis document: the initial state of a mesh, signed by the root CA (docs/protocol.md, section 3.1). */
-import { AbiCoder, getAddress, keccak256 } from "ethers";
+import { AbiCoder, getAddress, id, keccak256 } from "ethers";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { JsonFields } from "../../../base/encoding/json-fields.js";
@@ -8,7 +8,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { domainSeparator, statementDigest } from "../../../base/statements/eip712.js";
 import { parseJsonObject } from "../../../base/statements/json.js";
 import { isScope } from "../../../base/statements/scope.js";
-import { secondsOf, wholeNumber } from "../../../base/statements/text.js";
+import { secondsOf, visibleText, wholeNumber } from "../../../base/statements/text.js";
 import { MAXIMUM_CANDIDATES, MAXIMUM_INDEXES } from "../proposals/kinds/grant.js";
 import type { MeshParameters } from "./parameters.js";
 
@@ -18,6 +18,8 @@ export interface GenesisMember {
   readonly account: string;
   /** Its operator: `0x` and 64 digits; one candidate for each operator. */
   readonly operator: string;
+  /** The operator's name, whose keccak256 is `operator`: a user's text. Files of earlier releases have none. */
+  readonly name?: string;
 }
 
 /** A tenant and its first grant. */
@@ -45,7 +47,7 @@ export function genesisStruct({ meshId, contracts, parameters, members, registra
     meshId,
     contracts: { ...contracts },
     parameters: { ...parameters },
-    members: members.map((member) => ({ ...member })),
+    members: members.map(({ account, operator }) => ({ account, operator })),
     registrars: registrars.map((registrar) => ({ ...registrar, scopes: [...registrar.scopes] })),
   };
 }
@@ -76,7 +78,12 @@ export function parseMember(text: string, path: string): GenesisMember {
   if (typeof operator !== "string" || !/^0x[0-9a-f]{64}$/i.test(operator) || /^0x0{64}$/.test(operator)) {
     throw fields.invalid("operator", "0x and 64 hexadecimal digits, not all zero");
   }
-  return { account: accountOf(fields), operator: operator.toLowerCase() };
+  const member = { account: accountOf(fields), operator: operator.toLowerCase() };
+  const name = fields.value("name");
+  if (name === undefined) return member;
+  // A lone surrogate has no encoding in UTF-8.
+  if (typeof name === "string" && !/\p{Cs}/u.test(name) && id(name) === member.operator) return { ...member, name };
+  throw fields.invalid("name", "the name that `validator init --operator` was given, whose hash is `operator`");
 }
 
 /** @throws SwarmkeepError `bad-registrar` */
@@ -153,6 +160,6 @@ function fieldsOf(text: string, path: string, code: string): JsonFields {
   return new JsonFields(
     parseJsonObject(text, (problem) => refused(problem, "file")),
     ({ name, wanted, found = "nothing", line }) =>
-      refused(`${line}${name} must be ${wanted}, not ${found.slice(0, 100)}`, name),
+      refused(`${line}${name} must be ${wanted}, not ${visibleText(found.slice(0, 100))}`, name),
   );
 }

@@ -4,13 +4,18 @@
 import { ZeroAddress } from "ethers";
 
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { visibleText } from "../../../base/statements/text.js";
 import type { MeshLedger } from "../ledger.js";
+import { operatorName } from "./founders.js";
+import type { GenesisMember } from "./genesis.js";
 
 export interface KeyHolder {
   readonly seat: number;
   readonly account: string;
   /** keccak256 of the operator's name, as in `member.json`. */
   readonly operator: string;
+  /** Known only for members of the genesis. */
+  readonly name?: string;
   readonly endpoint: string;
   /** Position among the candidates, from 1; those of the genesis list are first, in its order. */
   readonly position: number;
@@ -18,8 +23,11 @@ export interface KeyHolder {
   readonly isOfFirst: boolean;
 }
 
-/** Returns the committee in office, by seat. */
-export async function keyHolders({ contracts }: MeshLedger): Promise<readonly KeyHolder[]> {
+/** Returns the committee in office, by seat. @param known members whose names are shown */
+export async function keyHolders(
+  { contracts }: MeshLedger,
+  known: readonly GenesisMember[],
+): Promise<readonly KeyHolder[]> {
   const { anchor, groupKeys, registry } = contracts;
   const [{ committeeSize }, committee, candidates] = await Promise.all([
     anchor.parameters(),
@@ -31,7 +39,9 @@ export async function keyHolders({ contracts }: MeshLedger): Promise<readonly Ke
     seated.map(async ({ account, seat }) => {
       const { operator, endpoint } = await registry.validator(account);
       const position = candidates.indexOf(account) + 1;
-      return { seat, account, operator, endpoint, position, isOfFirst: position <= Number(committeeSize) };
+      const name = known.find((one) => one.account === account && one.operator === operator)?.name;
+      const isOfFirst = position <= Number(committeeSize);
+      return { seat, account, operator, ...(name !== undefined && { name }), endpoint, position, isOfFirst };
     }),
   );
 }
@@ -41,10 +51,11 @@ export function describeHolders(holders: readonly KeyHolder[]): string {
   const place = ({ position, isOfFirst }: KeyHolder): string =>
     `${isOfFirst ? "one of the first" : "a reserve or a later candidate"}: number ${position}`;
   const width = Math.max(0, ...holders.map(({ endpoint }) => endpoint.length));
+  const nameWidth = Math.max(0, ...holders.map((holder) => operatorName(holder).length));
   return holders
     .map((holder) => {
-      const { seat, account, operator, endpoint } = holder;
-      return `seat ${String(seat).padEnd(3)} ${account}  operator ${operator.slice(0, 18)}...  ${endpoint.padEnd(width)}  ${place(holder)}`;
+      const { seat, account, endpoint } = holder;
+      return `seat ${String(seat).padEnd(3)} ${account}  operator ${operatorName(holder).padEnd(nameWidth)}  ${visibleText(endpoint).padEnd(width)}  ${place(holder)}`;
     })
     .join("\n");
 }
@@ -54,6 +65,11 @@ export interface Terminal {
   readonly write: (text: string) => void;
   /** Undefined without a terminal: then no confirmation is requested. */
   readonly ask: ((question: string) => Promise<string>) | undefined;
+}
+
+/** Asks a question that has to be answered with yes; true without a terminal. */
+export async function agrees({ ask }: Pick<Terminal, "ask">, question: string): Promise<boolean> {
+  return ask === undefined || /^y(es)?$/i.test((await ask(`${question} [y/N] `)).trim());
 }
 
 /**
@@ -66,9 +82,7 @@ export async function confirmHolders(
   isAgreed: boolean,
 ): Promise<void> {
   write(`The root CA is about to certify the group keys of this committee:\n${describeHolders(holders)}\n`);
-  if (isAgreed || ask === undefined) return;
-  const answer = await ask("Are these the intended validators? [y/N] ");
-  if (/^y(es)?$/i.test(answer.trim())) return;
+  if (isAgreed || (await agrees({ ask }, "Are these the intended validators?"))) return;
   throw new SwarmkeepError("the group keys were not certified: the committee that holds them was not confirmed", {
     kind: "refused",
     code: "not-confirmed",

@@ -12,7 +12,7 @@ import { type MeshLedger, VALIDATOR_STATES, blockTime } from "../ledger.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "./parameters.js";
 import { type Presence, type Signing, askValidators, presenceOf, signingOf } from "./signing-check.js";
 
-const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
+export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
 
 export async function meshStatus(ledger: MeshLedger) {
   const { contracts, mesh, endpoint, addresses, places } = ledger;

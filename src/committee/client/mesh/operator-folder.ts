@@ -17,6 +17,7 @@
  * ignition/                   the deployment's journal
  * move.json, ignition-.../    parameters, contracts and journal of a move to other contracts
  * genesis.json                the document signed by the root
+ * payments.json               nonces of the payments to its validators and registrars
  * mesh.json                   the public mesh file, after the genesis
  * ```
  */

@@ -1,0 +1,201 @@
+/** `swarmkeep mesh found`, and its two halves `mesh deploy` and `mesh certify`. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { fingerprintOf } from "../../../base/runtime/mesh-file.js";
+import { parseCount, parseDuration } from "../../../base/runtime/option-values.js";
+import { type CommandContext, action, parseAmount, readInput } from "../../../cli/shared/command.js";
+import { checkedRpc } from "../../../cli/shared/options.js";
+import { text, withOperator } from "../../../cli/shared/sessions.js";
+import { ownTerminal } from "../../../cli/shared/terminal.js";
+import { withLedger, withSender } from "../../client/ledger.js";
+import { certifyGroupKeys, checkedCrlUrl } from "../../client/mesh/certification.js";
+import { awaitFirstKeys, expectFounders } from "../../client/mesh/first-keys.js";
+import { describeGenesis, payFounders, readFounders } from "../../client/mesh/founders.js";
+import { foundMesh } from "../../client/mesh/founding.js";
+import { parseMember, parseRegistrar } from "../../client/mesh/genesis.js";
+import { agrees, confirmHolders, keyHolders } from "../../client/mesh/key-holders.js";
+
+const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
+const CRL_URL = [
+  "--crl-url <address>",
+  "address of the certificate revocation list: http://<host>/crl/mesh.crl",
+] as const;
+
+interface DeployOptions {
+  readonly rpc: readonly string[];
+  readonly chainId: string;
+  readonly member: readonly string[];
+  readonly initialGrant?: readonly string[];
+  readonly ownNode?: boolean;
+  readonly confirmations: string;
+  readonly fund?: string;
+}
+
+interface CertifyOptions {
+  readonly crlUrl?: string;
+  readonly again?: boolean;
+  readonly yes?: boolean;
+}
+
+type FoundOptions = DeployOptions & CertifyOptions & { readonly wait: string };
+
+function withDeployOptions(command: Command): Command {
+  return command
+    .requiredOption(
+      "--rpc <url...>",
+      "endpoints of the ledger; they are written to mesh.json, so use none with credentials",
+    )
+    .requiredOption("--chain-id <number>", "id of the endpoints' chain")
+    .requiredOption(
+      "--member <file...>",
+      "member.json of each validator, in the order of seats: committee first, then reserves",
+    )
+    .option("--initial-grant <file...>", "initial-grant.json of each first registrar, as `fleet init --scope` wrote it")
+    .option(
+      "--fund <amount>",
+      "send each validator and registrar this amount for gas, such as 0.5ETH, and each validator the minimum stake; once",
+    )
+    .option("--own-node", "trust a single endpoint, because it is your own node")
+    .option("--confirmations <number>", "confirmations to wait for after a deployment", "5");
+}
+
+export function registerFounding(group: Command): void {
+  withDeployOptions(
+    group
+      .command("found")
+      .description("deploy a mesh, wait for its validators' keys, and certify them; repeat the command to continue"),
+  )
+    .option(...CRL_URL)
+    .option("--wait <time>", "how long to wait for the validators before the command exits", "24h")
+    .option("--yes", "do not ask for confirmation of the genesis and of the committee")
+    .action(action(found));
+  withDeployOptions(
+    group
+      .command("deploy")
+      .description("deploy the contracts and start the mesh, the first half of `found`; repeat it after a failure"),
+  ).action(
+    action<DeployOptions>(async (context, options) => {
+      const { value, lines } = await deploy(context, options, false);
+      const next = `next         swarmkeep validator run for each validator, then ${context.next("mesh certify")}`;
+      context.print(value, [...lines, next].join("\n"));
+    }),
+  );
+  group
+    .command("certify")
+    .description("certify the group keys with the root CA after a key ceremony, the second half of `found`")
+    .option(...CRL_URL)
+    .option("--again", "certify the keys again, after members or the revocation list moved")
+    .option("--yes", "do not ask for confirmation of the committee that holds the keys")
+    .action(
+      action<CertifyOptions>(async (context, options) => {
+        const { value, lines } = await certify(context, options, false);
+        context.print(value, lines.join("\n"));
+      }),
+    );
+}
+
+async function found(context: CommandContext, options: FoundOptions): Promise<void> {
+  const seconds = parseDuration(options.wait, "--wait", WAIT);
+  if (options.crlUrl !== undefined) checkedCrlUrl(options.crlUrl);
+  const { mesh, members, value, lines } = await deploy(context, options, options.yes !== true);
+  const waiting = "waiting      until the validators run (swarmkeep validator run) and have generated the group keys";
+  if (context.globals.json !== true) context.print({}, [...lines, waiting].join("\n"));
+  // The folder is closed meanwhile, so that other commands can use it.
+  await withLedger(mesh, (ledger) => awaitFirstKeys(ledger, members, seconds));
+  const certified = await certify(context, options, true);
+  const fingerprint = `root CA      SHA-256 ${bytesToHex(mesh.rootFingerprint)}; devices and verifiers trust this value`;
+  context.print({ ...value, ...certified.value }, [...certified.lines, fingerprint].join("\n"));
+}
+
+/** @param asks whether a terminal has to confirm the genesis */
+async function deploy(context: CommandContext, options: DeployOptions, asks: boolean) {
+  const chainId = BigInt(parseCount(options.chainId, "--chain-id"));
+  const confirmations = parseCount(options.confirmations, "--confirmations", 1_000);
+  const fund = options.fund === undefined ? undefined : parseAmount(options.fund, "--fund");
+  for (const url of options.rpc) checkedRpc(url);
+  if (options.rpc.length === 1 && options.ownNode !== true) {
+    throw new SwarmkeepError("a single endpoint is trusted only if it is your own node", {
+      kind: "usage",
+      code: "too-few-endpoints",
+      advice: "Add --own-node if it is, or give two or more independent endpoints.",
+    });
+  }
+  const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
+  const members = await Promise.all(options.member.map(async (path) => parseMember(await read(path), path)));
+  const registrars = await Promise.all(
+    (options.initialGrant ?? []).map(async (path) => parseRegistrar(await read(path), path)),
+  );
+  const terminal = ownTerminal();
+  const isJson = context.globals.json === true;
+  return withOperator(context, async (operator) => {
+    const { mesh, addresses } = await foundMesh(operator, {
+      rpc: options.rpc,
+      chainId,
+      ownNode: options.ownNode === true,
+      members,
+      registrars,
+      confirmations,
+      fund,
+      onWait: (what) => void (isJson || terminal.write(`${what}\n`)),
+      async confirm(plan) {
+        if (!isJson || (asks && terminal.ask !== undefined)) terminal.write(describeGenesis(plan, fund));
+        if (!asks || (await agrees(terminal, "Found this mesh?"))) return;
+        throw new SwarmkeepError("the genesis was not confirmed: nothing was signed", {
+          kind: "refused",
+          code: "not-confirmed",
+          advice: "Correct the member files, the grants or the parameters, and run the command again.",
+        });
+      },
+    });
+    if (fund !== undefined) {
+      await withLedger(mesh, (ledger) =>
+        withSender(ledger.endpoint, operator.wallet, (sender) => payFounders(operator.folder, ledger, sender, fund)),
+      );
+    }
+    const path = operator.folder.file("mesh.json");
+    return {
+      mesh,
+      // A repeated command may name other files than those that the root has signed.
+      members: (await readFounders(operator.folder)).members,
+      value: { meshId: mesh.meshId, meshFile: path, contracts: { ...addresses } },
+      lines: [
+        `mesh         ${toHex0x(mesh.meshId)}`,
+        ...Object.entries(addresses).map(([name, address]) => `${name.padEnd(12)} ${address}`),
+        `mesh file    ${path}; distribute it to validators, registrars and verifiers`,
+      ],
+    };
+  });
+}
+
+/** @param isFounding whether only members of the genesis may hold the keys */
+function certify(context: CommandContext, { crlUrl, again, yes = false }: CertifyOptions, isFounding: boolean) {
+  return withOperator(context, async (operator) => {
+    const { members } = await readFounders(operator.folder);
+    const { facts, certificate, receipt } = await withLedger(await operator.meshFile(), (ledger) =>
+      withSender(ledger.endpoint, operator.wallet, (sender) =>
+        certifyGroupKeys(ledger, operator.root, sender, {
+          crlUrl,
+          again,
+          async confirm() {
+            const holders = await keyHolders(ledger, members);
+            if (isFounding) expectFounders(holders, members);
+            await confirmHolders(holders, ownTerminal(), yes);
+          },
+        }),
+      ),
+    );
+    const { bls, ed25519 } = facts.keys;
+    return {
+      value: { generation: facts.generation, bls, ed25519, certificate, transaction: receipt?.transactionHash },
+      lines: [
+        `generation   ${facts.generation}${receipt === undefined ? ", already certified" : ""}`,
+        `BLS key      ${bytesToHex(bls)}`,
+        `Ed25519 key  ${bytesToHex(ed25519)}`,
+        `certificate  SHA-256 ${bytesToHex(fingerprintOf(certificate))}`,
+      ],
+    };
+  });
+}
