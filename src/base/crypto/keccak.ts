@@ -1,5 +1,5 @@
 /**
- * Keccak-256 for large Merkle trees. Programs that build them replace the portable implementation by one in
+ * Keccak-256 for large Merkle trees. Programs that build them, or check many paths, replace the portable implementation by one in
  * WebAssembly, some nine times faster and with the same results (`src/base/runtime/wasm-keccak.ts`). That one keeps its
  * last input in memory, so keys and codes are hashed with `@noble/hashes` directly.
  */

@@ -9,6 +9,7 @@ import type { ContractName } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import type { Places } from "./places.js";
 import { batchHash, type Batch, type Fleet, type Projection } from "./projection.js";
+import { ProvenStorage } from "./proven-storage.js";
 import type { LedgerSource } from "./source.js";
 import { wordHex, type VerifiedHeader } from "./state-proof.js";
 import { FLEET_SLOTS, OFFICE_SLOTS, REVOCATION_SLOTS, bitsOf } from "./storage-layout.js";
@@ -43,6 +44,8 @@ export class MeshReader {
   readonly #places: Pick<Places, "at">;
   /** Proven batches and policies, by fleet and batch; they never change. */
   readonly #provenBatches = new Set<string>();
+  /** Nearly each certificate needs another word of the revocation list. */
+  readonly #revocations = new ProvenStorage();
 
   constructor(source: LedgerSource, places: Pick<Places, "at">) {
     this.#source = source;
@@ -52,7 +55,8 @@ export class MeshReader {
   /** Both bitmaps of some words of the revocation list. */
   async revocationWords(words: readonly number[], block: VerifiedHeader): Promise<readonly RevocationWord[]> {
     const slots = words.flatMap((word) => [REVOCATION_SLOTS.revoked(word), REVOCATION_SLOTS.held(word)]);
-    const values = await this.storage("revocations", slots, block);
+    const { revocations } = this.#places.at(block.number).addresses;
+    const values = await this.#source.storage(revocations, slots, block, this.#revocations);
     return words.map((_, index) => ({ revoked: values[2 * index] ?? 0n, held: values[2 * index + 1] ?? 0n }));
   }
 

@@ -11,6 +11,7 @@ import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
 import { expectLogsServed, expectNotPruned } from "./node-history.js";
 import { LAG_BLOCKS } from "./pruning.js";
+import type { ProvenStorage } from "./proven-storage.js";
 import { verifyAccount, verifyHeader, verifyStorage, type VerifiedHeader } from "./state-proof.js";
 
 export interface SourceOptions {
@@ -136,9 +137,17 @@ export class LedgerSource {
   /**
    * Reads words of a contract's storage at a block and verifies each against the block's state root, so a single
    * endpoint is enough.
+   * @param known earlier proofs, which save the request if they show all words, and to which the new ones are added
    * @throws LedgerError `bad-proof` if an endpoint returns a wrong value
    */
-  async storage(address: string, slots: readonly bigint[], block: VerifiedHeader): Promise<readonly bigint[]> {
+  async storage(
+    address: string,
+    slots: readonly bigint[],
+    block: VerifiedHeader,
+    known?: ProvenStorage,
+  ): Promise<readonly bigint[]> {
+    const words = known?.read(block.stateRoot, address, slots);
+    if (words !== undefined) return words;
     return this.#any(async (endpoint) => {
       const keys = slots.map((slot) => toBeHex(slot, 32));
       const result = await endpoint.send("eth_getProof", [address, keys, hexNumber(block.number)]);
@@ -147,7 +156,8 @@ export class LedgerSource {
       if (!Array.isArray(entries) || entries.length !== slots.length) {
         throw new LedgerError("bad-proof", `${endpoint.label} did not prove the ${slots.length} requested slots`);
       }
-      return slots.map((slot, index) => verifyStorage(account.storageRoot, slot, entries[index]));
+      known?.proven(block.stateRoot, address, account.storageRoot);
+      return slots.map((slot, index) => verifyStorage(account.storageRoot, slot, entries[index], known?.nodes));
     });
   }
 

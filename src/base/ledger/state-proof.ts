@@ -9,7 +9,7 @@ import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { isJsonObject } from "../statements/json.js";
 import { badHeader, hashHeader, isHex } from "./block-header.js";
 import { LedgerError } from "./errors.js";
-import { EMPTY_TRIE_ROOT, badProof, verifyTrieProof } from "./trie-proof.js";
+import { EMPTY_TRIE_ROOT, type TrieNodes, UNKNOWN, badProof, readKnownTrie, verifyTrieProof } from "./trie-proof.js";
 
 /** keccak256 of the empty string: the code hash of an account without code. */
 export const EMPTY_CODE_HASH = "0xc5d2460186f7233c927e7db2dcc703c0e500b653ca82273b7bfad8045d85a470";
@@ -133,25 +133,32 @@ function decodeAccount(rlp: string): ProvenAccount {
 /**
  * Verifies one entry of `storageProof` of an `eth_getProof` result.
  * @param slot the storage slot, an integer
+ * @param known receives the verified nodes
  * @returns the word in the slot; 0 if the proof shows that the slot is empty
  * @throws LedgerError `bad-proof`, also if `key` or `value` beside the proof contradict it
  */
-export function verifyStorage(storageRoot: string, slot: bigint, entry: unknown): bigint {
+export function verifyStorage(storageRoot: string, slot: bigint, entry: unknown, known?: TrieNodes): bigint {
   if (!isJsonObject(entry)) throw badProof("the endpoint's storage proof is not an object");
   if (claimedInteger(entry["key"]) !== slot) throw badProof(`the endpoint did not prove slot ${toBeHex(slot)}`);
-  const rlp = verifyTrieProof(storageRoot.toLowerCase(), toBeHex(slot, 32), nodesOf(entry["proof"]));
-  let word = 0n;
-  if (rlp !== undefined) {
-    try {
-      word = toInteger(decodeRlp(rlp));
-    } catch (cause) {
-      throw new LedgerError("bad-proof", `the word in slot ${toBeHex(slot)} is not RLP`, {}, cause);
-    }
-  }
+  const word = wordIn(slot, verifyTrieProof(storageRoot.toLowerCase(), wordHex(slot), nodesOf(entry["proof"]), known));
   if (claimedInteger(entry["value"]) !== word) {
     throw badProof(`the endpoint's value of slot ${toBeHex(slot)} does not match its proof`, { slot, proven: word });
   }
   return word;
+}
+
+/** Returns the word in a slot from the nodes of earlier proofs; undefined if they do not show it. */
+export function knownStorage(storageRoot: string, slot: bigint, known: TrieNodes): bigint | undefined {
+  const rlp = readKnownTrie(storageRoot.toLowerCase(), wordHex(slot), known);
+  return rlp === UNKNOWN ? undefined : wordIn(slot, rlp);
+}
+
+function wordIn(slot: bigint, rlp: string | undefined): bigint {
+  try {
+    return rlp === undefined ? 0n : toInteger(decodeRlp(rlp));
+  } catch (cause) {
+    throw new LedgerError("bad-proof", `the word in slot ${toBeHex(slot)} is not RLP`, {}, cause);
+  }
 }
 
 /** A 256-bit word as 32 bytes, big-endian. */

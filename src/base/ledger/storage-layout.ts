@@ -2,11 +2,13 @@
  * Storage slots of the values that members prove before they sign, and the packing of their words, as laid out by the
  * compiler (Solidity documentation, "Layout of State Variables in Storage"). A test compares this with the contracts.
  */
-import { AbiCoder, keccak256 } from "ethers";
+import { concatBytes, toBytes } from "../crypto/bytes.js";
+import { treeKeccak } from "../crypto/keccak.js";
+import { toHex0x } from "../encoding/hex.js";
 
 /** Slot of `key` in the mapping at `slot`. */
 export function mappingSlot(key: bigint, slot: bigint): bigint {
-  return BigInt(keccak256(AbiCoder.defaultAbiCoder().encode(["uint256", "uint256"], [key, slot])));
+  return BigInt(toHex0x(treeKeccak(concatBytes(toBytes(key, 32), toBytes(slot, 32)))));
 }
 
 /** Extracts `bits` bits of a word from bit `from` on; 0 is the least significant. */

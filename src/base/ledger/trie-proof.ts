@@ -2,8 +2,10 @@
  * Verifies Merkle-Patricia proofs of the value under a key of a trie with a known root, or of its absence (Ethereum
  * Yellow Paper, appendices C and D; EIP-1186 for the format of the proof).
  */
-import { decodeRlp, keccak256, type RlpStructuredData } from "ethers";
+import { decodeRlp, type RlpStructuredData } from "ethers";
 
+import { treeKeccak } from "../crypto/keccak.js";
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { LedgerError } from "./errors.js";
 
 /** keccak256 of the RLP of an empty string: the root of an empty trie. */
@@ -11,6 +13,15 @@ export const EMPTY_TRIE_ROOT = "0x56e81f171bcc55a6ff8345e692c0f86e5b48e01b996cad
 export function badProof(message: string, details: Record<string, unknown> = {}): LedgerError {
   return new LedgerError("bad-proof", message, details);
 }
+
+export type TrieNode = readonly RlpStructuredData[];
+/** Verified nodes by their hash. */
+export type TrieNodes = Map<string, TrieNode>;
+
+const keccak256 = (hex: string): string => toHex0x(treeKeccak(fromHex0x(hex)));
+
+/** Result of a walk that has reached a node which it does not have. */
+export const UNKNOWN = Symbol("unknown");
 
 /** The nodes of a proof, and how many of them were used. */
 interface ProofWalk {
@@ -36,12 +47,8 @@ function decodeNibbles(encoded: RlpStructuredData): { nibbles: number[]; leaf: b
   return { nibbles: digits.slice(flag % 2 === 0 ? 2 : 1), leaf: flag >= 2 };
 }
 
-/**
- * Returns the referenced node: the reference itself if it is embedded (under 32 bytes), else the next node of the
- * proof, whose hash must match.
- */
-function resolve(reference: RlpStructuredData, walk: ProofWalk): readonly RlpStructuredData[] {
-  if (Array.isArray(reference)) return reference;
+/** Returns the next node of the proof, whose hash must be `reference`. */
+function nextNode(reference: string, walk: ProofWalk): TrieNode {
   const bytes = walk.nodes[walk.used];
   if (bytes === undefined) throw badProof("the proof ends before the key", { nodes: walk.nodes.length });
   if (keccak256(bytes) !== reference) {
@@ -62,27 +69,47 @@ function resolve(reference: RlpStructuredData, walk: ProofWalk): readonly RlpStr
  * Follows a proof from `root` along keccak256(`key`).
  * @param key the key before hashing: an address or a 32-byte slot, in hex
  * @param nodes RLP of the nodes from the root down, in hex
+ * @param known receives the verified nodes
  * @returns the RLP of the value under the key, in hex, or `undefined` if the proof shows that there is none
  * @throws LedgerError `bad-proof` if it shows neither, or contains unused nodes
  */
-export function verifyTrieProof(root: string, key: string, nodes: readonly string[]): string | undefined {
-  const walk: ProofWalk = { nodes, used: 0 };
-  const value = walkTrie(root, key, walk);
+export function verifyTrieProof(
+  root: string,
+  key: string,
+  nodes: readonly string[],
+  known?: TrieNodes,
+): string | undefined {
+  // Only some nodes send the single node of an empty trie.
+  const walk: ProofWalk = { nodes, used: root === EMPTY_TRIE_ROOT && nodes.join() === "0x80" ? 1 : 0 };
+  const value = walkTrie<never>(root, key, (hash) => {
+    const node = nextNode(hash, walk);
+    known?.set(hash, node);
+    return node;
+  });
   if (walk.used !== nodes.length) {
     throw badProof(`the proof has ${nodes.length} nodes, but only ${walk.used} lead to the key`);
   }
   return value;
 }
 
-function walkTrie(root: string, key: string, walk: ProofWalk): string | undefined {
-  if (root === EMPTY_TRIE_ROOT) {
-    // Only some nodes send the single node of an empty trie.
-    if (walk.nodes.length === 1 && walk.nodes[0] === "0x80") walk.used = 1;
-    return undefined;
-  }
+/** Like `verifyTrieProof`, with the nodes of earlier proofs. */
+export function readKnownTrie(root: string, key: string, known: TrieNodes): string | undefined | typeof UNKNOWN {
+  return walkTrie(root, key, (hash) => known.get(hash) ?? UNKNOWN);
+}
+
+function walkTrie<Missing extends symbol>(
+  root: string,
+  key: string,
+  nodeOf: (hash: string) => TrieNode | Missing,
+): string | undefined | Missing {
+  if (root === EMPTY_TRIE_ROOT) return undefined;
+  // Nodes below 32 bytes are embedded in their parent.
+  const resolve = (reference: RlpStructuredData): TrieNode | Missing =>
+    typeof reference === "string" ? nodeOf(reference) : reference;
   let path = pathOf(key);
-  let node = resolve(root, walk);
+  let node = resolve(root);
   for (;;) {
+    if (typeof node === "symbol") return node;
     if (node.length === 17) {
       const [nibble, ...rest] = path;
       // Keys are hashes of the same length, so a branch never has a value.
@@ -90,7 +117,7 @@ function walkTrie(root: string, key: string, walk: ProofWalk): string | undefine
       if (child === undefined) throw badProof("the trie is deeper than its keys are long");
       if (child === "0x") return undefined;
       path = rest;
-      node = resolve(child, walk);
+      node = resolve(child);
       continue;
     }
     const [encodedPath, content] = node;
@@ -102,7 +129,7 @@ function walkTrie(root: string, key: string, walk: ProofWalk): string | undefine
     if (!shared) return undefined;
     path = path.slice(nibbles.length);
     if (!leaf) {
-      node = resolve(content, walk);
+      node = resolve(content);
       continue;
     }
     if (path.length !== 0 || typeof content !== "string" || content === "0x") {

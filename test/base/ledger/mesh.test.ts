@@ -181,6 +181,37 @@ describe("ledger layer on a mesh", () => {
     expect(projection.listDiffers(before.number, after.number)).to.equal(true);
   });
 
+  it("reads further words from the nodes of earlier proofs, and only under the root of their block", async () => {
+    const own = new MeshReader(source, Places.of(addresses));
+    const proofs = (): number => proxy.calls.filter(({ method }) => method === "eth_getProof").length;
+    const words = Array.from({ length: 200 }, (_, i) => i);
+    async function heldAt(block: Awaited<ReturnType<LedgerSource["finalised"]>>) {
+      const [before, held] = [proofs(), [] as bigint[]];
+      for (const one of words) held.push((await own.revocationWords([one], block))[0]!.held);
+      return { held, requests: proofs() - before };
+    }
+    const before = await source.finalised();
+    const first = await heldAt(before);
+    // The trie has a few words, and so a few nodes.
+    expect(first.requests).to.be.within(1, 10);
+    expect(await heldAt(before)).to.deep.equal({ held: first.held, requests: 0 });
+
+    const registrar = mesh.revocations.connect(mesh.registrar);
+    await registrar.hold(await batchOf(0n), [1], [4n]);
+    const after = await source.finalised();
+    // An endpoint that repeats the proof of the earlier block.
+    const stale = await endpoint.send(
+      "eth_getProof",
+      proxy.calls.findLast(({ method }) => method === "eth_getProof")!.params as unknown[],
+    );
+    proxy.lie = ({ method }, result) => (method === "eth_getProof" ? stale : result);
+    expect((await failure(own.revocationWords([1], after))).code).to.equal("bad-proof");
+    proxy.lie = (_call, result) => result;
+    expect((await heldAt(after)).held).to.deep.equal(first.held.with(1, 4n));
+    expect(await heldAt(before)).to.deep.equal({ held: first.held, requests: 0 });
+    await registrar.release(await batchOf(0n), [1], [4n]);
+  });
+
   it("detects a node that hides a revocation from the logs", async () => {
     proxy.lie = ({ method }, result) =>
       method === "eth_getLogs"

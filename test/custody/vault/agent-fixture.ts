@@ -59,9 +59,16 @@ export function runAt(
   return run("env", ["-i", ...variables, "VAULT_MAX_RETRIES=0", ...words], input, 120);
 }
 
+/** Vault and its built-in drivers would look for updates and for the metadata service of a cloud. */
+const OFFLINE = {
+  CHECKPOINT_DISABLE: "1",
+  AWS_EC2_METADATA_DISABLED: "true",
+  SNOWFLAKE_DISABLE_PLATFORM_DETECTION: "true",
+};
+
 /** Starts `vault server`, and waits until its output has `ready`. Returns the function that stops it. */
 export async function startVault(home: string, words: readonly string[], ready: string): Promise<() => Promise<void>> {
-  const child = spawn("vault", ["server", ...words], { env: { PATH: process.env["PATH"], HOME: home } });
+  const child = spawn("vault", ["server", ...words], { env: { PATH: process.env["PATH"], HOME: home, ...OFFLINE } });
   const exited = once(child, "exit");
   let output = "";
   await new Promise<void>((resolve, reject) => {

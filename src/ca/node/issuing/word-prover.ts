@@ -6,6 +6,7 @@ import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { isPassing } from "../../../base/ledger/errors.js";
 import type { MeshReader } from "../../../base/ledger/mesh-reader.js";
 import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
+import { loadWasmKeccak } from "../../../base/runtime/wasm-keccak.js";
 import { deviceRevoked } from "../../../base/statements/errors.js";
 import type { SigningStatus } from "../../../committee/node/published.js";
 
@@ -41,6 +42,8 @@ export class WordProver {
 
   /** @throws SwarmkeepError `revoked`; LedgerError `bad-proof` if logs and state differ, and errors of reading */
   async prove(index: number, header: VerifiedHeader): Promise<void> {
+    // Paths in the manifest and in the trie take some 25 hashes for each certificate.
+    void loadWasmKeccak();
     await this.#proveBatch(index, header);
     const effective = await this.#word(Math.floor(index / 256), header);
     if (((effective >> BigInt(index % 256)) & 1n) === 0n) return;
