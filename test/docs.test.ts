@@ -5,7 +5,6 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import * as verify from "../src/api/verify.js";
 import { CLAIM, COSE_ALG, COSE_TYP, JOIN_METHOD, REVOCATION_REASON } from "../src/base/statements/cose.js";
 import { X509_OID } from "../src/base/statements/x509.js";
 import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
@@ -13,6 +12,7 @@ import { quorumOf } from "../src/base/statements/quorum.js";
 import { DST, TAG } from "../src/base/statements/tags.js";
 import { commandsPage } from "./docs/commands-page.js";
 import { errorsPage } from "./docs/errors-page.js";
+import { run } from "./tools.js";
 
 const project = join(dirname(fileURLToPath(import.meta.url)), "..");
 const docs = readdirSync(join(project, "docs"), { recursive: true, encoding: "utf8" }).filter((name) =>
@@ -21,7 +21,7 @@ const docs = readdirSync(join(project, "docs"), { recursive: true, encoding: "ut
 const ofParts = readdirSync(join(project, "src"))
   .map((part) => join("src", part, "README.md"))
   .filter((page) => existsSync(join(project, page)));
-const pages = ["README.md", "CONTRIBUTING.md", ...docs.map((name) => join("docs", name)), ...ofParts];
+const pages = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...docs.map((name) => join("docs", name)), ...ofParts];
 
 /** Returns all paths and tables of paths in the cores of the parts: constants named `PATH` or `..._PATH`. */
 function pathsOfRoutes(): string[] {
@@ -161,29 +161,12 @@ describe("generated pages (UPDATE_DOCS=1 updates them)", () => {
 });
 
 describe("README.md", () => {
-  it("has an example that verifies the presentation of docs/examples", async () => {
-    const [, code = ""] = /```ts\n([^]*?)```/.exec(read("README.md")) ?? [];
-    const [, names = "", body = ""] = /^import \{([^}]*)\} from "swarmkeep\/verify";\n([^]*)$/.exec(code) ?? [];
-    const example = (name: string): Record<string, string> =>
-      JSON.parse(read(`docs/examples/${name}.json`)) as Record<string, string>;
-    const bytes = (hex: string | undefined): Uint8Array => Uint8Array.from(Buffer.from(hex ?? "", "hex"));
-    const { bundle, rootFingerprint } = example("bundle");
-    const { challenge, bls, now } = example("presentation");
-    const printed: string[] = [];
-    const given = {
-      ...Object.fromEntries(
-        names.split(",").map((name) => [name.trim(), (verify as Record<string, unknown>)[name.trim()]]),
-      ),
-      bundle: bytes(bundle),
-      rootFingerprint: bytes(rootFingerprint),
-      now,
-      presentation: bytes(bls),
-      challenge: bytes(challenge),
-      console: { log: (line: string) => printed.push(line) },
-    };
-    // Runs the text of the page like a reader.
-    new Function(...Object.keys(given), body)(...Object.values(given));
-    expect(printed).to.deep.equal(["device 260 of geo:u33d"]);
+  it("has an example that runs as it stands, and prints what its comment says", async () => {
+    const [, code = ""] = /```js\n([^]*?)```/.exec(read("README.md")) ?? [];
+    expect(code).to.contain("// device 260 of geo:u33d");
+    // In the checkout, `swarmkeep` resolves to the built package.
+    const ran = await run(process.execPath, ["--input-type=module"], code);
+    expect([ran.code, ran.stdout], ran.stderr).to.deep.equal([0, "device 260 of geo:u33d\n"]);
   });
 });
 

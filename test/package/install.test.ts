@@ -7,7 +7,6 @@ import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, readdirSync, symlinkSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
@@ -15,6 +14,9 @@ import { expect } from "chai";
 import { OWN_CONTEXTS, guarded } from "../e2e/processes.js";
 import { withMbedTls } from "../ca/coap/clients.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { ON_ONE_MACHINE, TUTORIAL } from "../docs/guides/pages.js";
+import { type TutorialMesh, startTutorial } from "../docs/guides/tutorial.js";
+import { withTool } from "../tools.js";
 import { missingTargets } from "./targets.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
@@ -89,7 +91,6 @@ describe("the package", function () {
   let full: string;
   /** Installed with `--omit=optional`, as on a device. */
   let device: string;
-  let mesh: ChildProcess | undefined;
 
   before(async () => {
     fromGit = await project("from-git");
@@ -108,13 +109,7 @@ describe("the package", function () {
     await run(`${INSTALL} --omit=optional ${tarball}`, device, OLDER);
   });
 
-  after(async () => {
-    if (mesh?.exitCode === null) {
-      mesh.kill("SIGTERM");
-      await once(mesh, "exit");
-    }
-    await removeScratchFolders();
-  });
+  after(removeScratchFolders);
 
   for (const [which, path] of Object.entries({ "the machine's Node": OLDER, "the checkout's Node": NEWER })) {
     it(`has a program that runs with ${which}, from git, from a tarball and without optional packages`, async () => {
@@ -146,7 +141,7 @@ describe("the package", function () {
     const programs = files
       .filter((name) => name.endsWith(".js"))
       .map((name) => readFileSync(join(folder, name), "utf8"));
-    const named = new Set(programs.flatMap((code) => code.match(/docs\/[a-z-]+\.md/g) ?? []));
+    const named = new Set(programs.flatMap((code) => code.match(/docs\/[a-z/-]+\.md/g) ?? []));
     expect([...named].filter((name) => !files.includes(name))).to.deep.equal([]);
     expect(
       missingTargets(
@@ -196,37 +191,38 @@ describe("the package", function () {
     }
   });
 
-  describe("with a local mesh", () => {
-    let data: string;
+  describe("with the mesh of the tutorial", () => {
+    let mesh: TutorialMesh;
     /** Of the global installation. */
     let prefix: string;
-    let ready: { readonly rpc: string; readonly next: readonly string[] };
 
     before(async () => {
       // Installed first, since the mesh takes processor time while it runs.
       prefix = await scratchFolder();
       await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix, NEWER);
-      data = join(await scratchFolder(), "mesh");
-      mesh = start(`swarmkeep up --json --data ${data}`, full, [programs(full), ...OLDER]);
-      const lines = createInterface({ input: mesh.stdout as NodeJS.ReadableStream });
-      let said = "";
-      mesh.stderr?.on("data", (part: Buffer) => (said += part.toString()));
-      for await (const line of lines) {
-        const state = JSON.parse(line) as { ready?: boolean };
-        if (state.ready === true) {
-          ready = state as typeof ready;
-          return;
-        }
-      }
-      throw new Error(`the mesh did not come up: ${said}`);
+      mesh = await startTutorial([programs(full), ...OLDER].join(delimiter));
     });
+    after(() => mesh?.close());
+
+    withTool(
+      "nginx",
+      "the tutorial",
+      () => {
+        it("gives the results of the tutorial, and of the guides for one machine", async () => {
+          for (const page of [TUTORIAL, ...ON_ONE_MACHINE]) await mesh.follow(page);
+        });
+      },
+      "-v",
+    );
 
     for (const [which, path] of Object.entries({ "the machine's Node": OLDER, "the checkout's Node": NEWER })) {
       it(`certifies a device that has no optional packages, with ${which}`, async () => {
         const name = `device-${path.length}`;
         const at = [programs(device), ...path];
         const said: string[] = [];
-        for (const line of ready.next.map((one) => one.replaceAll("device-1", name))) {
+        const steps = mesh.printed.replaceAll("device-1", name).match(/(?<=^ {2})\S+ (fleet|device|cert) .*$/gm) ?? [];
+        expect(steps).to.have.length(6);
+        for (const line of steps) {
           const isOfDevice = /^\S+ (device|cert) /.test(line);
           said.push(await run(line, device, isOfDevice ? at : [programs(full), ...OLDER]));
           if (line.includes(" device enroll ")) said.push(await run(line.replace("enroll", "renew"), device, at));
@@ -238,6 +234,7 @@ describe("the package", function () {
     it("deploys another mesh from a global installation", async () => {
       const at = [join(prefix, "bin"), ...NEWER];
       const operator = join(prefix, "operator");
+      const [, rpc = ""] = /^chain +(http:[^,]+),/m.exec(mesh.printed) ?? [];
       await writeFile(join(prefix, "passphrase"), "correct horse battery staple\n", { mode: 0o600 });
       const forOperator = `--data ${operator} --passphrase-file ${join(prefix, "passphrase")}`;
       await run(`swarmkeep mesh init --local --fast-keystore ${forOperator}`, prefix, at);
@@ -247,13 +244,13 @@ describe("the package", function () {
       const { address } = JSON.parse(readFileSync(join(operator, "account.json"), "utf8")) as { address: string };
       const params = [`0x${address.replace(/^0x/, "")}`, `0x${(10n ** 20n).toString(16)}`];
       const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "anvil_setBalance", params });
-      await fetch(ready.rpc, { method: "POST", headers: { "content-type": "application/json" }, body });
-      const members = [1, 2, 3, 4].map((number) => join(data, "validators", String(number), "member.json"));
-      const network = `--rpc ${ready.rpc} --chain-id 31337 --own-node --confirmations 1`;
+      await fetch(rpc, { method: "POST", headers: { "content-type": "application/json" }, body });
+      const members = [1, 2, 3, 4].map((number) => join(mesh.folder, "validators", String(number), "member.json"));
+      const network = `--rpc ${rpc} --chain-id 31337 --own-node --confirmations 1`;
       await run(`swarmkeep mesh deploy ${forOperator} ${network} --member ${members.join(" ")}`, prefix, at);
       const made = JSON.parse(readFileSync(join(operator, "mesh.json"), "utf8")) as { anchor: string };
       const code = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "eth_getCode", params: [made.anchor, "latest"] });
-      const answer = await fetch(ready.rpc, {
+      const answer = await fetch(rpc, {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: code,
