@@ -28,6 +28,7 @@ const ROLES = {
   device: "On devices and gateways:",
   custody: "For keys in custody:",
   verifier: "For verifiers and auditors:",
+  folders: "For any data folder:",
   shell: "For your shell:",
 } as const;
 
@@ -149,6 +150,24 @@ const GROUPS: readonly GroupEntry[] = [
     load: () => import("../committee/cli/beacon.js"),
   },
   {
+    name: "backup",
+    role: "folders",
+    summary: "write a backup, also of a folder in use",
+    load: () => ofFolders("registerBackup"),
+  },
+  {
+    name: "restore",
+    role: "folders",
+    summary: "restore a folder from its backup",
+    load: () => ofFolders("registerRestore"),
+  },
+  {
+    name: "passphrase",
+    role: "folders",
+    summary: "change the passphrase of a folder",
+    load: () => ofFolders("registerPassphrase"),
+  },
+  {
     name: "context",
     role: "shell",
     summary: "name a folder, a mesh file and a passphrase file",
@@ -167,6 +186,10 @@ const GROUPS: readonly GroupEntry[] = [
 async function describing(name: "registerCompletion" | "registerMan"): Promise<CommandGroup> {
   const commands = await import("./help/commands.js");
   return { register: (group) => commands[name](group, wholeProgram) };
+}
+
+async function ofFolders(name: "registerBackup" | "registerRestore" | "registerPassphrase"): Promise<CommandGroup> {
+  return { register: (await import("./folders/commands.js"))[name] };
 }
 
 const USAGE_ERROR = 2;

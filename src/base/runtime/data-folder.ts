@@ -15,9 +15,11 @@ import {
 } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { type Lock, takeLock } from "./lock.js";
+import { completeResealed } from "./resealed.js";
 
 /** Increased when a newer program writes data that older ones cannot read. */
 const FORMAT = 1;
+const RESTORED_FILE = "restored.json";
 
 export interface DataFolder {
   readonly path: string;
@@ -49,6 +51,7 @@ export async function openDataFolder(
     await chmod(root, PRIVATE_FOLDER);
     await sweepTemporaries(root, isLocked);
     await checkVersion(root, role);
+    await completeResealed(root);
   } catch (error) {
     await lock.release();
     throw fileError(root, error);
@@ -91,6 +94,37 @@ export async function hasDataFolder(path: string): Promise<boolean> {
   );
 }
 
+/** Returns the role of an existing data folder. @throws SwarmkeepError `no-data-folder`, `folder-newer`, `folder-damaged` */
+export async function roleOfFolder(path: string): Promise<string> {
+  const root = resolve(path);
+  const content = await readIfPresent(join(root, "folder.json"), 4096);
+  if (content !== undefined) return roleIn(root, content);
+  throw new SwarmkeepError(`${root} is not a data folder: it has no folder.json`, {
+    kind: "usage",
+    code: "no-data-folder",
+    advice: "Give --data the folder that `init` or `up` has created.",
+    details: { root },
+  });
+}
+
+/** Records that a folder is a restored backup. @param backedUpAt seconds since 1970 */
+export function markAsRestored(path: string, backedUpAt: number): Promise<void> {
+  const restoredAt = Math.floor(Date.now() / 1_000);
+  return writeAtomically(join(path, RESTORED_FILE), `${JSON.stringify({ backedUpAt, restoredAt })}\n`);
+}
+
+/**
+ * Returns when a folder was last restored, in seconds since 1970: its counters of the time before may be too low.
+ * @throws SwarmkeepError `folder-damaged`
+ */
+export async function restoredAt(path: string): Promise<number | undefined> {
+  const content = await readIfPresent(join(path, RESTORED_FILE), 4096);
+  if (content === undefined) return undefined;
+  const time = /"restoredAt":\s*(\d+)/.exec(Buffer.from(content).toString("utf8"))?.[1];
+  if (time === undefined) throw damaged(join(path, RESTORED_FILE));
+  return Number(time);
+}
+
 /** Renames an unused folder to `<path>.<time>`, to free its path and keep its content. */
 export async function setAside(path: string, now: Date = new Date()): Promise<string> {
   const root = resolve(path);
@@ -128,15 +162,29 @@ async function checkVersion(root: string, role: string): Promise<void> {
     await writeAtomically(path, `${JSON.stringify({ format: FORMAT, role })}\n`);
     return;
   }
-  const found = parse(content);
-  if (found === undefined) {
-    throw new SwarmkeepError(`${path} has invalid content`, {
-      kind: "environment",
-      code: "folder-damaged",
-      advice: "Restore the file from a backup, or choose another data folder.",
-      details: { path },
+  const found = roleIn(root, content);
+  if (found !== role) {
+    throw new SwarmkeepError(`${root} is a data folder for the role ${found}, not ${role}`, {
+      kind: "usage",
+      code: "folder-role",
+      advice: "Choose another data folder.",
+      details: { root, role: found, wanted: role },
     });
   }
+}
+
+function damaged(path: string): SwarmkeepError {
+  return new SwarmkeepError(`${path} has invalid content`, {
+    kind: "environment",
+    code: "folder-damaged",
+    advice: "Restore the file from a backup, or choose another data folder.",
+    details: { path },
+  });
+}
+
+function roleIn(root: string, content: Uint8Array): string {
+  const found = parse(content);
+  if (found === undefined) throw damaged(join(root, "folder.json"));
   if (found.format > FORMAT) {
     throw new SwarmkeepError(`${root} has format ${found.format} but this program supports formats up to ${FORMAT}`, {
       kind: "environment",
@@ -145,14 +193,7 @@ async function checkVersion(root: string, role: string): Promise<void> {
       details: { root, format: found.format },
     });
   }
-  if (found.role !== role) {
-    throw new SwarmkeepError(`${root} is a data folder for the role ${found.role}, not ${role}`, {
-      kind: "usage",
-      code: "folder-role",
-      advice: "Choose another data folder.",
-      details: { root, role: found.role, wanted: role },
-    });
-  }
+  return found.role;
 }
 
 function parse(content: Uint8Array): { format: number; role: string } | undefined {

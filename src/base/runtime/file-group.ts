@@ -106,7 +106,7 @@ function writeNew(path: string, content: Uint8Array | string): void {
 }
 
 /** Makes files and folders of one file system survive a power failure. */
-async function syncAll(paths: readonly string[]): Promise<void> {
+export async function syncAll(paths: readonly string[]): Promise<void> {
   const [first] = paths;
   if (first !== undefined && paths.length >= WORTH_ALL && (await syncFileSystem(first))) return;
   await inParallel(paths, IN_PARALLEL, (path) =>

@@ -97,24 +97,38 @@ async function claim(folder: string, number: number, holder: Holder): Promise<bo
   }
 }
 
-async function expectFree(folder: string, number: number): Promise<void> {
+/** Returns the id of the process that holds the lock of a folder, if one does. Changes nothing. */
+export async function lockHolder(folder: string): Promise<number | undefined> {
+  try {
+    return await holderOf(folder, await newestLock(folder));
+  } catch (error) {
+    throw fileError(folder, error);
+  }
+}
+
+async function holderOf(folder: string, number: number): Promise<number | undefined> {
   let text: string;
   try {
     text = await readFile(lockPath(folder, number), "utf8");
   } catch (error) {
     // Another process has just taken over: the next iteration finds its number.
-    if (systemCode(error) === "ENOENT") return;
+    if (systemCode(error) === "ENOENT") return undefined;
     throw error;
   }
   const holder = parse(text);
-  if (holder === undefined || holder.pid === 0) return;
+  if (holder === undefined || holder.pid === 0) return undefined;
   const alive = await describe(holder.pid).catch(() => undefined);
-  if (alive === undefined || alive.started !== holder.started || alive.boot !== holder.boot) return;
-  throw new SwarmkeepError(`${folder} is in use by process ${holder.pid}`, {
+  return alive?.started === holder.started && alive.boot === holder.boot ? holder.pid : undefined;
+}
+
+async function expectFree(folder: string, number: number): Promise<void> {
+  const pid = await holderOf(folder, number);
+  if (pid === undefined) return;
+  throw new SwarmkeepError(`${folder} is in use by process ${pid}`, {
     kind: "environment",
     code: "folder-locked",
-    advice: `Stop process ${holder.pid} first, or choose another data folder.`,
-    details: { folder, pid: holder.pid },
+    advice: `Stop process ${pid} first, or choose another data folder.`,
+    details: { folder, pid },
   });
 }
 

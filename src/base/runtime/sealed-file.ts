@@ -6,6 +6,8 @@
  * purpose), so the nonce may be constant. The purpose is authenticated, so one file cannot replace another.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scrypt } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -13,6 +15,7 @@ import { readHex } from "../encoding/hex.js";
 import { TAG } from "../statements/tags.js";
 import { readIfPresent, readLimited, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError } from "./errors.js";
+import { expectResealed } from "./resealed.js";
 
 /** Cost of scrypt: needs 128 * n * r bytes of memory; n is a power of two. */
 export interface KdfCost {
@@ -56,6 +59,7 @@ export interface Sealer {
  * @throws SwarmkeepError `wrong-passphrase`, `sealed-file-damaged`, and those of files
  */
 export async function openSealer(path: string, passphrase: string, cost: KdfCost = STRONG_KDF): Promise<Sealer> {
+  expectResealed(dirname(path));
   const existing = await readIfPresent(path, 4096);
   if (existing === undefined) {
     const salt = randomBytes(SALT_LENGTH);
@@ -66,7 +70,7 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
     return sealer;
   }
   const header = parseHeader(path, existing);
-  const sealer = sealerOf(await derive(passphrase, header.salt, header.cost));
+  const sealer = sealerOf(await derive(passphrase, header.salt, header.cost), () => expectSalt(path, header.salt));
   try {
     sealer.unseal(CHECK_PURPOSE, header.check, path).fill(0);
   } catch (error) {
@@ -74,7 +78,7 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
     throw new SwarmkeepError(`the passphrase does not open ${path}`, {
       kind: "environment",
       code: "wrong-passphrase",
-      advice: "Give the passphrase with which the data folder was created.",
+      advice: "Give the passphrase with which the data folder was created, or to which it was last changed.",
       details: { path },
       cause: error,
     });
@@ -82,7 +86,25 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
   return sealer;
 }
 
-function sealerOf(sealingKey: Uint8Array): Sealer {
+/** Keeps a process that runs without the folder's lock from sealing under a key that was replaced since its start. */
+function expectSalt(path: string, salt: Uint8Array): void {
+  let header: string;
+  try {
+    header = readFileSync(path, "utf8");
+  } catch {
+    // The folder was moved, as that of a new batch is.
+    return;
+  }
+  if (header.includes(bytesToHex(salt))) return;
+  throw new SwarmkeepError(`the passphrase of ${dirname(path)} was changed after this process started`, {
+    kind: "environment",
+    code: "passphrase-changed",
+    advice: "Start it again with the new passphrase.",
+    details: { path },
+  });
+}
+
+function sealerOf(sealingKey: Uint8Array, expectCurrent?: () => void): Sealer {
   let wiped = false;
   const fileKey = (salt: Uint8Array, purpose: string): Buffer => {
     if (wiped) {
@@ -96,6 +118,7 @@ function sealerOf(sealingKey: Uint8Array): Sealer {
   };
   const sealer: Sealer = {
     seal(purpose, secret) {
+      expectCurrent?.();
       const salt = randomBytes(SALT_LENGTH);
       const key = fileKey(salt, purpose);
       const cipher = createCipheriv("aes-256-gcm", key, NONCE).setAAD(Buffer.from(purpose));
@@ -114,6 +137,7 @@ function sealerOf(sealingKey: Uint8Array): Sealer {
         decipher.final();
         return new Uint8Array(secret.buffer, secret.byteOffset, secret.length);
       } catch (error) {
+        expectCurrent?.();
         throw damaged(name, "its content was modified, or sealed under another passphrase", error);
       } finally {
         key.fill(0);

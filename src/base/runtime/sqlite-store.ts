@@ -7,7 +7,7 @@
  * a commit, the database after a checkpoint, and the emptied log before it is used again. Nothing is written meanwhile.
  * The lock of the data folder ensures that only one process uses the files.
  */
-import { fstatSync } from "node:fs";
+import { fstatSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -18,6 +18,10 @@ import { type Sqlite, type SqliteStatement, openSqlite } from "./sqlite.js";
 
 /** Size of the log at which it is copied to the database; that takes some 10 ms. */
 const CHECKPOINT_BYTES = 4 << 20;
+/** A file with the database's name and this suffix postpones checkpoints, so that a backup can copy both files. */
+export const COPYING_SUFFIX = ".copying";
+/** Limits of that delay, since a backup that is killed leaves its file behind. */
+const POSTPONED = { bytes: 256 << 20, milliseconds: 600_000 } as const;
 const CACHE_KILOBYTES = 8_192;
 /** Milliseconds of writes after which a transaction ends, so that the event loop can turn. */
 const TRANSACTION_MILLISECONDS = 10;
@@ -121,7 +125,7 @@ export class SqliteStore {
         const outcomes = this.#transact(batch);
         await this.#sync(this.#log);
         for (const settle of outcomes) settle();
-        if (fstatSync(this.#log.fd).size >= CHECKPOINT_BYTES) await this.#checkpoint();
+        if (this.#isCheckpointDue()) await this.#checkpoint();
       } catch (error) {
         for (const { reject } of batch) reject(storeError(this.#path, error));
         if (this.#failure?.code === "database-failed")
@@ -158,6 +162,13 @@ export class SqliteStore {
       }
       throw error;
     }
+  }
+
+  #isCheckpointDue(): boolean {
+    const { size } = fstatSync(this.#log.fd);
+    if (size < CHECKPOINT_BYTES) return false;
+    const copying = statSync(this.#path + COPYING_SUFFIX, { throwIfNoEntry: false });
+    return copying === undefined || size >= POSTPONED.bytes || Date.now() - copying.mtimeMs > POSTPONED.milliseconds;
   }
 
   async #checkpoint(): Promise<void> {

@@ -172,6 +172,10 @@ export const EXAMPLES: readonly string[] = [
   'drl show --root "$ROOT" --validator north.example.com:7400',
   "drl proof --device 7 --out proof.bin",
 
+  "backup --data validator --out validator.backup",
+  "restore validator.backup --data validator",
+  "passphrase change --data validator --passphrase-file old.pass --new-passphrase-file new.pass",
+
   "context set plant --data /srv/plant/registrar --mesh mesh.json --passphrase-file ~/.plant.pass",
   "context list",
   "context show plant",

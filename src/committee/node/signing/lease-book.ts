@@ -140,6 +140,16 @@ export class LeaseBook {
     await this.#write();
   }
 
+  /**
+   * For the copy of a running validator's folder, which lacks what the original signs next: lowers the number below the
+   * last one that members have accepted, so that they report the copy as old even if the original claims no further one.
+   * The stored number may not have been sent yet; the one before it has.
+   */
+  async markAsOld(): Promise<void> {
+    this.#number = Math.max(0, this.#number - 2);
+    await this.#write();
+  }
+
   /** Called when this process signs. */
   async endSilence(): Promise<void> {
     if (!this.#isSilenced) return;

@@ -16,6 +16,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
 import { retry } from "../../../base/runtime/retry.js";
+import { restoredAt } from "../../../base/runtime/data-folder.js";
 import { decodeCertificate } from "../../../ca/core/certificate.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
@@ -378,6 +379,10 @@ export function createDeviceShards<Methods>(
     signOnce: (digest, given) =>
       rebuild(async ({ seed, terms, entry, placed }) => {
         const { count, type, root } = entry.oneTime;
+        if (terms.validFrom <= ((await restoredAt(store.folder.path)) ?? -1)) {
+          const message = `this folder is a restored backup, and the original may have used any one-time key of version ${terms.version}`;
+          throw new ShardError("budget-spent", message, { count });
+        }
         const used = await takeNumbers(file.oneTime, terms.version, 1);
         if (used >= count) {
           const message = `all ${count} one-time keys of version ${terms.version} are used`;

@@ -1,5 +1,5 @@
 /** Instance leases: members' records of each other's processes, and false data that they must not accept. */
-import { writeFile } from "node:fs/promises";
+import { copyFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -230,6 +230,16 @@ describe("instance leases", () => {
 
     signingStatus.committee = undefined;
     expect(await codeOf(told(leaseOf(SECOND, 7, 3))), "not in office").to.equal("statement-unknown");
+  });
+
+  it("silence the backup of a running validator, although the original claimed no further number", async () => {
+    const [path, copy] = [await scratchFolder(), await scratchFolder()];
+    const original = await seated(path);
+    await confirmed(original);
+    original.instanceLease.close();
+    await copyFile(join(path, "presence.cbor"), join(copy, "presence.cbor"));
+    await (await LeaseBook.open(join(copy, "presence.cbor"))).markAsOld();
+    await disputed(await seated(copy));
   });
 
   it("are kept after a restart, like the validator's own number", async () => {

@@ -373,6 +373,15 @@ describe("a device and the holders of its shards", () => {
     await expectFailure(seed(), "revoked");
   });
 
+  it("signs with no one-time key of a version from before its folder was restored", async () => {
+    await rotate(1, { validFrom: now() - 100 });
+    await shards.signOnce(DIGEST);
+    await writeFile(join(device.path, "restored.json"), JSON.stringify({ restoredAt: now() - 50 }));
+    await expectFailure(shards.signOnce(DIGEST), "budget-spent");
+    await rotate(2, { validFrom: now() - 6 });
+    expect((await shards.signOnce(DIGEST)).signature.index).to.equal(0);
+  });
+
   it("stops while it is held, erases nothing, and continues with its next key after the release", async () => {
     await rotate(1);
     const first = await seed();

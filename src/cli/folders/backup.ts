@@ -1,0 +1,111 @@
+/** Backup of a data folder of any role, also while its process runs. Secrets stay sealed, so it needs no passphrase. */
+import { createHash } from "node:crypto";
+import { existsSync, realpathSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve, sep } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { roleOfFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { lockHolder } from "../../base/runtime/lock.js";
+import { isStandardOutput, writeOutput } from "../../base/runtime/output.js";
+import { expectResealed } from "../../base/runtime/resealed.js";
+import { type LeftOut, type Manifest, packed } from "./archive.js";
+import { isTransient, isWholeMesh, omissionOf } from "./roles.js";
+import { takeSnapshot } from "./snapshot.js";
+import { type Found, statsOf, walk } from "./walk.js";
+
+export type Backup = Manifest & {
+  /** Of the archive, in hexadecimal. */
+  readonly sha256: string;
+  /** Files that kept changing: each is whole, but they are not of one moment. */
+  readonly changing: readonly string[];
+};
+
+/**
+ * @param out the archive's path, or `-`
+ * @throws SwarmkeepError `no-data-folder`, `backup-inside`, `folder-busy`, `passphrase-change-unfinished`, and those of files
+ */
+export async function backUp(folder: string, out: string, withShares: boolean): Promise<Backup> {
+  const role = await roleOfFolder(folder);
+  const root = realpathSync(folder);
+  const roles = await rolesWithin(root);
+  for (const path of roles.keys()) expectResealed(join(root, path));
+  const leftOut = new Map<string, string>();
+  const isWanted = (found: Found): boolean => {
+    if (isTransient(found.name)) return false;
+    const reason = reasonToOmit(found, roles, withShares || isWholeMesh(role));
+    if (reason !== undefined) leftOut.set(found.path, reason);
+    return reason === undefined;
+  };
+  const copy = await scratchFor(out, root);
+  try {
+    const wasInUse = (await lockHolder(root)) !== undefined;
+    const changing = await takeSnapshot(root, copy, {
+      isWanted,
+      areIndependent: role === "validator" || role === "holder",
+    });
+    for (const path of roles.keys()) expectResealed(join(copy, path));
+    if (role === "validator" && (wasInUse || (await lockHolder(root)) !== undefined)) {
+      const { LeaseBook } = await import("../../committee/node/signing/lease-book.js");
+      await (await LeaseBook.open(join(copy, "presence.cbor"))).markAsOld();
+    }
+    const omitted: LeftOut[] = [...leftOut].map(([path, reason]) => ({ path: path.replace(/\p{Cc}/gu, "?"), reason }));
+    const { manifest, content } = packed(copy, { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: omitted });
+    const hash = createHash("sha256");
+    await writeOutput(out, hashed(content, hash));
+    return { ...manifest, sha256: bytesToHex(hash.digest()), changing };
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+export async function* hashed(
+  pieces: AsyncIterable<Uint8Array>,
+  hash: { update(piece: Uint8Array): unknown },
+): AsyncGenerator<Uint8Array> {
+  for await (const piece of pieces) {
+    hash.update(piece);
+    yield piece;
+  }
+}
+
+/** Returns the role of `root`, whose path is empty, and of each data folder inside it; inner ones come later. */
+export async function rolesWithin(root: string): Promise<Map<string, string>> {
+  const roles = new Map([["", await roleOfFolder(root)]]);
+  for (const { path } of walk(root, ({ name, stats }) => stats?.isDirectory() === true && !isTransient(name))) {
+    if (existsSync(join(root, path, "folder.json"))) roles.set(path, await roleOfFolder(join(root, path)));
+  }
+  return roles;
+}
+
+function reasonToOmit(
+  { path, name, stats }: Found,
+  roles: ReadonlyMap<string, string>,
+  withShares: boolean,
+): string | undefined {
+  if (stats === undefined) return "a link without a target, or removed meanwhile";
+  if (!stats.isFile() && !stats.isDirectory()) return "neither a file nor a folder";
+  if (/[\\\p{Cc}]/u.test(name)) return "a name with a backslash or a control character";
+  const [owner = "", role = ""] = [...roles].findLast(([inner]) => inner === "" || path.startsWith(`${inner}/`)) ?? [];
+  return omissionOf(role, owner === "" ? path : path.slice(owner.length + 1), withShares);
+}
+
+/** Creates the folder for the snapshot: on the archive's disk, since the temporary folder may be in memory. */
+async function scratchFor(out: string, root: string): Promise<string> {
+  const isFile = !isStandardOutput(out) && statsOf(out)?.isFile() !== false;
+  const parent = isFile ? dirname(resolve(out)) : tmpdir();
+  try {
+    if (!`${realpathSync(parent)}${sep}`.startsWith(`${root}${sep}`))
+      return await mkdtemp(join(parent, ".swarmkeep-backup-"));
+  } catch (error) {
+    throw fileError(parent, error);
+  }
+  throw new SwarmkeepError(`the backup would be written to ${parent}, inside the folder that it copies`, {
+    kind: "usage",
+    code: "backup-inside",
+    advice: "Give --out a path outside the data folder, preferably on another disk.",
+  });
+}

@@ -1,0 +1,124 @@
+/** Restores a data folder from its backup. The folder appears only when the whole archive was read and is on disk. */
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { chmod, mkdtemp, rename, rm } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { PRIVATE_FOLDER, makeFolder, syncFolder } from "../../base/runtime/atomic-file.js";
+import { hasDataFolder, markAsRestored, roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { failpoint } from "../../base/runtime/failpoint.js";
+import { syncAll } from "../../base/runtime/file-group.js";
+import { takeLock } from "../../base/runtime/lock.js";
+import { type Manifest, badBackup, unpack } from "./archive.js";
+import { hashed, rolesWithin } from "./backup.js";
+import { isTransient } from "./roles.js";
+import { walk } from "./walk.js";
+
+const UNPACKING = ".swarmkeep-restore-";
+
+export interface RestoreOptions {
+  /** Of the archive, for errors. */
+  readonly name: string;
+  /** Whether a data folder of the same role is moved aside. */
+  readonly replace: boolean;
+  /** The digest that the backup printed. */
+  readonly sha256?: Uint8Array | undefined;
+}
+
+export type Restored = Manifest & { readonly folder: string; readonly setAside: string | undefined };
+
+/** @throws SwarmkeepError `folder-exists`, `folder-locked`, `folder-role`, and those of `unpack` */
+export async function restore(
+  archive: AsyncIterable<Uint8Array>,
+  path: string,
+  options: RestoreOptions,
+): Promise<Restored> {
+  const folder = existsSync(path) ? realpathSync(path) : resolve(path);
+  const isTaken = existsSync(folder) && !isEmpty(folder);
+  if (isTaken && !(options.replace && (await hasDataFolder(folder)))) {
+    throw new SwarmkeepError(`${folder} is not empty`, {
+      kind: "usage",
+      code: "folder-exists",
+      advice: "Give --data a new folder. With --replace, a data folder that is there is moved aside, not deleted.",
+      details: { folder },
+    });
+  }
+  // An empty folder may be a mount point, or in a parent that this user cannot write.
+  const isFilled = existsSync(folder) && !isTaken;
+  const parent = isFilled ? folder : dirname(folder);
+  const lock = isTaken ? await takeLock(folder) : undefined;
+  let [draft, aside]: (string | undefined)[] = [];
+  try {
+    await makeFolder(parent);
+    draft = await mkdtemp(join(parent, UNPACKING));
+    const manifest = await unpackChecked(archive, draft, options);
+    failpoint("restore.before-rename");
+    if (isTaken) {
+      await expectRole(folder, manifest.role);
+      aside = await setAside(folder);
+    }
+    if (isFilled) await moveContent(draft, folder);
+    else await rename(draft, folder);
+    await syncFolder(parent);
+    return { ...manifest, folder, setAside: aside };
+  } catch (error) {
+    throw fileError(folder, error);
+  } finally {
+    if (draft !== undefined) await rm(draft, { recursive: true, force: true });
+    // The lock of a folder that was moved aside ends with this process.
+    if (aside === undefined) await lock?.release();
+  }
+}
+
+function isEmpty(folder: string): boolean {
+  try {
+    return readdirSync(folder).every((name) => name === "lost+found" || name.startsWith(UNPACKING));
+  } catch (error) {
+    throw fileError(folder, error);
+  }
+}
+
+async function unpackChecked(
+  archive: AsyncIterable<Uint8Array>,
+  draft: string,
+  { name, sha256 }: RestoreOptions,
+): Promise<Manifest> {
+  const hash = createHash("sha256");
+  const manifest = await unpack(hashed(archive, hash), draft, name);
+  const digest = bytesToHex(hash.digest());
+  if (sha256 !== undefined && digest !== bytesToHex(sha256)) throw badBackup(name, `its SHA-256 is ${digest}`);
+  if (!(await hasDataFolder(draft)) || (await roleOfFolder(draft)) !== manifest.role) {
+    throw badBackup(name, `it has no data folder of the role ${manifest.role}`);
+  }
+  for (const inner of (await rolesWithin(draft)).keys()) await markAsRestored(join(draft, inner), manifest.createdAt);
+  await syncAll([
+    draft,
+    ...[...walk(draft, ({ name: one }) => !isTransient(one))].map(({ path }) => join(draft, path)),
+  ]);
+  return manifest;
+}
+
+async function expectRole(folder: string, wanted: string): Promise<void> {
+  // A damaged folder is the usual reason for a restore.
+  const role = await roleOfFolder(folder).catch(() => wanted);
+  if (role === wanted) return;
+  throw new SwarmkeepError(`${folder} is a data folder for the role ${role}, but the backup is of the role ${wanted}`, {
+    kind: "usage",
+    code: "folder-role",
+    advice: "Choose another data folder.",
+    details: { root: folder, role, wanted },
+  });
+}
+
+/** The name of the role comes last: until then, the folder is not a data folder. */
+async function moveContent(draft: string, folder: string): Promise<void> {
+  await chmod(folder, PRIVATE_FOLDER);
+  const paths = readdirSync(draft).map((name) => join(draft, name));
+  const last = join(draft, "folder.json");
+  for (const path of paths.filter((one) => one !== last)) await rename(path, join(folder, basename(path)));
+  await syncFolder(folder);
+  await rename(last, join(folder, basename(last)));
+}
