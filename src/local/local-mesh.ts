@@ -35,7 +35,8 @@ import { PATH, decodeStatus } from "../committee/core/api.js";
 import type { AcmeSettings } from "../ca/node/acme/settings.js";
 import type { Progress } from "../cli/shared/progress.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
-import { initialiseAll, validatorFolder } from "./validator-folders.js";
+import { startGethNode } from "./geth/geth-node.js";
+import { initialiseAll, validatorFolder, validatorsElsewhere } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import type { Workspace } from "./workspace.js";
 
@@ -71,6 +72,8 @@ export interface LocalMesh {
    */
   validators(): Promise<Validators>;
   readonly running: Running;
+  /** Numbers of the founding validators that have moved to other machines. */
+  readonly elsewhere: readonly number[];
 }
 
 /** Has the validators leave the epoch running beyond its time, or end it again when it is due. */
@@ -131,11 +134,7 @@ export async function bringUp(
   await makeFolder(folder.file("logs"));
 
   const node = await progress.step("chain", async () => {
-    const started = await startLocalNode({
-      port: workspace.chainPort,
-      eager: true,
-      ...(workspace.persist ? { kind: "anvil", stateFile: folder.file("chain.json") } : {}),
-    });
+    const started = await startChain(workspace);
     running.node = started;
     const kept = workspace.persist ? "state is kept" : "state is lost on exit";
     return { detail: `${started.kind} on ${started.url}, a block a second; ${kept}`, value: started };
@@ -158,8 +157,14 @@ export async function bringUp(
     return { detail: `${what}, SHA-256 ${fingerprint}...`, value: opened };
   });
 
-  const members = await initialiseAll(workspace, { ...acme, ...(customers && { customers }), name }, progress);
-  const mesh = await found(node, operator, members, progress);
+  const elsewhere = await validatorsElsewhere(workspace);
+  const members = await initialiseAll(
+    workspace,
+    elsewhere,
+    { ...acme, ...(customers && { customers }), name },
+    progress,
+  );
+  const mesh = await found(node, operator, [...members.values()], progress);
   const ledger = await openMeshLedger(mesh);
   running.closers.push(() => ledger.close());
 
@@ -175,8 +180,19 @@ export async function bringUp(
   running.closers.push(async () => {
     for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
   });
-  await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
-  return { workspace, operator, mesh, ledger, validators, running };
+  // The chain has to run whether or not other machines answer.
+  if (elsewhere.length === 0)
+    await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
+  return { workspace, operator, mesh, ledger, validators, running, elsewhere };
+}
+
+function startChain({ folder, chainPort: port, persist, node }: Workspace): Promise<LocalNode> {
+  if (node === "geth") return startGethNode({ folder: folder.file("geth"), port });
+  return startLocalNode({
+    port,
+    eager: true,
+    ...(persist ? { kind: "anvil", stateFile: folder.file("chain.json") } : {}),
+  });
 }
 
 async function found(
@@ -213,22 +229,23 @@ async function startAll(
   workspace: Workspace,
   running: Running,
   ledger: MeshLedger,
-  members: readonly GenesisMember[],
+  numbered: ReadonlyMap<number, GenesisMember>,
   progress: Progress,
 ): Promise<void> {
   const { contracts } = ledger;
+  const members = [...numbered.values()];
   await progress.step("processes", async () => {
     const gateway = (await hasGateway(workspace, ledger)) ? [startGateway(workspace, running)] : [];
     // Wait for all starts, so that every running process is known and can be stopped.
     const starts = await Promise.allSettled([
       ...gateway,
-      ...members.map(async (_, i) => {
+      ...[...numbered.keys()].map(async (number) => {
         const started = await startValidatorProcess({
-          name: `validator ${i + 1}`,
-          dataFolder: validatorFolder(workspace, i + 1),
+          name: `validator ${number}`,
+          dataFolder: validatorFolder(workspace, number),
           meshFile: workspace.folder.file("operator", "mesh.json"),
           passphraseFile: workspace.passphraseFile,
-          logFile: workspace.folder.file("logs", `validator-${i + 1}.log`),
+          logFile: workspace.folder.file("logs", `validator-${number}.log`),
           signal: running.stop.signal,
           holdsEpoch: running.holdsEpoch,
         });

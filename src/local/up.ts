@@ -16,6 +16,7 @@ import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.j
 import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
+import { expectGeth } from "./geth/geth-program.js";
 import { keepIssuer, provideIssuer, publicFolder } from "./local-issuer.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { provideContext } from "./local-context.js";
@@ -25,6 +26,7 @@ import { provideOwnNames } from "./own-names.js";
 import { programWords } from "./program-words.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
+import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { type Workspace, openWorkspace } from "./workspace.js";
 
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
@@ -34,6 +36,9 @@ const MAXIMUM_SCOPES = 8;
 const LOWEST_PORT = 1_024;
 const HIGHEST_PORT = 65_000;
 
+const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
+type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
+
 interface UpOptions {
   readonly validators?: string;
   readonly port?: string;
@@ -42,6 +47,7 @@ interface UpOptions {
   readonly acme?: boolean;
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
+  readonly node?: ChainProgram;
   readonly fresh?: boolean;
 }
 
@@ -50,6 +56,7 @@ interface GivenSettings {
   readonly validators: number | undefined;
   readonly port: number | undefined;
   readonly scopes: readonly string[] | undefined;
+  readonly node: ChainProgram | undefined;
 }
 
 export function register(group: Command): void {
@@ -76,6 +83,12 @@ export function register(group: Command): void {
         "name servers for challenges (default: those of this machine)",
       ).implies({ acme: true }),
     )
+    .addOption(
+      new Option(
+        "--node <program>",
+        "program of the chain: the embedded anvil (default), or an installed geth",
+      ).choices(CHAIN_PROGRAMS),
+    )
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
     .action(action(up));
 }
@@ -86,6 +99,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
   const acmeSettings = options.acme ? acmeSettingsOf(options, domains) : {};
   const wanted = checkedContextName(context.globals.context ?? context.globals.named?.name ?? LOCAL_CONTEXT);
   const progress = progressOf(context.globals);
+  if (given.node === "geth") await expectGeth();
   const workspace = await openWorkspace(context.dataFolder(OWN_MESH), {
     role: OWN_MESH,
     persist: true,
@@ -93,6 +107,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     validators: given.validators ?? DEFAULTS.validators,
     port: given.port,
     scopes: given.scopes ?? DEFAULTS.scopes,
+    node: given.node === "geth" ? given.node : undefined,
   });
   await expectAsKept(workspace, given);
   const { folder, validatorPorts, continues, setAside, scopes = DEFAULTS.scopes } = workspace;
@@ -108,6 +123,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     workspace,
     progress,
     async begin(running) {
+      if (domains.length > 0) await expectAllHere(workspace);
       const customer = await localCustomer(workspace);
       const local = await bringUp(workspace, running, progress, {
         customers: [customer.pin],
@@ -119,6 +135,10 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
             startCustodian(workspace, running, customer, progress),
           ),
       });
+      if (local.elsewhere.length > 0) {
+        await closeAll(running);
+        return local;
+      }
       const [registrar] = await together(grantRegistrar(local, scopes, progress), provideIssuer(local, progress));
       const names = await provideOwnNames(local, registrar.address, domains, progress);
       if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
@@ -135,7 +155,8 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       return local;
     },
     begun(local) {
-      reportReady(context, local, next, custody, acme, contextName);
+      if (local.elsewhere.length > 0) reportSpread(context, local);
+      else reportReady(context, local, next, custody, acme, contextName);
       void keepIssuer(local, progress);
     },
   });
@@ -244,7 +265,7 @@ function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: 
   return settings;
 }
 
-function givenSettings({ validators, port, scope }: UpOptions): GivenSettings {
+function givenSettings({ validators, port, scope, node }: UpOptions): GivenSettings {
   const count = validators && parseCount(validators, "--validators", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
   if (scope !== undefined && scope.length > MAXIMUM_SCOPES) {
     throw new SwarmkeepError(`--scope accepts up to ${MAXIMUM_SCOPES} scopes, not ${scope.length}`, {
@@ -257,6 +278,7 @@ function givenSettings({ validators, port, scope }: UpOptions): GivenSettings {
     validators: count || undefined,
     port: port === undefined ? undefined : parseCount(port, "--port", HIGHEST_PORT, LOWEST_PORT),
     scopes: scope?.map(checkedScope),
+    node,
   };
 }
 
@@ -266,6 +288,7 @@ async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: Gi
     ["--validators", kept.validatorPorts.length, given.validators],
     ["--port", chainPort, given.port],
     ["--scope", kept.scopes?.join(" "), given.scopes?.join(" ")],
+    ["--node", kept.node ?? "anvil", given.node],
   ] as const;
   const differing = settings.find(([, found, wanted]) => wanted !== undefined && wanted !== found);
   if (differing === undefined) return;

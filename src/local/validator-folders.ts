@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { parseListen } from "../base/net/endpoint.js";
 import { portsOrFree } from "../base/net/free-ports.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
-import { openDataFolder } from "../base/runtime/data-folder.js";
+import { hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { quorumOf } from "../base/statements/quorum.js";
 import type { AcmeSettings } from "../ca/node/acme/settings.js";
@@ -29,15 +29,26 @@ export function validatorFolder({ folder }: Workspace, number: number): string {
   return folder.file("validators", String(number));
 }
 
+/** Returns the numbers of the validators whose folders were taken away after the founding, to run on other machines. */
+export async function validatorsElsewhere(workspace: Workspace): Promise<number[]> {
+  if ((await readIfPresent(workspace.folder.file("operator", "mesh.json"))) === undefined) return [];
+  const numbers = workspace.validatorPorts.map((_, i) => i + 1);
+  const areHere = await Promise.all(numbers.map((number) => hasDataFolder(validatorFolder(workspace, number))));
+  return numbers.filter((_, i) => !areHere[i]);
+}
+
+/** Returns the validators of this machine by their numbers. */
 export async function initialiseAll(
   workspace: Workspace,
+  elsewhere: readonly number[],
   given: GivenSettings,
   progress: Progress,
-): Promise<GenesisMember[]> {
+): Promise<ReadonlyMap<number, GenesisMember>> {
   return progress.step("validators", async () => {
-    const members: GenesisMember[] = [];
+    const members = new Map<number, GenesisMember>();
     const spare = await sparePorts(workspace);
     for (const [i, port] of workspace.validatorPorts.entries()) {
+      if (elsewhere.includes(i + 1)) continue;
       const path = validatorFolder(workspace, i + 1);
       const folder = await openDataFolder(path, "validator");
       try {
@@ -47,7 +58,8 @@ export async function initialiseAll(
         const initialise = (): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, { settings, cost: LIGHT_KDF });
         if (existing !== undefined && !isDeepStrictEqual(settings, before)) await initialise();
-        members.push(
+        members.set(
+          i + 1,
           existing === undefined
             ? await writeMemberFile(folder, await initialise(), `operator ${i + 1}`)
             : parseMember(Buffer.from(existing).toString("utf8"), folder.file("member.json")),
@@ -56,7 +68,7 @@ export async function initialiseAll(
         await folder.close();
       }
     }
-    const { n, t, f } = quorumOf(members.length);
+    const { n, t, f } = quorumOf(workspace.validatorPorts.length);
     return { detail: `keys for ${n}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
   });
 }

@@ -24,6 +24,8 @@ export interface Workspace {
   readonly validatorPorts: readonly number[];
   /** Scopes for which registrars may certify devices, if they were chosen. */
   readonly scopes?: readonly string[] | undefined;
+  /** Set if an installed program runs the chain, instead of the embedded one. */
+  readonly node?: "geth" | undefined;
   /** Protects only this mesh, since it is stored beside the encrypted files. */
   readonly passphrase: string;
   readonly passphraseFile: string;
@@ -31,7 +33,7 @@ export interface Workspace {
   readonly setAside: string | undefined;
 }
 
-type State = Pick<Workspace, "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes">;
+type State = Pick<Workspace, "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node">;
 
 export interface WorkspaceOptions {
   /** Role of the data folder, so that one command does not move aside the data of another. */
@@ -43,6 +45,7 @@ export interface WorkspaceOptions {
   /** Port of the chain, which the others follow. By default free ones are chosen. */
   readonly port?: number | undefined;
   readonly scopes?: readonly string[] | undefined;
+  readonly node?: Workspace["node"];
 }
 
 /** Opens the folder, or moves an earlier one aside and creates a new one. */
@@ -76,7 +79,8 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
     setAside = await folder.setAside();
     folder = await openDataFolder(path, role);
   }
-  const next: State = { persist: options.persist, chainPort, gatewayPort, validatorPorts, scopes: options.scopes };
+  const { persist, scopes, node } = options;
+  const next: State = { persist, chainPort, gatewayPort, validatorPorts, scopes, node };
   const passphrase = await passphraseOf(folder);
   await writeAtomically(folder.file(STATE_FILE), `${JSON.stringify(next)}\n`);
   return { folder, ...next, continues: false, setAside, ...passphrase };
@@ -109,12 +113,13 @@ function parseState(content: Uint8Array | undefined, path: string): State | unde
   if (content === undefined) return undefined;
   try {
     const state = JSON.parse(Buffer.from(content).toString("utf8")) as State;
-    const { persist, chainPort, gatewayPort, validatorPorts, scopes } = state;
+    const { persist, chainPort, gatewayPort, validatorPorts, scopes, node } = state;
     const ports: readonly unknown[] = [chainPort, gatewayPort, ...validatorPorts];
     const areScopes =
       scopes === undefined || (Array.isArray(scopes) && scopes.every((scope) => isScope(String(scope))));
-    if (typeof persist === "boolean" && areScopes && ports.every((port) => Number.isInteger(port))) {
-      return { persist, chainPort, gatewayPort, validatorPorts, scopes };
+    const isNode = node === undefined || node === "geth";
+    if (typeof persist === "boolean" && areScopes && isNode && ports.every((port) => Number.isInteger(port))) {
+      return { persist, chainPort, gatewayPort, validatorPorts, scopes, node };
     }
     throw new TypeError("a field is missing");
   } catch (cause) {

@@ -3,20 +3,18 @@
  * node, which cannot, and which exists only in a checkout. Both listen on 127.0.0.1 only, mine a block a second, and have
  * Osaka's precompiles.
  */
-import { type ChildProcess, type ChildProcessByStdio, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
-import { createInterface } from "node:readline";
-import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
 import { httpRequest } from "../net/http-request.js";
 import { LedgerError } from "./errors.js";
+import { startNodeProcess } from "./node-process.js";
 import { PACKAGE_FOLDER } from "../runtime/package-folder.js";
 
 export const LOCAL_CHAIN_ID = 31337n;
-/** Mnemonic of the funded accounts of both nodes. It is public: never use these accounts for real funds. */
+/** Mnemonic of the funded accounts of local chains. It is public: never use these accounts for real funds. */
 export const LOCAL_MNEMONIC = "test test test test test test test test test test test junk";
 
 export type LocalNodeKind = "anvil" | "hardhat";
@@ -41,7 +39,7 @@ export interface LocalNodeOptions {
 }
 
 export interface LocalNode {
-  readonly kind: LocalNodeKind;
+  readonly kind: LocalNodeKind | "geth";
   readonly url: string;
   readonly webSocketUrl: string;
   readonly pid: number;
@@ -53,8 +51,6 @@ export interface LocalNode {
 
 /** Number of past block states that anvil keeps: its default for a block a second. */
 const KEPT_STATES = 1_500;
-/** Number of output lines kept for error messages. */
-const KEPT_LINES = 30;
 const READY = /(?:Listening on|JSON-RPC server at (?:http:\/\/)?)\s*(?:127\.0\.0\.1):(\d+)/;
 
 /** Folder of `hardhat.config.ts`, which an installed package does not have. */
@@ -73,75 +69,37 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
   const kind = options.kind ?? availableKinds()[0] ?? "anvil";
   const program = programOf(kind);
   if (program === undefined) throw new LedgerError("node-ended", `${kind} is not installed here`);
-  const child = spawn(program, argumentsOf(kind, options), {
+  const { pid, ready, ended, stop } = await startNodeProcess({
+    kind,
+    program,
+    words: argumentsOf(kind, options),
     ...(kind === "hardhat" && CHECKOUT !== undefined ? inCheckout(CHECKOUT) : {}),
-    stdio: ["ignore", "pipe", "pipe"],
-    // In its own process group, so that ^C at a terminal does not reach it: this program stops it in order.
-    detached: true,
+    ready: READY,
+    explain: (line) => explain(line, options),
   });
-  const lines: string[] = [];
-  let stopping = false;
-  const ended = new Promise<LedgerError | undefined>((resolve) => {
-    const end = (how: string, cause?: unknown): void =>
-      resolve(stopping ? undefined : new LedgerError("node-ended", `the local ${kind} node ${how}`, { lines }, cause));
-    child.once("error", (cause) => end("cannot be started", cause));
-    const reportExit = (code: number | null, signal: NodeJS.Signals | null): void => {
-      const taken = lines.some((line) => /address (is )?already in use|EADDRINUSE/i.test(line));
-      const reason = lines.findLast((line) => /error/i.test(line)) ?? lines.at(-1) ?? "no output";
-      const unread = lines.some((line) => /failed to parse json file/i.test(line));
-      if (unread) end(`cannot read the chain's state in ${options.stateFile}: the file is damaged`);
-      else if (taken) end(`cannot listen: port ${options.port} is used by another program`);
-      else if (code === 0) end("was stopped by another program");
-      else end(signal === null ? `exited with code ${code}: ${reason}` : `was stopped by ${signal}`);
-    };
-    // The last lines can arrive after the exit, and a child process of the node can keep its output open.
-    child.once("close", reportExit);
-    child.once("exit", (code, signal) => void setTimeout(reportExit, LAST_LINES_MILLISECONDS, code, signal).unref());
-  });
-  const killAtExit = (): void => void child.kill("SIGKILL");
-  process.once("exit", killAtExit);
-  const guard = stopAfterUs(child.pid);
-  void ended.then(() => {
-    process.off("exit", killAtExit);
-    guard?.kill("SIGKILL");
-  });
-
-  const port = await Promise.race([portOf(child, lines), ended]);
-  if (typeof port !== "number") throw port ?? new LedgerError("node-ended", `the local ${kind} node was stopped`);
+  const port = Number(ready[1]);
   // It would print a line for each request, and the chain would halt whenever this process is too busy to read them.
   if (kind === "anvil") await configure(port, "anvil_setLoggingEnabled", false);
   return {
     kind,
     url: `http://127.0.0.1:${port}`,
     webSocketUrl: `ws://127.0.0.1:${port}`,
-    pid: child.pid ?? 0,
+    pid,
     ended,
-    stop: async () => {
-      stopping = true;
-      // A block mined while a long state is being written would be missing in it; clients of the finalised chain would
-      // find another block in its place after the restart, and stop.
-      if (kind === "anvil") await configure(port, "evm_setIntervalMining", 0);
-      child.kill("SIGTERM");
-      await ended;
-    },
+    // A block mined while a long state is being written would be missing in it; clients of the finalised chain would
+    // find another block in its place after the restart, and stop.
+    stop: () => stop(kind === "anvil" ? () => configure(port, "evm_setIntervalMining", 0) : undefined),
   };
 }
 
-/**
- * Starts a shell that stops the node when this process dies: a node that outlives a killed process would keep its port
- * and write to its state file.
- */
-function stopAfterUs(pid: number | undefined): ChildProcess | undefined {
-  if (pid === undefined) return undefined;
-  const script = 'read -r _; kill "$0"';
-  const guard = spawn("/bin/sh", ["-c", script, String(pid)], { stdio: ["pipe", "ignore", "ignore"], detached: true });
-  // Without such a shell, the node is started without this protection.
-  return guard.on("error", () => undefined);
+function explain(line: string, { stateFile, port }: LocalNodeOptions): string | undefined {
+  if (/failed to parse json file/i.test(line))
+    return `cannot read the chain's state in ${stateFile}: the file is damaged`;
+  const isTaken = /address (is )?already in use|EADDRINUSE/i.test(line);
+  return isTaken ? `cannot listen: port ${port} is used by another program` : undefined;
 }
 
 const CONFIGURE_MILLISECONDS = 2_000;
-/** Time for the last lines of a node that has exited. */
-const LAST_LINES_MILLISECONDS = 1_000;
 
 /** Changes a setting of anvil. A node that does not answer is used, or stopped, nevertheless. */
 async function configure(port: number, method: string, value: unknown): Promise<void> {
@@ -171,22 +129,6 @@ function argumentsOf(kind: LocalNodeKind, options: LocalNodeOptions): string[] {
     list.push("--state", options.stateFile, "--state-interval", String(options.saveSeconds ?? 2));
   }
   return list;
-}
-
-/**
- * Reads the output continuously, so that the node never blocks on it, and resolves with the port once it is printed.
- */
-function portOf(child: ChildProcessByStdio<null, Readable, Readable>, lines: string[]): Promise<number> {
-  return new Promise((resolve) => {
-    for (const stream of [child.stdout, child.stderr]) {
-      createInterface({ input: stream }).on("line", (line) => {
-        const port = READY.exec(line)?.[1];
-        if (port !== undefined) resolve(Number(port));
-        if (line.trim() !== "") lines.push(line.trim().slice(0, 300));
-        if (lines.length > KEPT_LINES) lines.shift();
-      });
-    }
-  });
 }
 
 /** Path of the node's executable; undefined if it is not installed. */

@@ -1,15 +1,18 @@
-/** Funds for accounts on a development chain, whose node has unlocked, funded accounts. */
+/** Funds for accounts on a development chain, from an unlocked account of its node or from a well-known one. */
+import { HDNodeWallet } from "ethers";
+
 import type { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError } from "../../base/ledger/errors.js";
-import { LOCAL_CHAIN_ID } from "../../base/ledger/local-node.js";
+import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC } from "../../base/ledger/local-node.js";
 import { pause } from "../../base/runtime/clock.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
-import { firstEndpoint } from "./ledger.js";
+import { firstEndpoint, withSender } from "./ledger.js";
 
 /** Sends `wei` from the node's first account to each of `accounts`. @throws LedgerError `unsendable` on any other chain. */
 export async function fundFromNode(endpoint: Endpoint, accounts: readonly string[], wei: bigint): Promise<void> {
   const unlocked = (await endpoint.send("eth_accounts").catch(() => [])) as readonly string[];
   const from = unlocked[0];
+  if (from === undefined && endpoint.chainId === LOCAL_CHAIN_ID) return fundFromMnemonic(endpoint, accounts, wei);
   if (from === undefined) {
     throw new LedgerError("unsendable", `${endpoint.label} has no unlocked account: it is not a development node`);
   }
@@ -21,6 +24,13 @@ export async function fundFromNode(endpoint: Endpoint, accounts: readonly string
       await pause(100);
     }
   }
+}
+
+/** geth has no unlocked accounts, except in its development mode. */
+async function fundFromMnemonic(endpoint: Endpoint, accounts: readonly string[], value: bigint): Promise<void> {
+  await withSender(endpoint, HDNodeWallet.fromPhrase(LOCAL_MNEMONIC), (sender) =>
+    Promise.all(accounts.map((to) => sender.send({ to, data: "0x", value, action: `fund ${to}` }))),
+  );
 }
 
 /** Sends an ether to an account without funds if the mesh is on a chain of this machine. @returns whether it has funds there */

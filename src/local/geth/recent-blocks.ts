@@ -1,0 +1,73 @@
+/**
+ * The newest blocks of a local chain, on disk before geth makes them its head. geth holds the state of 128 blocks in
+ * memory and does not synchronise its writes. After a crash it falls back, and expects the lost blocks from its
+ * consensus client.
+ */
+import { MAXIMUM_RECORD } from "../../base/runtime/journal-format.js";
+import { type Journal, openJournal } from "../../base/runtime/journal.js";
+
+/** Blocks that geth may lose: those 128, and those of half an hour, within which a system writes its caches. */
+const KEPT_BLOCKS = 2_048;
+const SEGMENT_BYTES = 1 << 20;
+/** A block may exceed a record. The first byte of each record says whether it begins and whether it ends a block. */
+const [BEGINS, ENDS] = [1, 2];
+const PART_BYTES = MAXIMUM_RECORD - 1;
+
+/** Arguments of `engine_newPayloadV4`, of which only the fields that this program reads are named. */
+export interface Block {
+  readonly executionPayload: {
+    readonly blockNumber: string;
+    readonly blockHash: string;
+    readonly parentHash: string;
+    readonly timestamp: string;
+  };
+  readonly blobHashes: readonly string[];
+  readonly executionRequests: readonly string[];
+}
+
+export class RecentBlocks {
+  readonly #journal: Journal;
+  readonly #kept: number;
+  /** Number of the first record of each block. */
+  readonly #beginnings: number[] = [];
+
+  private constructor(journal: Journal, kept: number) {
+    this.#journal = journal;
+    this.#kept = kept;
+  }
+
+  /** @throws SwarmkeepError `journal-damaged`, and those of files */
+  static async open(folder: string, kept = KEPT_BLOCKS): Promise<RecentBlocks> {
+    return new RecentBlocks(await openJournal(folder, { segmentBytes: SEGMENT_BYTES }), kept);
+  }
+
+  /** Returns the complete blocks, oldest first. Call it once, before `add`. */
+  async *replay(): AsyncGenerator<Block> {
+    let block: { readonly sequence: number; readonly parts: Uint8Array[] } | undefined;
+    for await (const { sequence, payload } of this.#journal.replay()) {
+      const marks = payload[0] ?? 0;
+      if (marks & BEGINS) block = { sequence, parts: [] };
+      block?.parts.push(payload.subarray(1));
+      if (block === undefined || !(marks & ENDS)) continue;
+      this.#beginnings.push(block.sequence);
+      yield JSON.parse(Buffer.concat(block.parts).toString("utf8")) as Block;
+    }
+  }
+
+  /** Resolves when the block is on disk. */
+  async add(block: Block): Promise<void> {
+    const bytes = Buffer.from(JSON.stringify(block));
+    this.#beginnings.push(this.#journal.nextSequence);
+    for (let from = 0; from < bytes.length; from += PART_BYTES) {
+      const to = from + PART_BYTES;
+      const marks = (from === 0 ? BEGINS : 0) | (to >= bytes.length ? ENDS : 0);
+      await this.#journal.append(Buffer.concat([Uint8Array.of(marks), bytes.subarray(from, to)]));
+    }
+    this.#beginnings.splice(0, Math.max(0, this.#beginnings.length - this.#kept));
+    await this.#journal.prune(this.#beginnings[0] ?? 0);
+  }
+
+  close(): Promise<void> {
+    return this.#journal.close();
+  }
+}

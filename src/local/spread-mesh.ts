@@ -1,0 +1,45 @@
+/**
+ * A mesh of `up` whose validators have moved to other machines. `up` then runs the chain, the explorer and the validators
+ * that are left, and approves nothing: the folders for that are elsewhere.
+ */
+import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import type { CommandContext } from "../cli/shared/command.js";
+import { publicFolder } from "./local-issuer.js";
+import type { LocalMesh } from "./local-mesh.js";
+import { validatorFolder, validatorsElsewhere } from "./validator-folders.js";
+import type { Workspace } from "./workspace.js";
+
+/** @throws SwarmkeepError `validators-elsewhere` */
+export async function expectAllHere(workspace: Workspace): Promise<void> {
+  const elsewhere = await validatorsElsewhere(workspace);
+  const [first] = elsewhere;
+  if (first === undefined) return;
+  const missing = validatorFolder(workspace, first);
+  throw new SwarmkeepError(`--acme and --domain need the folders of all validators, and ${missing} is missing`, {
+    kind: "usage",
+    code: "validators-elsewhere",
+    advice: "Omit these options: names of earlier starts stay valid. docs/acme.md has the commands that add others.",
+    details: { elsewhere },
+  });
+}
+
+export function reportSpread(context: CommandContext, { workspace, mesh, running, elsewhere }: LocalMesh): void {
+  const [rpc, explorer] = [mesh.rpc[0], running.explorer?.url];
+  const meshFile = workspace.folder.file("operator", "mesh.json");
+  const validators = running.validators.map(({ ready }) => String(ready["listening"]));
+  const files = { meshFile, roots: publicFolder(workspace), passphraseFile: workspace.passphraseFile };
+  context.print(
+    { ready: true, rpc, chainId: LOCAL_CHAIN_ID, explorer, ...files, validators, elsewhere },
+    [
+      "",
+      `explorer     ${explorer}`,
+      `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
+      `mesh file    ${meshFile}`,
+      `validators   ${validators.join(", ") || "none on this machine"}`,
+      `elsewhere    ${elsewhere.join(", ")}: their folders are not in ${workspace.folder.file("validators")}`,
+      "",
+      "The chain runs until Ctrl-C. Validators on other machines sign nothing without it.",
+    ].join("\n"),
+  );
+}
