@@ -14,7 +14,7 @@ import {
   createRegistrarFolder,
   openRegistrarFolder,
 } from "../ca/client/registrar/registrar-folder.js";
-import { overPlaces, withSender } from "../committee/client/ledger.js";
+import { withSender } from "../committee/client/ledger.js";
 import { GRANT, type GrantProposal } from "../committee/client/proposals/kinds/grant.js";
 import { createMaster } from "../shards/client/registrar/shard-master.js";
 import { makeFolder } from "../base/runtime/atomic-file.js";
@@ -24,6 +24,7 @@ import { approve } from "../committee/node/signing/approvals.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { type LocalMesh, patiently } from "./local-mesh.js";
 import { validatorFolder } from "./validator-folders.js";
+import { grantsOf } from "../committee/client/mesh/mesh-state.js";
 
 const ETHER = 10n ** 18n;
 const YEAR = 365 * 86_400;
@@ -43,9 +44,7 @@ export async function grantRegistrar(
       : await createRegistrarFolder(path, workspace.passphrase, mesh, LIGHT_KDF);
     running.closers.push(() => registrar.close());
     if (!exists) await createMaster(registrar);
-    const given = await overPlaces(ledger, ({ fleets }) =>
-      fleets.queryFilter(fleets.filters.GrantGiven(undefined, registrar.address), mesh.deployedBlock),
-    );
+    const given = await grantsOf(ledger, registrar.address);
     if (given.length > 0) return { detail: "as before", value: registrar };
 
     await fundFromNode(ledger.endpoint, [registrar.address], ETHER);

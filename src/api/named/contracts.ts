@@ -15,3 +15,4 @@ export type { ValidatorRegistry } from "../../../typechain-types/ValidatorRegist
 export { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../../base/statements/errors.js";
 export type { OneTimeSignature } from "../../shards/keys/one-time-keys.js";
+export type { CompanionAddresses, MeshFile } from "../../base/runtime/mesh-file.js";

@@ -11,6 +11,9 @@ import { INTERFACES, type MeshAddresses, type MeshContracts, contractsAt } from 
 import { LedgerError } from "./errors.js";
 import { RELEASES, type Release, releaseOf } from "./release.js";
 import type { Call } from "./sender.js";
+import { MeshRecords } from "./mesh-records.js";
+import { RECENT_BLOCKS } from "./node-history.js";
+import type { Projection } from "./projection.js";
 
 /**
  * Records in one transaction, well below its limit of 2^24 gas (EIP-7825): a candidate costs some 120,000, a word of the
@@ -22,6 +25,8 @@ const PARALLEL = 16;
 /** Bytes of an entry in events of the revocation list, and of the number of its word. */
 const [ENTRY_BYTES, WORD_BYTES] = [36, 4];
 const WORD_BITS = 256;
+/** Words of the list in one call, at some 5,000 gas each. */
+const WORDS_IN_CALL = 1_024;
 
 export interface LateCall extends Call {
   readonly to: string;
@@ -53,6 +58,7 @@ export class LateRecords {
   readonly #former: MeshContracts;
   readonly #next: MeshContracts;
   readonly #addresses: MeshAddresses;
+  readonly #state: () => Promise<Projection>;
   /** The first block whose events are read by the next comparison. */
   #from: number;
   #release: Release | undefined;
@@ -63,8 +69,18 @@ export class LateRecords {
   /** Devices that registrars have released at the next contracts, by word. */
   readonly #released = new Map<number, bigint>();
 
-  /** @param from the first block with changes at the former contracts that may be missing at the next ones */
-  constructor(provider: Provider, former: MeshAddresses, next: MeshAddresses, from: number) {
+  /**
+   * @param from the first block with changes at the former contracts that may be missing at the next ones
+   * @param state returns the state of the mesh with `MeshRecords`, which replaces events that nodes may have dropped
+   */
+  constructor(
+    provider: Provider,
+    former: MeshAddresses,
+    next: MeshAddresses,
+    from: number,
+    state: () => Promise<Projection>,
+  ) {
+    this.#state = state;
     this.#provider = provider;
     this.#former = contractsAt(former, provider);
     this.#next = contractsAt(next, provider);
@@ -86,6 +102,10 @@ export class LateRecords {
       now: BigInt(newest.timestamp),
       lost: [],
     };
+    if (this.#from < newest.number - RECENT_BLOCKS) {
+      await this.#noteAll();
+      this.#from = newest.number - RECENT_BLOCKS;
+    }
     if (this.#from <= newest.number) await this.#readEvents(this.#from, newest.number, look);
     this.#from = Math.max(this.#from, Math.min(finalised, newest.number) + 1);
     const calls = [
@@ -94,6 +114,23 @@ export class LateRecords {
       ...(look.copiesLate ? [...(await this.#candidateCalls(look)), ...(await this.#uncopiedCalls())] : []),
     ];
     return { isMoved: look.isMoved, calls, lost: look.lost };
+  }
+
+  /** Notes every record that can differ, in place of those that old events name. */
+  async #noteAll(): Promise<void> {
+    const projection = await this.#state();
+    const { fleets, revocations, groupKeys } = this.#former;
+    for (const [fleetId, subjects] of projection.stateOf(MeshRecords).subjects) {
+      this.#maps.set(fleetId, new Set([...(this.#maps.get(fleetId) ?? []), ...subjects]));
+    }
+    for (const { account, jailedUntil } of projection.members()) if (jailedUntil !== 0n) this.#accounts.add(account);
+    // After the move the state describes the next contracts, while the former ones can still jail their last committee.
+    for (const account of await groupKeys.committee()) if (account !== ZeroAddress) this.#accounts.add(account);
+    const words = Math.ceil(Number(await fleets.nextIndex()) / WORD_BITS);
+    for (let first = 0; first < words; first += WORDS_IN_CALL) {
+      const values = await revocations.effectiveRange(first, Math.min(WORDS_IN_CALL, words - first));
+      for (const [i, value] of values.entries()) if (value !== 0n) this.#words.add(first + i);
+    }
   }
 
   async #readEvents(from: number, to: number, { copiesLate, lost }: Look): Promise<void> {

@@ -12,6 +12,8 @@ import { LAG_BLOCKS, historyMissing, isHistoryMissing } from "./pruning.js";
 
 /** History that a node has to keep: the blocks since the newest snapshot, with a margin. reth with `--full` keeps 10,064. */
 export const NEEDED_BLOCKS = 10_000;
+/** Blocks whose events are read without a snapshot. */
+export const RECENT_BLOCKS = 8_192;
 /** Headers in which a block with logs is sought. On a public chain the first one has some. */
 const SAMPLES = 12;
 

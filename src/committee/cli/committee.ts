@@ -1,8 +1,7 @@
 /** `swarmkeep committee ...`: shows the committee and explains its draw. */
 import type { Command } from "commander";
 
-import type { Projection } from "../../base/ledger/projection.js";
-import { drawInputsOf, readRotationHistory } from "../client/mesh/rotation-history.js";
+import { readDraw, readRotationState } from "../client/mesh/rotation-history.js";
 import { type Explanation, explainDraw } from "../core/draw-explanation.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
@@ -35,13 +34,8 @@ export function register(group: Command): void {
     .action(action<ExplainOptions>(explain));
 }
 
-async function historyOf(context: CommandContext, { mesh }: ShowOptions): Promise<Projection> {
-  const file = await meshFileOf(context, mesh);
-  return withLedger(file, readRotationHistory);
-}
-
 async function show(context: CommandContext, options: ShowOptions): Promise<void> {
-  const projection = await historyOf(context, options);
+  const { projection } = await withLedger(await meshFileOf(context, options.mesh), readRotationState);
   const { office, rotation, measurement } = projection;
   const { latest } = rotation;
   const seatOf = (account: string): number => (office?.committee.indexOf(account) ?? -1) + 1;
@@ -89,7 +83,7 @@ async function show(context: CommandContext, options: ShowOptions): Promise<void
 async function explain(context: CommandContext, options: ExplainOptions): Promise<void> {
   const epoch = BigInt(parseCount(options.epoch, "--epoch"));
   const validator = options.account === undefined ? undefined : parseAddress(options.account, "--account");
-  const inputs = drawInputsOf(await historyOf(context, options), epoch);
+  const inputs = await withLedger(await meshFileOf(context, options.mesh), (ledger) => readDraw(ledger, epoch));
   const all = explainDraw(inputs);
   const asked = validator === undefined ? all : all.filter(({ account }) => account === validator);
   if (validator !== undefined && asked.length === 0) {

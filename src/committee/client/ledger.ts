@@ -21,6 +21,7 @@ import { hexNumber } from "../../base/ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
+import { expectNotPruned } from "../../base/ledger/node-history.js";
 
 export interface MeshLedger {
   readonly mesh: MeshFile;
@@ -132,18 +133,6 @@ export function formerPlace(ledger: MeshLedger): MeshLedger {
   return { ...ledger, addresses, contracts: contractsAt(addresses, ledger.endpoint.provider) };
 }
 
-/**
- * Reads events of all places: contracts copy only hashes, and their content is in the events of the former contracts.
- */
-export async function overPlaces<T>(
-  { places, endpoint }: Pick<MeshLedger, "places" | "endpoint">,
-  read: (contracts: MeshContracts) => Promise<readonly T[]>,
-): Promise<readonly T[]> {
-  const found: T[] = [];
-  for (const { addresses } of places.all) found.push(...(await read(contractsAt(addresses, endpoint.provider))));
-  return found;
-}
-
 /** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */
 export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
   // Stolen shares suffice to name a successor without a genesis, which cannot take over.
@@ -225,5 +214,6 @@ export async function blockTime(endpoint: Endpoint, block: number | "latest" = "
   const tag = block === "latest" ? block : hexNumber(block);
   const answer = (await endpoint.send("eth_getBlockByNumber", [tag, false])) as { timestamp?: unknown } | null;
   if (typeof answer?.timestamp === "string") return Number(answer.timestamp);
+  if (block !== "latest") await expectNotPruned(endpoint, block, "it returns no such block");
   throw new LedgerError("bad-answer", `${endpoint.label} returned no block ${block}`);
 }

@@ -1,6 +1,9 @@
 /** Machines that offer on the ledger to keep shards and keys: validators, and gateway-class devices that their registrars have added. */
+import { ZeroAddress } from "ethers";
+
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { type MeshLedger, overPlaces } from "./ledger.js";
+import type { MeshLedger } from "./ledger.js";
+import { readMeshState } from "./mesh/mesh-state.js";
 
 export interface Offer {
   readonly tlsPin: Uint8Array;
@@ -27,11 +30,9 @@ export async function readOffers(ledger: MeshLedger, fleetId?: number): Promise<
   return [...offers.values()];
 }
 
-async function validatorOffers({ contracts, mesh }: MeshLedger): Promise<readonly Offer[]> {
-  const { registry } = contracts;
-  const registered = await registry.queryFilter(registry.filters.ValidatorRegistered(), mesh.deployedBlock);
+async function validatorOffers({ contracts: { registry } }: MeshLedger): Promise<readonly Offer[]> {
   const offers: Offer[] = [];
-  for (const account of new Set(registered.map(({ args }) => args.account))) {
+  for (const account of await registry.candidates()) {
     const { tlsPin, endpoint, stake, operator } = await registry.validator(account);
     if (endpoint !== "") offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, stake, operator });
   }
@@ -39,42 +40,11 @@ async function validatorOffers({ contracts, mesh }: MeshLedger): Promise<readonl
 }
 
 async function gatewayOffers(ledger: MeshLedger, fleetId: number | undefined): Promise<readonly Offer[]> {
-  const { contracts, mesh } = ledger;
-  const changes = await overPlaces(ledger, async ({ shards }) => {
-    const added = await shards.queryFilter(shards.filters.HolderAdded(fleetId), mesh.deployedBlock);
-    const removed = await shards.queryFilter(shards.filters.HolderRemoved(fleetId), mesh.deployedBlock);
-    return [
-      ...added.map(({ args, blockNumber, index }) => ({ ...named(args), at: [blockNumber, index] as const })),
-      ...removed.map(({ args, blockNumber, index }) => ({ ...named(args), at: [blockNumber, index] as const })),
-    ].toSorted(({ at: [a, i] }, { at: [b, j] }) => a - b || i - j);
-  });
-  const current = new Map<string, Named>();
-  for (const { fleet, device, ...offer } of changes) {
-    if (offer.endpoint === undefined) current.delete(`${fleet}/${device}`);
-    else current.set(`${fleet}/${device}`, { fleet, device, ...offer });
-  }
-  const registrars = new Map<bigint, string>();
-  const offers: Offer[] = [];
-  for (const { fleet, device, tlsPin = "", endpoint = "" } of current.values()) {
-    if (!registrars.has(fleet)) {
-      const { grantId } = await contracts.fleets.fleetOf(fleet);
-      registrars.set(fleet, (await contracts.fleets.grantOf(grantId)).registrar);
-    }
-    const operator = registrars.get(fleet) as string;
-    offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, operator, device });
-  }
-  return offers;
-}
-
-/** An offer, or without an endpoint its withdrawal. */
-interface Named {
-  readonly fleet: bigint;
-  readonly device: bigint;
-  readonly tlsPin?: string;
-  readonly endpoint?: string;
-}
-
-function named(args: { fleetId: bigint; index: bigint; tlsPin?: string; endpoint?: string }): Named {
-  const { fleetId: fleet, index: device, tlsPin, endpoint } = args;
-  return { fleet, device, ...(tlsPin !== undefined && endpoint !== undefined && { tlsPin, endpoint }) };
+  const { projection, records } = await readMeshState(ledger, { contracts: ["shards"] });
+  return [...records.offers.values()]
+    .filter((offer) => fleetId === undefined || offer.fleetId === BigInt(fleetId))
+    .map(({ fleetId: fleet, index: device, tlsPin, endpoint }) => {
+      const operator = projection.fleets.get(fleet)?.registrar ?? ZeroAddress;
+      return { tlsPin: fromHex0x(tlsPin), endpoint, operator, device };
+    });
 }

@@ -18,6 +18,7 @@ import type { TermHooks } from "./office/office.js";
 import { LeaseBook } from "./signing/lease-book.js";
 import { openJournal } from "../../base/runtime/journal.js";
 import type { IsEligible } from "../core/eligibility.js";
+import { MeshRecords } from "../../base/ledger/mesh-records.js";
 
 /** The other modules of the daemon, which may be opened later. */
 export interface CommitteeParts {
@@ -38,6 +39,7 @@ export async function openCommittee(
 ): Promise<CommitteeModule> {
   const { context, signingStatus, source, sender, account, channel, bls, checks } = member;
   const common = { context, signingStatus, source, sender, account, identity, channel, bls, clock, log };
+  projection.register(MeshRecords);
   const [ceremonies, approvals] = [await folder.folder("ceremonies"), await folder.folder("approvals")];
   const votes = await openJournal(await folder.folder("votes"));
   atEnd(() => votes.close());

@@ -132,7 +132,7 @@ async function signerOf(
 ): Promise<OneTimeSigner> {
   const mesh = await readMeshFile(path);
   return withLedger(mesh, ({ endpoint }) =>
-    verifyDeviceSignature(signed, digest, { ...mesh, provider: endpoint.provider }, expected),
+    verifyDeviceSignature(signed, digest, { ...mesh, file: mesh, provider: endpoint.provider }, expected),
   );
 }
 

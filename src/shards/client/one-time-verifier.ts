@@ -9,8 +9,12 @@ import { type OneTimeSignature, verifyOnce } from "../keys/one-time-keys.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
 import { type MeshContracts, contractsAt } from "../../base/ledger/contracts.js";
-import { placesOf } from "../../base/ledger/places.js";
-import { limitConcerns, withLimit } from "../ledger/shard-book.js";
+import { placesOf, type Places } from "../../base/ledger/places.js";
+import { ShardBook, type MapVersion } from "../ledger/shard-book.js";
+import type { Projection } from "../../base/ledger/projection.js";
+import type { MeshFile } from "../../base/runtime/mesh-file.js";
+import { withLedger } from "../../committee/client/ledger.js";
+import { type StateOptions, readMeshState, readThroughProvider } from "../../committee/client/mesh/mesh-state.js";
 
 /** A mesh, with the values of its mesh file. */
 export interface VerifierMesh {
@@ -22,6 +26,11 @@ export interface VerifierMesh {
   readonly deployedBlock?: number | undefined;
   /** Without it, holds because of an attestation are not checked. */
   readonly attestationLog?: string | undefined;
+  /**
+   * With the mesh file, the swarm's snapshot replaces old events, which are then read at the file's endpoints. Without it,
+   * the provider has to have all events since `deployedBlock`.
+   */
+  readonly file?: MeshFile | undefined;
 }
 
 export interface SignerOptions {
@@ -50,7 +59,9 @@ export interface OneTimeSigner {
 interface Fleet {
   readonly fleetId: number;
   readonly places: readonly [MeshContracts, ...MeshContracts[]];
-  readonly from: number;
+  /** Those that its policy allows. */
+  readonly scopes: readonly string[];
+  readonly book: ShardBook;
 }
 
 type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
@@ -92,48 +103,49 @@ export async function verifyDeviceSignature(
       throw error;
     }
   };
-  const { subject, validFrom } = await mapOfEntry(fleet, signer, isUnder);
+  const map = await mapOfEntry(fleet, signer, isUnder);
   expectSigner(signer, options);
   const newest = await mesh.provider.provider?.getBlock("latest");
   const now = options.now ?? Math.max(Math.floor(Date.now() / 1000), newest?.timestamp ?? 0);
-  if (now < validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
+  if (now < map.map.validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
   await expectNotBarred(fleet, mesh, signer);
-  await expectNotLimited(fleet, signer, options.scope, (until) => limitConcerns(until, validFrom, now));
+  expectNotLimited(fleet, map, signer, options.scope, now);
   // A version that a move did not copy has no state in the current contract.
-  const status = STATUS[Number(await fleet.places[0].shards.statusAt(fleet.fleetId, subject, version, now))] ?? "ended";
+  const status =
+    STATUS[Number(await fleet.places[0].shards.statusAt(fleet.fleetId, map.subject, version, now))] ?? "ended";
   // Last, so that a refused signature uses up no index.
   verifyOnce(signature, oneTime.root, digest, options.used);
   return { ...signer, status, root: oneTime.root };
 }
 
 /** The fleet follows from the device's index: a registrar can put any index into its own map. */
-async function fleetOfDevice(
-  { anchor, provider, deployedBlock: from = 0 }: VerifierMesh,
-  device: number,
-): Promise<Fleet> {
-  const { all } = await placesOf(anchor, provider);
-  const [current, ...former] = all.map(({ addresses }) => contractsAt(addresses, provider)).reverse() as [
-    MeshContracts,
-    ...MeshContracts[],
-  ];
-  const batchesAt = async ({ fleets }: MeshContracts, fleetId?: bigint) =>
-    (await fleets.queryFilter(fleets.filters.BatchAppended(fleetId), from)).map(({ args }) => args);
-  const batches = await batchesAt(current);
-  const batch = batches.find(({ base, count }) => base <= device && device < base + count);
-  if (batch === undefined) {
+async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet> {
+  const places = await placesOf(mesh.anchor, mesh.provider);
+  const projection = await fleetsOf(mesh, places);
+  const fleet = projection.fleets.get(projection.batchOf(BigInt(device))?.fleetId ?? 0n);
+  if (fleet === undefined) {
     throw new ShardError("map-mismatch", `the signature names device ${device}, which this mesh does not have`, {
       device,
     });
   }
-  const places: [MeshContracts, ...MeshContracts[]] = [current];
-  // Former contracts may have another tenant's fleet under the same number.
-  const first = batches.find(({ fleetId }) => fleetId === batch.fleetId) ?? batch;
-  for (const place of former) {
-    const [known] = await batchesAt(place, batch.fleetId);
-    if (known?.base !== first.base || known.manifestRoot !== first.manifestRoot) break;
-    places.push(place);
-  }
-  return { fleetId: Number(batch.fleetId), places, from };
+  // Contracts before its registration may have another tenant's fleet under the same number.
+  const first = places.all.indexOf(places.at(fleet.batches[0]?.blockNumber ?? Infinity));
+  const own = places.all.slice(first).map(({ addresses }) => contractsAt(addresses, mesh.provider));
+  return {
+    fleetId: Number(fleet.fleetId),
+    places: own.toReversed() as [MeshContracts, ...MeshContracts[]],
+    scopes: fleet.policy.scopes,
+    book: projection.stateOf(ShardBook),
+  };
+}
+
+async function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, places: Places): Promise<Projection> {
+  const options: StateOptions = { contracts: ["shards"], parts: [ShardBook] };
+  const state =
+    file === undefined
+      ? readThroughProvider(provider, places, deployedBlock, options)
+      : withLedger(file, (ledger) => readMeshState(ledger, options));
+  return (await state).projection;
 }
 
 /** Finds the version in the fleet's map or the device's own. A move copies only the newest two versions. */
@@ -141,14 +153,16 @@ async function mapOfEntry(
   { fleetId, places }: Fleet,
   signer: Signer,
   isUnder: (root: string) => boolean,
-): Promise<{ readonly subject: number; readonly validFrom: number }> {
+): Promise<MapVersion> {
   for (const subject of [0, signer.device + 1]) {
     const maps = await Promise.all(places.map(({ shards }) => shards.mapOf(fleetId, subject, signer.version)));
     const own = maps.filter(({ terms }) => isUnder(terms.root));
     if (own.some(({ invalidated }) => invalidated)) {
       throw new ShardError("map-invalid", `${signedBy(signer)}, which its registrar invalidated`, signer);
     }
-    if (own[0] !== undefined) return { subject, validFrom: Number(own[0].terms.validFrom) };
+    const map = own[0]?.terms;
+    if (map !== undefined)
+      return { fleetId: BigInt(fleetId), subject: BigInt(subject), map, holders: "", invalidated: false };
   }
   const claim = `version ${signer.version} of device ${signer.device}`;
   throw new ShardError("map-mismatch", `the signature names ${claim}, but no map of this mesh has its keys`, signer);
@@ -192,26 +206,15 @@ async function expectNotBarred(
   });
 }
 
-/** Reads events, since the contract keeps only the newest limit, and an earlier one still applies to its versions. */
-async function expectNotLimited(
-  fleet: Fleet,
-  signer: Signer,
-  scope: string | undefined,
-  concerns: (until: number) => boolean,
-): Promise<void> {
-  const { fleetId, places, from } = fleet;
-  let own: readonly number[] = [];
-  const byScope = new Map<string, readonly number[]>();
-  for (const { shards } of places.toReversed()) {
-    for (const { args } of await shards.queryFilter(shards.filters.DeviceLimited(fleetId, signer.device), from)) {
-      own = withLimit(own, Number(args.until));
-    }
-    for (const { args } of await shards.queryFilter(shards.filters.ScopeLimited(fleetId), from)) {
-      byScope.set(args.scope, withLimit(byScope.get(args.scope), Number(args.until)));
-    }
-  }
-  const limited = [...byScope].filter(([, limits]) => limits.some(concerns)).map(([name]) => name);
-  if (!own.some(concerns) && !(await isInScopes(fleet, signer, limited, scope))) return;
+/** Uses the limits of events, since the contract keeps only the newest, and an earlier one still applies to its versions. */
+function expectNotLimited(fleet: Fleet, map: MapVersion, signer: Signer, scope: string | undefined, now: number): void {
+  const limited: string[] = [];
+  const collect = (one: string): boolean => {
+    limited.push(one);
+    return false;
+  };
+  const isOwn = fleet.book.isLimited(map, BigInt(signer.device), collect, now);
+  if (!isOwn && !isInScopes(fleet, signer, limited, scope)) return;
   throw new SwarmkeepError(`${signedBy(signer)}, from which its registrar excluded it`, {
     kind: "refused",
     code: "map-limited",
@@ -221,14 +224,13 @@ async function expectNotLimited(
 }
 
 /** The ledger has only the scopes that a fleet allows; the device's own word about its scope would not count. */
-async function isInScopes(
-  fleet: Fleet,
+function isInScopes(
+  { scopes: allowed }: Fleet,
   signer: Signer,
   limited: readonly string[],
   scope: string | undefined,
-): Promise<boolean> {
+): boolean {
   if (limited.length === 0) return false;
-  const allowed = await scopesOf(fleet);
   if (allowed.length > 0 && allowed.every((one) => limited.some((outer) => scopeContains(outer, one)))) return true;
   const isAllowed = scope !== undefined && allowed.some((one) => scopeContains(one, scope));
   if (isAllowed) return limited.some((one) => scopesOverlap(one, scope));
@@ -240,14 +242,6 @@ async function isInScopes(
     advice: "Give the scope in the device's certificate with --scope; it has to be one that its fleet allows.",
     details: { ...signer, limited: open, allowed, scope },
   });
-}
-
-async function scopesOf({ fleetId, places, from }: Fleet): Promise<readonly string[]> {
-  for (const { fleets } of places) {
-    const [registered] = await fleets.queryFilter(fleets.filters.FleetRegistered(fleetId), from);
-    if (registered !== undefined) return [...registered.args.policy.scopes];
-  }
-  return [];
 }
 
 function signedBy({ device, fleetId, version }: Signer): string {

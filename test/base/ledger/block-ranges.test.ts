@@ -96,7 +96,8 @@ describe("ranges of blocks", () => {
     const addresses = Object.fromEntries(CONTRACT_NAMES.map((name) => [name, `0x${"1".repeat(40)}`]));
     const mesh = { deployedBlock: first } as MeshLedger["mesh"];
     const ledger = { endpoint, places: Places.of(addresses as MeshAddresses), mesh } as MeshLedger;
-    expect((await readRotationHistory(ledger)).offices()).to.deep.equal([]);
+    // These addresses have no genesis, which shows after all blocks were read.
+    expect((await failure(readRotationHistory(ledger))).code).to.equal("history-missing");
     const answered = proxy.calls.filter(({ method }) => method === "eth_getLogs").map(blocksOf);
     expect(answered.filter((blocks) => blocks <= LIMIT).reduce((sum, blocks) => sum + blocks, 0)).to.equal(
       EVENTS.length,

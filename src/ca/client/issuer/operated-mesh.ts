@@ -7,12 +7,13 @@ import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { OPEN_ADMISSION, type Quorum, quorumOf } from "../../../base/statements/quorum.js";
-import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { trustFrom } from "../../core/bundle.js";
 import type { ChainTrust } from "../../core/issuer/chain.js";
 import type { RecordTrust } from "../../core/issuer/record.js";
 import { permittedHosts } from "../../core/x509/x509-authority.js";
 import { type DocumentHolder, documentHolders } from "./document-holders.js";
+import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** A generation of group keys, as the root has certified it. */
 export interface CertifiedKeys extends RecordTrust {
@@ -38,7 +39,7 @@ export interface OperatedMesh extends ChainTrust {
 
 export async function operatedMesh(ledger: MeshLedger): Promise<OperatedMesh> {
   const { contracts, mesh } = ledger;
-  const { meshId, rootCertificate, deployedBlock } = mesh;
+  const { meshId, rootCertificate } = mesh;
   const [parameters, office, holders] = await Promise.all([
     contracts.anchor.parameters(),
     contracts.groupKeys.office(),
@@ -46,10 +47,8 @@ export async function operatedMesh(ledger: MeshLedger): Promise<OperatedMesh> {
   ]);
   const generation = Number(office.generation);
   async function crossCertificates(wanted: number): Promise<X509Certificate[]> {
-    const posted = await overPlaces(ledger, ({ anchor }) =>
-      anchor.queryFilter(anchor.filters.KeysCertified(wanted), deployedBlock),
-    );
-    return posted.map(({ args }) => decodeX509Certificate(fromHex0x(args.certificate), "crossCertificate"));
+    const posted = (await readMeshState(ledger)).records.certificates.get(BigInt(wanted)) ?? [];
+    return posted.map((one) => decodeX509Certificate(fromHex0x(one), "crossCertificate"));
   }
   return {
     meshId,

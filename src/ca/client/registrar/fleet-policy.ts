@@ -1,14 +1,13 @@
 /** The policy of a fleet from its registration on the ledger, and its eligibility for X.509. */
 import { checkX509Offered } from "../../core/issuance-rules.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import type { FleetPolicy } from "./registrar.js";
+import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** @throws SwarmkeepError `no-such-fleet` */
 export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<FleetPolicy> {
-  const [registered] = await overPlaces(ledger, ({ fleets }) =>
-    fleets.queryFilter(fleets.filters.FleetRegistered(fleetId), ledger.mesh.deployedBlock),
-  );
+  const registered = (await readMeshState(ledger)).projection.fleets.get(BigInt(fleetId));
   if (registered === undefined) {
     throw new SwarmkeepError(`the ledger has no fleet ${fleetId}`, {
       kind: "usage",
@@ -17,7 +16,7 @@ export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<Fle
       details: { fleetId },
     });
   }
-  const { scopes, maximumLifetime, quota, joinMethods, graceSeconds } = registered.args.policy;
+  const { scopes, maximumLifetime, quota, joinMethods, graceSeconds } = registered.policy;
   return {
     scopes: [...scopes],
     maximumLifetime: Number(maximumLifetime),

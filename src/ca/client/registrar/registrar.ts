@@ -18,8 +18,10 @@ import { type StatementName, type StatementValues, statementDigest } from "../..
 import type { ContractName } from "../../../base/ledger/contracts.js";
 import type { BatchFolder } from "./batch-folder.js";
 import { channelKeys } from "./factory.js";
-import { type MeshLedger, expectSettled, overPlaces } from "../../../committee/client/ledger.js";
+import { type MeshLedger, expectSettled } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
+import type { Batch as AppendedBatch } from "../../../base/ledger/projection.js";
+import { grantsOf, readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** Batches begin at multiples of this number, so that no two share a word of the revocation list. */
 const BATCH_ALIGNMENT = 256;
@@ -110,7 +112,7 @@ async function registerOnce(
   batch: BatchFolder,
   callOf: (place: readonly [root: string, base: number, count: number]) => Promise<{ data: string; action: string }>,
 ): Promise<Registered> {
-  const known = await placeOf(ledger, batch, ledger.mesh.deployedBlock, "latest");
+  const known = await placeOf(ledger, batch);
   if (known !== undefined) return known;
   expectSettled(ledger);
   await expectBase(ledger, batch);
@@ -136,35 +138,24 @@ async function sendForBase(
 }
 
 async function afterwards(ledger: MeshLedger, batch: BatchFolder, receipt: Receipt): Promise<Registered> {
-  const registered = await placeOf(ledger, batch, receipt.blockNumber, receipt.blockNumber);
+  const registered = await placeOf(ledger, batch);
   if (registered !== undefined) return { ...registered, receipt };
   // Another registration was included just before this one.
   throw baseMoved(batch, await nextBase(ledger));
 }
 
-async function placeOf(
-  { contracts }: MeshLedger,
-  batch: BatchFolder,
-  from: number,
-  to: number | "latest",
-): Promise<Registered | undefined> {
+async function placeOf(ledger: MeshLedger, batch: BatchFolder): Promise<Registered | undefined> {
   const { facts } = batch;
-  const appended = await contracts.fleets.queryFilter(contracts.fleets.filters.BatchAppended(), from, to);
-  const found = appended.find(
-    ({ args }) => args.manifestRoot === toHex0x(facts.manifestRoot) && Number(args.base) === facts.base,
-  );
-  if (found === undefined) return undefined;
-  const [fleetId, number] = [Number(found.args.fleetId), Number(found.args.batch)];
+  const found = (await readMeshState(ledger)).projection.batchOf(BigInt(facts.base));
+  if (found?.manifestRoot !== toHex0x(facts.manifestRoot) || Number(found.base) !== facts.base) return undefined;
+  const [fleetId, number] = [Number(found.fleetId), Number(found.batch)];
   const saved = await batch.save({ ...facts, registered: { fleetId, batch: number } });
   return { batch: saved, fleetId, receipt: undefined };
 }
 
 /** Returns the scopes in all grants of an account. */
 export async function grantedScopes(ledger: MeshLedger, registrar: string): Promise<readonly string[]> {
-  const given = await overPlaces(ledger, ({ fleets }) =>
-    fleets.queryFilter(fleets.filters.GrantGiven(undefined, registrar), ledger.mesh.deployedBlock),
-  );
-  return given.flatMap(({ args }) => [...args.scopes]);
+  return (await grantsOf(ledger, registrar)).flatMap(({ scopes }) => scopes);
 }
 
 /** Returns the given grant of the registrar, or its only one for devices. @throws SwarmkeepError `no-grant` */
@@ -173,14 +164,12 @@ export async function grantOf(
   registrar: string,
   grantId: bigint | undefined,
 ): Promise<{ readonly grantId: bigint; readonly scopes: readonly string[] }> {
-  const all = await overPlaces(ledger, ({ fleets }) =>
-    fleets.queryFilter(fleets.filters.GrantGiven(grantId, registrar), ledger.mesh.deployedBlock),
+  const given = (await grantsOf(ledger, registrar)).filter((grant) =>
+    grantId === undefined ? !grant.scopes.every(nameSpaceOfScope) : grant.grantId === grantId,
   );
-  const given = all.filter(({ args }) => grantId !== undefined || !args.scopes.every(nameSpaceOfScope));
   const [first, second] = given;
-  if (first !== undefined && second === undefined)
-    return { grantId: first.args.grantId, scopes: [...first.args.scopes] };
-  const found = first === undefined ? "no grant" : `the grants ${given.map(({ args }) => args.grantId).join(", ")}`;
+  if (first !== undefined && second === undefined) return { grantId: first.grantId, scopes: first.scopes };
+  const found = first === undefined ? "no grant" : `the grants ${given.map((grant) => grant.grantId).join(", ")}`;
   throw new SwarmkeepError(`the account ${registrar} has ${found}`, {
     kind: "usage",
     code: "no-grant",
@@ -242,14 +231,7 @@ export async function uploadChannelKeys(
   return Promise.all(validators.members.map(upload));
 }
 
-type Batch = Awaited<ReturnType<typeof appendedBatches>>[number];
-
-async function appendedBatches({ contracts, mesh }: MeshLedger) {
-  const appended = await contracts.fleets.queryFilter(contracts.fleets.filters.BatchAppended(), mesh.deployedBlock);
-  return appended.map(({ args: { fleetId, batch, manifestRoot, base, count } }) => {
-    return { fleetId, batch, manifestRoot, base, count };
-  });
-}
+type Batch = Omit<AppendedBatch, "blockNumber">;
 
 /** Returns the batch on the ledger that contains a device. @throws SwarmkeepError `no-such-device` */
 export async function batchOfDevice(ledger: MeshLedger, index: number): Promise<Batch> {
@@ -265,16 +247,18 @@ export async function batchesOfDevices(
   ledger: MeshLedger,
   indexes: readonly number[],
 ): Promise<readonly { readonly batch: Batch; readonly indexes: readonly number[] }[]> {
-  const batches = await appendedBatches(ledger);
-  const found = new Map<Batch, number[]>();
+  const { projection } = await readMeshState(ledger);
+  const found = new Map<AppendedBatch, number[]>();
   for (const index of indexes) {
-    const batch = batches.find(({ base, count }) => base <= index && index < base + count);
+    const batch = projection.batchOf(BigInt(index));
     if (batch === undefined) throw noSuchDevice(index);
     const own = found.get(batch);
     if (own === undefined) found.set(batch, [index]);
     else own.push(index);
   }
-  return [...found].map(([batch, own]) => ({ batch, indexes: own }));
+  return [...found].map(([{ fleetId, batch, manifestRoot, base, count }, own]) => {
+    return { batch: { fleetId, batch, manifestRoot, base, count }, indexes: own };
+  });
 }
 
 function noSuchDevice(index: number): SwarmkeepError {

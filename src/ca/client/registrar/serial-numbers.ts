@@ -8,7 +8,7 @@ import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { quotedText } from "../../../base/statements/text.js";
-import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
 import { labelOfSerial } from "../../core/names/device-names.js";
 import {
@@ -27,6 +27,7 @@ import { ListProblem, type ListSource, type Row } from "./inventory/list-source.
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
 import { type SerialNumbers, storeSerials, storedSerials } from "./serial-file.js";
+import { batchesOfFleet } from "../../../committee/client/mesh/mesh-state.js";
 
 function badTable(problem: string): SwarmkeepError {
   return new SwarmkeepError(`the serial numbers cannot be registered: ${problem}`, {
@@ -142,10 +143,8 @@ export async function giveSerials(
 }
 
 async function expectOfFleet(ledger: MeshLedger, fleetId: number, changed: SerialNumbers): Promise<void> {
-  const batches = await overPlaces(ledger, ({ fleets }) =>
-    fleets.queryFilter(fleets.filters.BatchAppended(fleetId), ledger.mesh.deployedBlock),
-  );
-  const ranges = batches.map(({ args }) => [Number(args.base), Number(args.base + args.count)] as const);
+  const batches = await batchesOfFleet(ledger, fleetId);
+  const ranges = batches.map(({ base, count }) => [Number(base), Number(base + count)] as const);
   const stranger = [...changed.keys()].find((index) => !ranges.some(([from, to]) => from <= index && index < to));
   if (stranger !== undefined) throw badTable(`device ${stranger} does not belong to fleet ${fleetId}`);
 }

@@ -4,11 +4,11 @@
  * interruption.
  */
 import { type MeshAddresses, type MeshContracts, INTERFACES, contractsAt } from "../../../base/ledger/contracts.js";
-import type { LedgerEventNamed } from "../../../base/ledger/events.js";
 import { AT_ONCE, type LateCall, LateRecords } from "../../../base/ledger/late-records.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import type { MeshLedger } from "../ledger.js";
-import { meshEvents } from "./mesh-events.js";
+import type { Batch } from "../../../base/ledger/projection.js";
+import { readMeshState } from "./mesh-state.js";
 
 /** Grants or batches in one transaction: a grant costs some 80,000 gas, a batch 110,000 with its fleet. */
 const FLEET_RECORDS_AT_ONCE = 100;
@@ -39,8 +39,10 @@ export function adoptionOf(
 ): Adoption {
   const { addresses, places, endpoint, mesh } = ledger;
   const place = places.all.find((one) => one.addresses.anchor === addresses.anchor);
-  // Only events list the shard maps, so all of them are read.
-  const late = new LateRecords(endpoint.provider, addresses, next, place?.move?.deployedIn ?? mesh.deployedBlock);
+  // Only events list the shard maps, so all of them count.
+  const from = place?.move?.deployedIn ?? mesh.deployedBlock;
+  const state = async () => (await readMeshState(ledger, { contracts: ["registry", "shards"] })).projection;
+  const late = new LateRecords(endpoint.provider, addresses, next, from, state);
   return { ledger, sender, next: contractsAt(next, endpoint.provider), late, say };
 }
 
@@ -111,14 +113,9 @@ async function adoptFleets({ ledger, next, sender, say }: Adoption): Promise<voi
 }
 
 /** Returns the batches at the current contracts, ascending by base. */
-async function readBatches(ledger: MeshLedger): Promise<readonly LedgerEventNamed<"BatchAppended">["args"][]> {
-  let batches: LedgerEventNamed<"BatchAppended">["args"][] = [];
-  for await (const event of meshEvents(ledger)) {
-    // The events of a place begin with its genesis and repeat the copied records.
-    if (event.name === "GenesisAccepted") batches = [];
-    if (event.name === "BatchAppended") batches.push(event.args);
-  }
-  return batches;
+async function readBatches(ledger: MeshLedger): Promise<readonly Batch[]> {
+  const { fleets } = (await readMeshState(ledger)).projection;
+  return [...fleets.values()].flatMap(({ batches }) => batches).toSorted((a, b) => Number(a.base - b.base));
 }
 
 /** Copies every word once: the contract counts them, so that none can be omitted. */

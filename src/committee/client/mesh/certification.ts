@@ -27,8 +27,11 @@ import { statementDigest } from "../../../base/statements/eip712.js";
 import { type NameGrant, nameGrantsOf } from "../../../ca/core/names/name-grants.js";
 import { hostsToName } from "../../../ca/core/names/validator-hosts.js";
 import { permittedHosts } from "../../../ca/core/x509/x509-authority.js";
-import { type MeshLedger, blockTime, overPlaces } from "../ledger.js";
+import { type MeshLedger, blockTime } from "../ledger.js";
 import type { RootAuthority } from "./root-ca.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import { isHistoryMissing } from "../../../base/ledger/pruning.js";
+import { readMeshState } from "./mesh-state.js";
 
 /** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */
 export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promise<MeshFacts> {
@@ -54,14 +57,21 @@ export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promi
 }
 
 /** Returns the hosts at which members were registered by `block`, which their certificates may contain. */
-async function memberHosts({ contracts, mesh }: MeshLedger, block: number | undefined): Promise<MemberHosts> {
-  const { registry } = contracts;
-  const [registered, updated] = await Promise.all([
-    registry.queryFilter(registry.filters.ValidatorRegistered(), mesh.deployedBlock, block),
-    registry.queryFilter(registry.filters.ValidatorUpdated(), mesh.deployedBlock, block),
-  ]);
-  const endpoints = new Map([...registered, ...updated].map(({ args }) => [args.account, args.endpoint]));
-  return endpointHosts([...endpoints.values()]);
+function memberHosts(projection: Projection, block: number | undefined): MemberHosts {
+  // A snapshot does not have the members of old blocks.
+  const then = block === undefined ? [] : projection.membersAt(block);
+  const members = then.length > 0 ? then : projection.members();
+  return endpointHosts(members.flatMap(({ contact }) => contact?.endpoint ?? []));
+}
+
+/** Returns the time of a block, or the start of the mesh if the node has dropped that block. */
+async function validFrom({ endpoint, contracts }: MeshLedger, block: number | undefined): Promise<number> {
+  try {
+    return await blockTime(endpoint, block ?? "latest");
+  } catch (error) {
+    if (!isHistoryMissing(error)) throw error;
+    return Number(await contracts.anchor.start());
+  }
 }
 
 /**
@@ -69,25 +79,19 @@ async function memberHosts({ contracts, mesh }: MeshLedger, block: number | unde
  * cannot add names to the next one. @throws Refusal
  */
 export async function newestCrossCertificate(ledger: MeshLedger): Promise<X509Certificate | undefined> {
-  const { deployedBlock, rootCertificate, meshId } = ledger.mesh;
-  const posted = await overPlaces(ledger, ({ anchor }) =>
-    anchor.queryFilter(anchor.filters.KeysCertified(), deployedBlock),
-  );
-  const newest = posted.toSorted((a, b) => Number(a.args.generation - b.args.generation)).at(-1);
+  const { rootCertificate, meshId } = ledger.mesh;
+  const { certificates } = (await readMeshState(ledger)).projection;
+  const newest = [...certificates].toSorted(([a], [b]) => Number(a - b)).at(-1);
   if (newest === undefined) return undefined;
-  const encoded = fromHex0x(newest.args.certificate);
+  const encoded = fromHex0x(newest[1]);
   const facts = verifyCrossCertificate(encoded, decodeX509Certificate(rootCertificate, "root"), nativeSignatures);
   return equalBytes(facts.meshId, meshId) ? decodeX509Certificate(encoded, "crossCertificate") : undefined;
 }
 
 /** Returns the grants of names that have not expired. */
 export async function validNameGrants(ledger: MeshLedger): Promise<NameGrant[]> {
-  const [given, now] = await Promise.all([
-    overPlaces(ledger, ({ fleets }) => fleets.queryFilter(fleets.filters.GrantGiven(), ledger.mesh.deployedBlock)),
-    blockTime(ledger.endpoint, "latest"),
-  ]);
-  const grants = given.map(({ args }) => args);
-  return nameGrantsOf(grants, now);
+  const [{ projection }, now] = await Promise.all([readMeshState(ledger), blockTime(ledger.endpoint, "latest")]);
+  return nameGrantsOf(projection.grants.values(), now);
 }
 
 /** Content of a cross-certificate. */
@@ -113,12 +117,9 @@ async function crossCertificate(
   { facts, hosts: choose = (all) => all, shared, names }: CertifiedContent,
   earlier: number,
 ): Promise<Uint8Array> {
-  const { endpoint, mesh } = ledger;
-  const taken = await overPlaces(ledger, ({ groupKeys }) =>
-    groupKeys.queryFilter(groupKeys.filters.OfficeTaken(), mesh.deployedBlock),
-  );
-  const first = taken.find(({ args }) => Number(args.generation) === facts.generation);
-  const notBefore = await blockTime(endpoint, first?.blockNumber ?? "latest");
+  const { projection, records } = await readMeshState(ledger, { contracts: ["registry", "groupKeys"] });
+  const first = records.generationBlocks.get(BigInt(facts.generation));
+  const notBefore = await validFrom(ledger, first);
   const { notAfter } = decodeX509Certificate(root.certificate, "root");
   const serial = sha256(
     concatBytes(
@@ -133,7 +134,7 @@ async function crossCertificate(
   ).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
   // A later certificate is created for members that joined or moved after the first one.
-  const hosts = choose(await memberHosts(ledger, earlier === 0 ? first?.blockNumber : undefined));
+  const hosts = choose(memberHosts(projection, earlier === 0 ? first : undefined));
   return createCrossCertificate({
     root: root.certificate,
     facts,
@@ -201,8 +202,7 @@ export async function certifyGroupKeys(
   const facts = { ...(await groupFacts(ledger)), ...named };
   const posted = await certifications(ledger, facts.generation);
   const known = posted.at(-1);
-  if (known !== undefined && !again)
-    return { facts, certificate: fromHex0x(known.args.certificate), receipt: undefined };
+  if (known !== undefined && !again) return { facts, certificate: fromHex0x(known), receipt: undefined };
 
   await confirm?.();
   const newest = await newestCrossCertificate(ledger);
@@ -213,10 +213,8 @@ export async function certifyGroupKeys(
   return postCertificate(ledger, root, sender, { facts, hosts, names, shared: readSharedNames(newest) });
 }
 
-function certifications(ledger: MeshLedger, generation: number) {
-  return overPlaces(ledger, ({ anchor }) =>
-    anchor.queryFilter(anchor.filters.KeysCertified(generation), ledger.mesh.deployedBlock),
-  );
+async function certifications(ledger: MeshLedger, generation: number): Promise<readonly string[]> {
+  return (await readMeshState(ledger)).records.certificates.get(BigInt(generation)) ?? [];
 }
 
 /** Has the root sign one more certificate for a generation, and stores it on the ledger. */

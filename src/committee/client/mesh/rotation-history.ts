@@ -2,18 +2,32 @@
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
-import { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../base/ledger/projection.js";
 import type { BeaconChain, KeyPeriod } from "../../core/beacon-chain.js";
 import type { DrawCandidate, DrawInputs } from "../../core/draw-explanation.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { MeshLedger } from "../ledger.js";
-import { meshEvents } from "./mesh-events.js";
+import { type MeshState, type StateOptions, readMeshState, readWholeHistory } from "./mesh-state.js";
 
-/** Reads all events of the mesh. */
+const ROTATION: StateOptions = {
+  contracts: ["registry", "ceremony", "groupKeys", "revocations", "rotation", "measurement", "reputation", "rewards"],
+};
+
+/** Reads the present state, with the newest epochs if it comes from a snapshot. @throws LedgerError */
+export async function readRotationState(ledger: MeshLedger): Promise<MeshState> {
+  return readMeshState(ledger, ROTATION);
+}
+
+/** Reads all epochs. @throws LedgerError `history-missing` unless the node has all events of the mesh */
 export async function readRotationHistory(ledger: MeshLedger): Promise<Projection> {
-  const projection = new Projection();
-  for await (const event of meshEvents(ledger)) projection.apply(event);
-  return projection;
+  return (await readWholeHistory(ledger, ROTATION)).projection;
+}
+
+/** Reads the inputs of a draw: from the present state if it still has them. @throws as `drawInputsOf` and `readRotationHistory` */
+export async function readDraw(ledger: MeshLedger, epoch: bigint): Promise<DrawInputs> {
+  const { projection, isWhole } = await readRotationState(ledger);
+  const [oldest = 0n] = projection.rotation.turns.keys();
+  return drawInputsOf(isWhole || epoch >= oldest ? projection : await readRotationHistory(ledger), epoch);
 }
 
 /** Returns the chain of beacons with the keys that signed them. */

@@ -47,7 +47,8 @@ export class LateCopying {
 
   constructor(options: LateCopyingOptions) {
     this.#options = options;
-    this.#records = new LateRecords(options.provider, options.former, options.next, options.from);
+    const { provider, former, next, from, projection } = options;
+    this.#records = new LateRecords(provider, former, next, from, async () => projection);
   }
 
   /** Copies the missing records if it is this member's turn. @throws LedgerError */

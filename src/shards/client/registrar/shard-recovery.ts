@@ -14,7 +14,6 @@ import { type PlacedEntry, checkEntry, decodeEntry, decodePlacedEntry } from "..
 import { holdersOf } from "../../keys/placement.js";
 import { retentionOf } from "../../keys/retention.js";
 import type { Scheme } from "../../keys/splitting.js";
-import { type MeshLedger, overPlaces } from "../../../committee/client/ledger.js";
 import {
   type Run,
   type ShardOrder,
@@ -27,8 +26,9 @@ import {
 } from "./shard-folder.js";
 import { openHolders } from "./shard-holders.js";
 import { type Wanted, goodCopies } from "./shard-keeping.js";
-import { type Generator, countOf, deviceAt, devicesOf, entryIdOf } from "./shard-runs.js";
+import { type Generator, countOf, deviceAt, entryIdOf } from "./shard-runs.js";
 import { FIRST_ORDER, orderOfRun } from "./shard-settings.js";
+import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** Entries that are fetched over one set of connections. */
 const AT_ONCE = 16 * MAXIMUM_IDS;
@@ -81,16 +81,20 @@ export async function versionInForce(generator: Generator, fleetId: number): Pro
 /**
  * Returns a version as the ledger's events describe it. They lack the one-time keys, which are those of the folder's
  * newest version, and the devices, which are those registered before it.
+ * @throws LedgerError `bad-answer`
  */
 async function postedRun({ ledger, folder }: Generator, name: MapName): Promise<Run> {
   const { fleetId, version } = name;
-  const { terms, holders, blockNumber } = await postingOf(ledger, name);
+  const { projection, records } = await readMeshState(ledger, { contracts: ["shards"] });
+  const posting = records.postings.get(BigInt(fleetId))?.find(({ terms }) => Number(terms.version) === version);
+  if (posting === undefined) {
+    const message = `${ledger.endpoint.label} has no event of version ${version} of fleet ${fleetId}`;
+    throw new LedgerError("bad-answer", message);
+  }
+  const { terms, holders, blockNumber } = posting;
   const known = (await keptRuns(folder)).findLast((run) => run.fleetId === fleetId && run.isOnLedger);
-  const appended = await overPlaces(ledger, async ({ fleets }) =>
-    fleets.queryFilter(fleets.filters.BatchAppended(fleetId), ledger.mesh.deployedBlock),
-  );
-  const earlier = new Set(
-    appended.filter((one) => one.blockNumber <= blockNumber).map(({ args }) => Number(args.base)),
+  const earlier = (projection.fleets.get(BigInt(fleetId))?.batches ?? []).filter(
+    (one) => one.blockNumber <= blockNumber,
   );
   return {
     ...(known === undefined ? FIRST_ORDER : orderOfRun(known)),
@@ -106,32 +110,11 @@ async function postedRun({ ledger, folder }: Generator, name: MapName): Promise<
     graceSeconds: Number(terms.graceSeconds),
     root: terms.root,
     holders,
-    devices: (await devicesOf(ledger, fleetId)).filter(([first]) => earlier.has(first)),
+    devices: earlier.map(({ base, count }) => [Number(base), Number(count)]),
     generated: 0,
     placed: 0,
     isOnLedger: false,
   };
-}
-
-/** Returns the first terms of a version, and its current holders. @throws LedgerError `bad-answer` */
-async function postingOf(ledger: MeshLedger, { fleetId, version }: MapName) {
-  const from = ledger.mesh.deployedBlock;
-  const rotations = await overPlaces(ledger, ({ shards }) =>
-    shards.queryFilter(shards.filters.MapRotated(fleetId, 0), from),
-  );
-  const rotation = rotations.findLast(({ args }) => Number(args.terms.version) === version);
-  if (rotation === undefined) {
-    throw new LedgerError(
-      "bad-answer",
-      `${ledger.endpoint.label} has no event of version ${version} of fleet ${fleetId}`,
-    );
-  }
-  const { args, blockNumber } = rotation;
-  const replacements = await overPlaces(ledger, ({ shards }) =>
-    shards.queryFilter(shards.filters.HoldersReplaced(fleetId, 0), blockNumber),
-  );
-  const replaced = replacements.findLast((one) => Number(one.args.version) === version);
-  return { terms: args.terms, holders: replaced?.args.holders ?? args.holders, blockNumber };
 }
 
 /** Stores the holders' entries of a version. If one is missing, the result is incomplete, and `run.json` is not written. */

@@ -50,6 +50,7 @@ import {
 } from "./shard-holders.js";
 import { type RetentionEnding, beginVersion, eraseVersions, secretOf } from "./shard-retention.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
+import { batchesOfFleet } from "../../../committee/client/mesh/mesh-state.js";
 
 /** Devices in one chunk. */
 const CHUNK = 256;
@@ -71,10 +72,9 @@ export interface Generator extends HolderAccess {
 }
 
 /** Returns the devices of a fleet as [first, count]. @throws SwarmkeepError `no-such-fleet` */
-export async function devicesOf({ contracts, mesh }: MeshLedger, fleetId: number): Promise<[number, number][]> {
-  const { fleets } = contracts;
-  const batches = await fleets.queryFilter(fleets.filters.BatchAppended(fleetId), mesh.deployedBlock);
-  if (batches.length > 0) return batches.map(({ args }) => [Number(args.base), Number(args.count)]);
+export async function devicesOf(ledger: MeshLedger, fleetId: number): Promise<[number, number][]> {
+  const batches = await batchesOfFleet(ledger, fleetId);
+  if (batches.length > 0) return batches.map(({ base, count }) => [Number(base), Number(count)]);
   throw new SwarmkeepError(`the ledger has no fleet ${fleetId}`, {
     kind: "usage",
     code: "no-such-fleet",
@@ -206,7 +206,7 @@ async function generateAll(
   const retained = secretOf(key, version);
   const oneTime = { count: oneTimeKeys, type: oneTimeType };
   const total = countOf(begun);
-  const recipient = await rootRecipients(generator.batches, ledger, begun.fleetId);
+  const recipient = await rootRecipients(generator.batches, await batchesOfFleet(ledger, begun.fleetId), begun.fleetId);
   let run = begun;
   while (run.generated < total) {
     const size = Math.min(CHUNK, total - run.generated);

@@ -11,7 +11,6 @@ import { hexlify } from "ethers";
 import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/device/identity.js";
 import { type BatchFolder } from "../../../../src/ca/client/registrar/batch-folder.js";
 import { provisionBatch } from "../../../../src/ca/client/registrar/factory.js";
-import type { MeshLedger } from "../../../../src/committee/client/ledger.js";
 import { rootRecipients } from "../../../../src/shards/client/registrar/shard-roots.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { hmac } from "../../../../src/base/runtime/kdf.js";
@@ -29,16 +28,7 @@ describe("devices with sealed roots", () => {
   const keys = Array.from({ length: 3 }, (_, i) =>
     softwareIdentity(generateDeviceKey(i === 0 ? KEY_TYPE.p256 : KEY_TYPE.ed25519)),
   );
-  const appended: object[] = [];
-  const ledger = {
-    mesh: TEST_MESH,
-    contracts: {
-      fleets: {
-        queryFilter: async (fleet: number) => (fleet === FLEET ? appended : []),
-        filters: { BatchAppended: (fleet: number) => fleet },
-      },
-    },
-  } as unknown as MeshLedger;
+  const appended: { batch: bigint; base: bigint; manifestRoot: string }[] = [];
 
   async function batch(name: string, base: number, more: object = {}): Promise<BatchFolder> {
     const made = await provisionBatch(join(folder, name), {
@@ -57,7 +47,11 @@ describe("devices with sealed roots", () => {
       ...more,
     });
     const registered = { fleetId: FLEET, batch: appended.length + 1 };
-    appended.push({ args: { batch: BigInt(registered.batch), base, manifestRoot: hexlify(made.facts.manifestRoot) } });
+    appended.push({
+      batch: BigInt(registered.batch),
+      base: BigInt(base),
+      manifestRoot: hexlify(made.facts.manifestRoot),
+    });
     return made.save({ ...made.facts, registered });
   }
 
@@ -71,21 +65,21 @@ describe("devices with sealed roots", () => {
     await batch("without", 256);
     await batch("with", 512, { shardRoot });
     await batch("in-part", 768, { shardRoot, deliveries: 1 });
-    const recipient = await rootRecipients(folder, ledger, FLEET);
+    const recipient = await rootRecipients(folder, appended, FLEET);
     for (const [i, { key }] of keys.entries()) {
       expect(recipient(256 + i)).to.deep.equal(key);
       expect(recipient(512 + i)).to.equal(undefined);
       expect(recipient(768 + i)).to.deep.equal(i === 0 ? undefined : key);
     }
     expect(recipient(259)).to.equal(undefined);
-    expect((await rootRecipients(folder, ledger, FLEET + 1))(256)).to.equal(undefined);
-    expect((await rootRecipients(join(folder, "none"), ledger, FLEET))(256)).to.equal(undefined);
+    expect((await rootRecipients(folder, [], FLEET + 1))(256)).to.equal(undefined);
+    expect((await rootRecipients(join(folder, "none"), appended, FLEET))(256)).to.equal(undefined);
   });
 
   it("include a batch that is on the ledger before its folder records that", async () => {
     const made = await batch("new", 256);
     await made.save({ ...made.facts, registered: undefined });
-    expect((await rootRecipients(folder, ledger, FLEET))(256)).to.deep.equal(keys[0]?.key);
+    expect((await rootRecipients(folder, appended, FLEET))(256)).to.deep.equal(keys[0]?.key);
   });
 
   it("are refused if a key in the folder was replaced", async () => {
@@ -95,7 +89,7 @@ describe("devices with sealed roots", () => {
     const other = softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519)).key;
     records.set(other.bytes, 67 + 2);
     await writeFile(path, records);
-    const error: unknown = await rootRecipients(folder, ledger, FLEET).catch((raised: unknown) => raised);
+    const error: unknown = await rootRecipients(folder, appended, FLEET).catch((raised: unknown) => raised);
     expect(error).to.have.property("code", "batch-damaged");
   });
 });

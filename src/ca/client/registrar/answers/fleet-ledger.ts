@@ -2,37 +2,15 @@
  * A registrar's fleets on the ledger, up to the newest block. The events go through the validators' projection, so that both
  * agree on holds, and on the records that a move of the mesh copied.
  */
-import { RevocationBitmap } from "../../../../base/ledger/bitmap.js";
-import { BlockRanges } from "../../../../base/ledger/block-ranges.js";
-import { INTERFACES } from "../../../../base/ledger/contracts.js";
+import { RevocationBitmap, type ListedBit } from "../../../../base/ledger/bitmap.js";
 import type { LedgerEvent, LedgerEventNamed } from "../../../../base/ledger/events.js";
-import { type LogReader, logsOfPlaces, placesDecoder } from "../../../../base/ledger/mesh-history.js";
-import { type Fleet, type PartState, Projection } from "../../../../base/ledger/projection.js";
-import { logsOf } from "../../../../base/ledger/source.js";
+import type { Fleet, PartState, Projection } from "../../../../base/ledger/projection.js";
 import { REVOCATION_REASON } from "../../../../base/statements/cose.js";
 import { type MeshLedger, blockTime } from "../../../../committee/client/ledger.js";
 import { WORD_BITS } from "../../../core/drl.js";
 import type { Revocation } from "./answers.js";
-
-/** Leaves out heads, ceremonies and records of attestation, which are nearly all events of an old mesh. */
-const FOLLOWED: ReadonlySet<string> = new Set<LedgerEvent["name"]>([
-  "GenesisAccepted",
-  "GrantGiven",
-  "FleetRegistered",
-  "FleetAdopted",
-  "BatchAppended",
-  "Revoked",
-  "Held",
-  "Released",
-  "AttestationHeld",
-  "AttestationReleased",
-  "MapRotated",
-  "MapAdopted",
-  "MapShortened",
-  "MapInvalidated",
-  "ScopeLimited",
-  "DeviceLimited",
-]);
+import { MeshRecords } from "../../../../base/ledger/mesh-records.js";
+import { type MeshState, readMeshState } from "../../../../committee/client/mesh/mesh-state.js";
 
 const LISTED_BY = { revoked: "Revoked", held: "Held", "held-for-attestation": "AttestationHeld" } as const;
 type Listing = LedgerEventNamed<(typeof LISTED_BY)[Revocation["kind"]]>;
@@ -44,24 +22,23 @@ interface ListingInWord {
 }
 
 export class FleetLedger {
-  readonly projection = new Projection();
+  readonly projection: Projection;
   /** By number. */
   readonly fleets: readonly Fleet[];
   readonly #events: readonly LedgerEvent[];
   readonly #timeOf: (block: number) => Promise<number>;
   /** By block: a list asks for the revocation of each of its devices. */
   readonly #times = new Map<number, number>();
+  readonly #listed = new Map<number, readonly ListedBit[]>();
   #byWord: ReadonlyMap<number, readonly ListingInWord[]> | undefined;
 
-  /** @param parts states of optional parts, for `projection.stateOf` */
+  /** @param timeOf returns the time of a block in which a device was listed */
   constructor(
     registrar: string,
-    events: readonly LedgerEvent[],
+    { projection, events }: Pick<MeshState, "projection" | "events">,
     timeOf: (block: number) => Promise<number>,
-    parts: readonly (new () => PartState)[] = [],
   ) {
-    for (const part of parts) this.projection.register(part);
-    for (const event of events) this.projection.apply(event);
+    this.projection = projection;
     this.fleets = [...this.projection.fleets.values()]
       .filter((fleet) => fleet.registrar.toLowerCase() === registrar.toLowerCase())
       .toSorted((a, b) => Number(a.fleetId - b.fleetId));
@@ -93,12 +70,20 @@ export class FleetLedger {
       .map(({ event }) => event);
     // A move repeats revocations without their reasons, and holds without their fleets.
     const latest = all.findLast((event) => event.name !== "Held" || event.args.fleetId !== 0n);
-    const event = ((kind === "revoked" ? undefined : latest) ?? all[0]) as Listing;
-    const reason = event.name === "Revoked" ? reasonName(Number(event.args.reason)) : null;
-    const block = event.blockNumber;
+    const event = (kind === "revoked" ? undefined : latest) ?? all[0];
+    const reason = kind === "revoked" ? reasonName(this.projection.stateOf(MeshRecords).reasonOf(index) ?? 0) : null;
+    const block = event?.blockNumber ?? this.#listedSince(index);
     const time = this.#times.get(block) ?? (await this.#timeOf(block));
     this.#times.set(block, time);
     return { kind, reason, block, time };
+  }
+
+  /** A snapshot has no events, but the block since which each device has been listed. */
+  #listedSince(index: number): number {
+    const word = Math.floor(index / WORD_BITS);
+    const bits = this.#listed.get(word) ?? this.projection.bitmap.listedSince(word, Infinity);
+    this.#listed.set(word, bits);
+    return bits.find(({ bit }) => bit === index % WORD_BITS)?.since ?? 0;
   }
 }
 
@@ -123,23 +108,10 @@ function reasonName(reason: number): string {
 
 /** @throws LedgerError */
 export async function readFleetLedger(
-  { endpoint, places, mesh }: MeshLedger,
+  ledger: MeshLedger,
   registrar: string,
-  parts?: readonly (new () => PartState)[],
+  parts: readonly (new () => PartState)[] = [],
 ): Promise<FleetLedger> {
-  const topics = new Set<string>();
-  for (const abi of Object.values(INTERFACES)) {
-    abi.forEachEvent(({ name, topicHash }) => void (FOLLOWED.has(name) && topics.add(topicHash)));
-  }
-  const read: LogReader = (addresses, from, to) => logsOf(endpoint, addresses, from, to, [...topics]);
-  const companions = mesh.attestationLog === undefined ? [] : [mesh.attestationLog];
-  const decode = placesDecoder(places, mesh.attestationLog);
-  const newest = Number(await endpoint.send("eth_blockNumber"));
-  const events: LedgerEvent[] = [];
-  const ask = (from: number, to: number) => logsOfPlaces(places.all, read, from, to, companions);
-  // These events are rare, so one request suffices if the endpoint allows it.
-  for await (const logs of new BlockRanges(newest + 1).read(mesh.deployedBlock, newest, ask)) {
-    for (const log of logs) events.push(decode(log));
-  }
-  return new FleetLedger(registrar, events, (block) => blockTime(endpoint, block), parts);
+  const state = await readMeshState(ledger, { contracts: ["revocations", "attestations", "shards"], parts });
+  return new FleetLedger(registrar, state, (block) => blockTime(ledger.endpoint, block));
 }

@@ -6,6 +6,7 @@ import { deviceOfOperator } from "../../../../base/statements/device-operator.js
 import { when } from "../../../../base/statements/time.js";
 import { type MeshLedger, acceptingAddress } from "../../ledger.js";
 import { LIFETIME, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
+import { batchesOfFleet } from "../../mesh/mesh-state.js";
 
 interface AttestedValidatorsFields {
   /** 0 if validators need not be attested. */
@@ -104,13 +105,12 @@ async function expectPossible(ledger: MeshLedger, fleetId: bigint): Promise<void
 
 /** Returns the number of eligible candidates that are devices of a fleet, and not on hold. */
 async function gatewaysOf(ledger: MeshLedger, fleetId: bigint): Promise<number> {
-  const { registry, fleets } = ledger.contracts;
-  const batches = await fleets.queryFilter(fleets.filters.BatchAppended(fleetId), ledger.mesh.deployedBlock);
+  const { registry } = ledger.contracts;
+  const batches = await batchesOfFleet(ledger, fleetId);
   let found = 0;
   for (const account of await registry.candidates()) {
     const device = deviceOfOperator((await registry.validator(account)).operator);
-    if (device === undefined || !batches.some(({ args: { base, count } }) => device >= base && device < base + count))
-      continue;
+    if (device === undefined || !batches.some(({ base, count }) => device >= base && device < base + count)) continue;
     if ((await registry.eligibleAmong([account])) === 1n && !(await logOf(ledger).isHeld(device))) found++;
   }
   return found;

@@ -19,6 +19,8 @@ import { ShardBook } from "../../../../../src/shards/ledger/shard-book.js";
 import { scratchFolder } from "../../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE } from "../../../../cli/command-line.js";
+import { MeshRecords } from "../../../../../src/base/ledger/mesh-records.js";
+import { Projection } from "../../../../../src/base/ledger/projection.js";
 
 export const NOW = 1_800_000_000;
 const OWN = `0x${"11".repeat(20)}`;
@@ -120,7 +122,9 @@ export interface World {
 }
 
 export function ledgerOf(events: readonly LedgerEvent[] = []): FleetLedger {
-  return new FleetLedger(OWN, [...REGISTERED, ...events], async (block) => NOW - 1_000 + block, [ShardBook]);
+  const state = { projection: new Projection().register(MeshRecords).register(ShardBook), events };
+  for (const event of [...REGISTERED, ...events]) state.projection.apply(event);
+  return new FleetLedger(OWN, state, async (block) => NOW - 1_000 + block);
 }
 
 export async function answersOf(path: string, world: World = {}): Promise<RegistrarAnswers> {
