@@ -56,6 +56,13 @@ const RULES: readonly Rule[] = [
     allowed: {},
   },
   {
+    name: "progress bar",
+    use: "during",
+    pattern: /\\r\\u001b\[|\.(clearLine|cursorTo)\(/,
+    examples: [String.raw`stderr.write("\r\u001b[K")`],
+    allowed: { "cli/shared/status-line.ts": "the mechanism" },
+  },
+  {
     name: "queue",
     use: "WorkQueue or KeyedQueues",
     pattern: /from "p-limit"|([\w.#]+) = \1\.then\(|const (\w+) = ([\w.#]+)\.then\([^]{0,1000}?\3 = \2\.catch\(/,

@@ -5,6 +5,7 @@
 import { Transaction, getAddress, type TransactionRequest } from "ethers";
 
 import type { Account } from "./account.js";
+import { during } from "../runtime/activity.js";
 import { WorkQueue } from "../runtime/work-queue.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError, isPassing } from "./errors.js";
@@ -95,7 +96,7 @@ export class TransactionSender {
   async send(call: Call): Promise<Receipt> {
     const first = await this.#broadcasts.run(() => this.#broadcastFirst(call));
     try {
-      return await this.#settle(call, first);
+      return await during(`waiting for the transaction to ${call.action}`, () => this.#settle(call, first));
     } finally {
       this.#underWay.delete(Number(first.request.nonce));
     }

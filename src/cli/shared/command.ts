@@ -7,6 +7,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { Command, type CommanderError } from "commander";
 
 import { Refusal } from "../../base/encoding/refusal.js";
+import { during } from "../../base/runtime/activity.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readStream } from "../../base/runtime/limited-stream.js";
@@ -89,11 +90,28 @@ export function action<Options>(
   return async (...given) => {
     const command = given.at(-1) as Command;
     const operands = given.slice(0, -2) as string[];
+    const outer = performing.get(command.parent ?? command);
     const context =
-      performing.get(command.parent ?? command) ??
-      contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command), command.name() === "init");
-    await work(context, command.opts() as Options, ...operands);
+      outer ?? contextOf(command.optsWithGlobals<GlobalOptions>(), resultStream(command), command.name() === "init");
+    const run = (): Promise<void> => work(context, command.opts() as Options, ...operands);
+    await (outer === undefined && context.globals.json !== true ? withStatusLine(command, run) : run());
   };
+}
+
+/** Commands that run until stopped, but whose steps people watch. Other daemons write logs. */
+const WATCHED = ["up", "start", "shards run"];
+
+/** Shows the progress of a command if the standard error is a terminal. A command that ends is itself an activity. */
+async function withStatusLine(command: Command, run: () => Promise<void>): Promise<void> {
+  if (!process.stderr.isTTY || process.env["TERM"] === "dumb") return run();
+  const name = [command.parent?.parent ? command.parent.name() : [], command.name()].flat().join(" ");
+  const given = command.options.filter((option) => command.getOptionValue(option.attributeName()) !== undefined);
+  const texts = [command.description(), ...given.map(({ description }) => description)];
+  const isDaemon = name === "explorer" || texts.some((text) => text.includes("until stopped"));
+  if (isDaemon && !WATCHED.includes(name)) return run();
+  const { ownScreen, showActivities } = await import("./status-line.js");
+  const stop = showActivities(ownScreen());
+  await (WATCHED.includes(name) ? run() : during(name, run)).finally(stop);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { during } from "../../base/runtime/activity.js";
 import type { GlobalOptions } from "./command.js";
 
 /** Progress output for people: one line for each step, with its duration. */
@@ -17,29 +18,20 @@ function seconds(milliseconds: number): string {
   return `${(milliseconds / 1000).toFixed(1)} s`.padStart(7);
 }
 
-/** Writes progress to a stream; a terminal also shows the running steps. */
+/** Writes a line for each finished step; a running one is an activity. */
 function progressOn(stream: NodeJS.WriteStream): Progress {
   const terminal = stream.isTTY;
-  const running: string[] = [];
   let givenUp = false;
   const mark = (symbol: string, colour: number): string => (terminal ? `\u001b[${colour}m${symbol}\u001b[0m` : symbol);
-  /** Writes text in place of the running steps, and these below it. */
-  const write = (text: string): void => {
-    const below = running.length === 0 ? "" : `  · ${running.join(", ")} …`;
-    stream.write(terminal ? `\r\u001b[K${text}${below}` : text);
-  };
   return {
     async step(name, work) {
       const begun = performance.now();
-      running.push(name);
-      write("");
       const end = (symbol: string, colour: number, detail: string): void => {
-        running.splice(running.indexOf(name), 1);
         const time = seconds(performance.now() - begun);
-        write(`  ${mark(symbol, colour)} ${name.padEnd(NAME_WIDTH)} ${detail.padEnd(DETAIL_WIDTH)} ${time}\n`);
+        stream.write(`  ${mark(symbol, colour)} ${name.padEnd(NAME_WIDTH)} ${detail.padEnd(DETAIL_WIDTH)} ${time}\n`);
       };
       try {
-        const { detail, value } = await work();
+        const { detail, value } = await during(name, work);
         end("✓", 32, detail);
         return value;
       } catch (error) {
@@ -49,7 +41,7 @@ function progressOn(stream: NodeJS.WriteStream): Progress {
       }
     },
     say(text) {
-      write(`${text}\n`);
+      stream.write(`${text}\n`);
     },
     giveUp() {
       givenUp = true;
@@ -75,29 +67,4 @@ function jsonProgressOn(stream: NodeJS.WriteStream): Progress {
     say() {},
     giveUp() {},
   };
-}
-
-const BAR_WIDTH = 30;
-
-/**
- * Shows a bar on a terminal while `work` reports the share of a step that is done, and removes it afterwards. Other streams
- * get nothing.
- */
-export async function withProgressBar<T>(
-  work: (show: (step: string, share: number) => void) => Promise<T>,
-  stream: Pick<NodeJS.WriteStream, "isTTY"> & { write(text: string): unknown } = process.stderr,
-): Promise<T> {
-  let shown = "";
-  const draw = (line: string): void => {
-    if (stream.isTTY && line !== shown) stream.write(`\r\u001b[K${(shown = line)}`);
-  };
-  try {
-    return await work((step, share) => {
-      const percent = Math.floor(100 * Math.min(1, share));
-      const bar = "#".repeat((percent * BAR_WIDTH) / 100).padEnd(BAR_WIDTH, ".");
-      draw(`${step.padEnd(NAME_WIDTH)} [${bar}] ${percent}%`);
-    });
-  } finally {
-    draw("");
-  }
 }

@@ -22,6 +22,7 @@ import {
   shortenShards,
   withdrawHolder,
 } from "../client/registrar/shard-terms.js";
+import { during } from "../../base/runtime/activity.js";
 import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readPin } from "../../base/runtime/passphrase.js";
@@ -155,7 +156,13 @@ async function withTurns(
   await withSharedRegistrar(context, async (registrar) => {
     const source = await openMaster(registrar);
     try {
-      await work(generatorTurns(registrar, source, fleetId, progressBar()));
+      await work((step, signal) =>
+        during(`shards of fleet ${fleetId}`, (report) => {
+          const onProgress: Generator["onProgress"] = (done, total, what) =>
+            report(`${what}, ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`, done / total);
+          return generatorTurns(registrar, source, fleetId, onProgress)(step, signal);
+        }),
+      );
     } finally {
       await source.close();
     }
@@ -168,21 +175,6 @@ function withGenerator(
   work: (generator: Generator) => Promise<void>,
 ): Promise<void> {
   return withTurns(context, fleetId, (turn) => turn(work));
-}
-
-/** Draws a progress bar that overwrites its line, on a terminal. */
-function progressBar(): NonNullable<Generator["onProgress"]> {
-  const { stderr } = process;
-  return (done, total, what) => {
-    if (!stderr.isTTY) return;
-    const width = 30;
-    const full = Math.floor((width * done) / total);
-    const bar = `${"#".repeat(full)}${" ".repeat(width - full)}`;
-    stderr.write(
-      `\r\u001b[K${what.padEnd(8)} [${bar}] ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`,
-    );
-    if (done === total) stderr.write("\n");
-  };
 }
 
 async function init(context: CommandContext, options: TokenOptions): Promise<void> {
@@ -261,12 +253,17 @@ async function serve(context: CommandContext, options: OrderOptions & { readonly
   const stop = (): void => controller.abort();
   process.once("SIGINT", stop).once("SIGTERM", stop);
   try {
-    await withTurns(context, changes.fleetId, (turn) =>
-      keepShards(
+    const { fleetId } = changes;
+    await withTurns(context, fleetId, (turn) => {
+      context.print(
+        { event: "started", fleetId, intervalSeconds },
+        `started      checks the shards of fleet ${fleetId} and their holders every ${intervalSeconds} s, and reports changes; Ctrl-C stops it`,
+      );
+      return keepShards(
         { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
         controller.signal,
-      ),
-    );
+      );
+    });
   } finally {
     process.off("SIGINT", stop).off("SIGTERM", stop);
   }

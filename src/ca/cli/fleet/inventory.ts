@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 
 import type { Command } from "commander";
 
+import { during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type CommandContext, action } from "../../../cli/shared/command.js";
-import { withProgressBar } from "../../../cli/shared/progress.js";
 import { withRegistrar } from "../../../cli/shared/sessions.js";
 import { openBatchFolder } from "../../client/registrar/batch-folder.js";
 import { ROLES } from "../../client/registrar/inventory/headings.js";
@@ -56,8 +56,8 @@ async function inventory(
     const serials = registered
       ? (await storedSerials(registrar.folder.path, registered.fleetId)).serials
       : new Map<number, string>();
-    const list = await withProgressBar((show) =>
-      matchInventory(batch, serials, source, { ...listOptions, onProgress: (share) => show("reading", share) }),
+    const list = await during("reading the list", (report) =>
+      matchInventory(batch, serials, source, { ...listOptions, onProgress: (share) => report("", share) }),
     );
     if (isStored) await saveInventory(batch, list.inventory);
     const { value, lines } = describeList(list);

@@ -2,6 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
+import { during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { collectGarbage } from "../../../base/runtime/memory.js";
 import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
@@ -9,7 +10,6 @@ import { readPassphrase } from "../../../base/runtime/passphrase.js";
 import { KEY_TYPE, type KeyType } from "../../../base/statements/cose.js";
 import { scopeContains } from "../../../base/statements/scope.js";
 import { type CommandContext, LIFETIMES, action } from "../../../cli/shared/command.js";
-import { withProgressBar } from "../../../cli/shared/progress.js";
 import { withRegistrar } from "../../../cli/shared/sessions.js";
 import { withLedger } from "../../../committee/client/ledger.js";
 import { findMaster } from "../../../shards/client/registrar/shard-master.js";
@@ -82,8 +82,8 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
   checkedScope(options.scope);
   expectName(name);
   const keyType = keyTypeOf(options.keyType);
-  const { lots, list } = await withProgressBar((show) =>
-    devicesOf(options, keyType, (share) => show("reading", share)),
+  const { lots, list } = await during("reading the list", (report) =>
+    devicesOf(options, keyType, (share) => report("", share)),
   );
   const total = expectBatchSize(lots);
   const shown = list && describeList(list);
@@ -123,7 +123,9 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
         shardRoot: master && ((meshId: Uint8Array, device: number) => deviceRoot(master, meshId, device)),
         inventory: list?.inventory,
       };
-      return withProgressBar((onProgress) => provisionBatch(batchPath(registrar, name), { ...order, onProgress }));
+      return during("provisioning", (onProgress) =>
+        provisionBatch(batchPath(registrar, name), { ...order, onProgress }),
+      );
     }).finally(() => master?.close());
     const { base, count, manifestRoot } = batch.facts;
     context.print(

@@ -38,7 +38,7 @@ export async function awaitFinalBlock(
         continue;
       }
       const blocks = missing === undefined ? "" : `: ${missing} more`;
-      onWait?.(`waiting for blocks until the chain's first one is final${blocks}`);
+      onWait?.(`until its first block is final${blocks}`);
       await heads.wait();
     }
   } finally {
@@ -61,12 +61,14 @@ async function missingBlocks(endpoint: JsonRpc, finalityBlocks: number): Promise
 /** Reports the missing confirmations of a transaction, derived from the requests of the program that waits for them. */
 export class ConfirmationWatch {
   readonly #required: number;
-  readonly #onWait: (what: string) => void;
+  readonly #onWait: (what: string, mined: number) => void;
+  readonly #mined = new Set<unknown>();
   #newest = 0;
   /** The newest block at the last report, since several transactions may be waiting. */
   #reported = 0;
 
-  constructor(required: number, onWait: (what: string) => void) {
+  /** @param onWait also gets the number of transactions that are in blocks */
+  constructor(required: number, onWait: (what: string, mined: number) => void) {
     this.#required = required;
     this.#onWait = onWait;
   }
@@ -75,11 +77,13 @@ export class ConfirmationWatch {
   see(method: string, params: readonly unknown[], answer: unknown): void {
     const { number, blockNumber } = (answer ?? {}) as Readonly<Record<string, unknown>>;
     if (method === "eth_getBlockByNumber" && params[0] === "latest") this.#newest = Number(number);
-    if (method !== "eth_getTransactionReceipt" || blockNumber === undefined || this.#newest === this.#reported) return;
+    if (method !== "eth_getTransactionReceipt" || blockNumber === undefined) return;
+    this.#mined.add(params[0]);
+    if (this.#newest === this.#reported) return;
     const missing = this.#required - (this.#newest - Number(blockNumber) + 1);
     // The newest block was requested at the same time, and may be older than the receipt's.
     if (missing <= 0 || missing >= this.#required) return;
     this.#reported = this.#newest;
-    this.#onWait(`waiting for blocks: ${missing} of ${this.#required} confirmations are missing`);
+    this.#onWait(`${missing} of ${this.#required} confirmations are missing`, this.#mined.size);
   }
 }

@@ -5,6 +5,7 @@ import type { Endpoint } from "../../../base/ledger/endpoint.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { finalityLag, measurePace } from "../../../base/ledger/finality.js";
 import { type ChainPace, brokenBounds, fittingTimes } from "../../../base/statements/mesh-times.js";
+import { during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { chainOf } from "./chains.js";
 import { minesOnDemand } from "./deployment-blocks.js";
@@ -71,7 +72,9 @@ async function paceOf(endpoint: Endpoint, { parameters, onWait }: DeploymentPlan
   if (known === undefined) {
     const what =
       "measuring how long this chain takes to finalise a block: takes some minutes on chains with checkpoints";
-    return measurePace(endpoint, { finalityBlocks, onWait: () => onWait?.(what) });
+    return during("measuring the time to finality", () =>
+      measurePace(endpoint, { finalityBlocks, onWait: () => onWait?.(what) }),
+    );
   }
   const [lag, usual] = [await finalityLag(endpoint), known.pace.finalitySeconds];
   if (lag <= 2 * usual) return known.pace;

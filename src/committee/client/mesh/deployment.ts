@@ -12,6 +12,7 @@ import { toHex0x } from "../../../base/encoding/hex.js";
 import type { Account } from "../../../base/ledger/account.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../../../base/ledger/contracts.js";
 import { Endpoint } from "../../../base/ledger/endpoint.js";
+import { type Report, during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { ConfirmationWatch, minesOnDemand } from "./deployment-blocks.js";
 import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
@@ -31,20 +32,23 @@ export interface DeploymentRequest {
   readonly journalFolder: string;
   /** Blocks until a transaction counts; 5 by default. One is enough on a local chain. */
   readonly confirmations?: number;
-  /** Called with the event that the deployment waits for. */
-  readonly onWait?: ((what: string) => void) | undefined;
 }
 
 /** @throws SwarmkeepError `deployment-failed` */
-export async function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
-  const { chainId, wallet, rpc: url, confirmations = 5, onWait = () => undefined } = request;
+export function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
+  return during("deploying the contracts", (report) => deployAll(request, report));
+}
+
+async function deployAll(request: DeploymentRequest, report: Report): Promise<MeshAddresses> {
+  const { chainId, wallet, rpc: url, confirmations = 5 } = request;
   // Loaded on demand: it is as large as the rest of the program.
   const { deploy, module } = await import("./ignition.js");
   const endpoint = new Endpoint({ url, chainId });
   try {
     // A chain that produces blocks on demand adds none after that of the transaction.
     const required = (await minesOnDemand(endpoint)) ? 1 : confirmations;
-    const watch = new ConfirmationWatch(required, onWait);
+    const creations = [...module.futures].filter(({ type }) => type.endsWith("_DEPLOYMENT")).length;
+    const watch = new ConfirmationWatch(required, (missing, mined) => report(missing, mined / creations));
     const result = await deploy({
       provider: signingProvider(endpoint, wallet, watch),
       accounts: [wallet.address],

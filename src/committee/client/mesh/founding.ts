@@ -12,6 +12,7 @@ import type { MeshAddresses } from "../../../base/ledger/contracts.js";
 import type { Endpoint } from "../../../base/ledger/endpoint.js";
 import { expectFitNodes } from "../../../base/ledger/node-check.js";
 import type { Call } from "../../../base/ledger/sender.js";
+import { during } from "../../../base/runtime/activity.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import {
   COMPANIONS,
@@ -72,7 +73,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     // After the genesis, the chain and the parameters cannot change.
     const isFounded = (await readIfPresent(operator.folder.file("mesh.json"))) !== undefined;
     if (!isFounded) {
-      await awaitFinalBlock(endpoint, parameters.finalityBlocks, options.onWait);
+      await during("waiting for the chain", (report) => awaitFinalBlock(endpoint, parameters.finalityBlocks, report));
       await expectFitNodes([endpoint], parameters.finalityBlocks);
     }
     const { members, registrars, fund } = options;
@@ -93,7 +94,6 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
       root: { x, y },
       nonce: state.nonce,
       journalFolder: operator.folder.file("ignition"),
-      onWait: options.onWait,
       ...(options.confirmations === undefined ? {} : { confirmations: options.confirmations }),
     });
     // The journal of a deployment does not show that the chain was reset.

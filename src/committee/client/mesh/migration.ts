@@ -12,6 +12,7 @@ import { LedgerError } from "../../../base/ledger/errors.js";
 import { placesOf } from "../../../base/ledger/places.js";
 import { NEWEST_RELEASE, type Release, releaseOf } from "../../../base/ledger/release.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
+import { during } from "../../../base/runtime/activity.js";
 import { PUBLIC_FILE } from "../../../base/runtime/atomic-file.js";
 import { pause } from "../../../base/runtime/clock.js";
 import { readReplaced, writeOutput } from "../../../base/runtime/output.js";
@@ -100,7 +101,7 @@ async function migrate(
   const place = await preparePlace(operator, ledger, options);
   const adoption = adoptionOf(ledger, place.addresses, sender, say);
   await nameSuccessor(adoption, place, options);
-  await adoptAll(adoption);
+  await during("copying the records", () => adoptAll(adoption));
   await untilFinal(ledger, place.addresses.anchor, options);
   await takeOver(adoption, options);
   return summary(ledger, former, place, adoption.next, (await adoptLate(adoption)).words);
@@ -281,20 +282,22 @@ async function until(
 ): Promise<void> {
   const deadline = performance.now() + 1_000 * waitSeconds;
   let told: string | undefined;
-  for (;;) {
-    const missing = await look();
-    if (missing === undefined) return;
-    if (missing !== told) say(`waiting      until ${what}: ${missing}`);
-    told = missing;
-    if (performance.now() > deadline) {
-      throw new SwarmkeepError(`the move waits until ${what}: ${missing}`, {
-        kind: "refused",
-        code: "migration-waits",
-        advice: "Run the command again at any time to continue.",
-      });
+  await during(`waiting until ${what}`, async () => {
+    for (;;) {
+      const missing = await look();
+      if (missing === undefined) return;
+      if (missing !== told) say(`waiting      until ${what}: ${missing}`);
+      told = missing;
+      if (performance.now() > deadline) {
+        throw new SwarmkeepError(`the move waits until ${what}: ${missing}`, {
+          kind: "refused",
+          code: "migration-waits",
+          advice: "Run the command again at any time to continue.",
+        });
+      }
+      await pause(POLL_MILLISECONDS);
     }
-    await pause(POLL_MILLISECONDS);
-  }
+  });
 }
 
 async function summary(

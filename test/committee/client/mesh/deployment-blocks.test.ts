@@ -17,6 +17,7 @@ import { ConfirmationWatch, awaitFinalBlock } from "../../../../src/committee/cl
 import { foundMesh } from "../../../../src/committee/client/mesh/founding.js";
 import { createOperatorFolder } from "../../../../src/committee/client/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS, type MeshParameters } from "../../../../src/committee/client/mesh/parameters.js";
+import { observeActivities } from "../../../../src/base/runtime/activity.js";
 import { LIGHT_KDF } from "../../../../src/base/runtime/sealed-file.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 
@@ -67,8 +68,10 @@ describe("founding a mesh", () => {
   }
 
   it("reports the number of missing confirmations", async () => {
-    const said = await found({}, {});
-    expect(said.join("\n")).to.match(/^waiting for blocks: [12] of 3 confirmations are missing$/m);
+    const shown: string[] = [];
+    observeActivities({ changed: ({ detail, share }) => shown.push(`${detail}, ${share}`), ended: () => undefined });
+    await found({}, {}).finally(() => observeActivities(undefined));
+    expect(shown.join("\n")).to.match(/^[12] of 3 confirmations are missing, (0\.\d+|1)$/m);
   });
 
   it("waits for a final block, and reports the number of missing ones", async () => {
@@ -78,7 +81,7 @@ describe("founding a mesh", () => {
     await awaitFinalBlock(endpoint, 12, (what) => said.push(what));
     expect((await timedBlock(endpoint, "latest")).number).to.be.above(12);
     endpoint.close();
-    expect(said.at(-1)).to.match(/first one is final: \d more$/);
+    expect(said.at(-1)).to.match(/first block is final: \d more$/);
   });
 });
 

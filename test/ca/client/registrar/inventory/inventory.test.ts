@@ -16,7 +16,6 @@ import { type InventoryDevice, openInventory } from "../../../../../src/ca/clien
 import { createRegistrarFolder } from "../../../../../src/ca/client/registrar/registrar-folder.js";
 import { storeSerials } from "../../../../../src/ca/client/registrar/serial-file.js";
 import { serialsOfInventory } from "../../../../../src/ca/client/registrar/serial-numbers.js";
-import { withProgressBar } from "../../../../../src/cli/shared/progress.js";
 import { removeScratchFolders, scratchFolder } from "../../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE, swarmkeep } from "../../../../cli/command-line.js";
@@ -225,16 +224,10 @@ describe("the inventory of a registrar", () => {
     }
   });
 
-  it("shows its progress on a terminal only, and removes the bar", async () => {
-    const shown = async (isTTY: boolean): Promise<string[]> => {
-      const lines: string[] = [];
-      const list = sourceOf(`serial\nA${"\n".repeat(8)}${`${" ".repeat(32_767)}\n`.repeat(4)}`);
-      await withProgressBar((show) => importInventory(list, { onProgress: (share) => show("reading", share) }), {
-        isTTY,
-        write: (text) => lines.push(text.replace("\r\u001b[K", "").replace(/.*] /, "")),
-      });
-      return lines;
-    };
-    expect([await shown(true), await shown(false)]).to.deep.equal([["49%", "99%", "100%", ""], []]);
+  it("reports its progress", async () => {
+    const shares: number[] = [];
+    const list = sourceOf(`serial\nA${"\n".repeat(8)}${`${" ".repeat(32_767)}\n`.repeat(4)}`);
+    await importInventory(list, { onProgress: (share) => shares.push(Math.floor(100 * share)) });
+    expect([...new Set(shares)]).to.deep.equal([49, 99, 100]);
   });
 });
