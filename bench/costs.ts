@@ -3,8 +3,9 @@
  */
 import { writeFileSync } from "node:fs";
 
-import { CHAINS } from "../src/committee/client/mesh/chains.js";
+import { CHAINS, CHAIN_PARAMETERS } from "../src/committee/client/mesh/chains.js";
 import { PUBLIC_PARAMETERS } from "../src/committee/client/mesh/parameters.js";
+import { postingInterval } from "../src/committee/client/mesh/running-costs.js";
 import { PAGE_RECORDS } from "../src/attestation/core/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../src/attestation/core/attestation-chain.js";
 import { attestationBytes } from "./attestation-costs.js";
@@ -24,7 +25,8 @@ const DAY = 86_400;
 const DAILY = { fleets: 1, revocations: 10 } as const;
 /** Intervals at which scheduled heads are posted (`postEvery`). */
 const POST_EVERY = [
-  [1, "every head is posted, the default"],
+  ["auto", "as needed on Ethereum, the default of new validators"],
+  [1, "every head is posted, as in settings without the field"],
   [6, "one an hour"],
   [144, "one a day"],
   [0, "none is posted"],
@@ -39,8 +41,13 @@ export function costsDocument(rows: readonly GasRow[]): string {
   const headsPerDay = DAY / PUBLIC_PARAMETERS.headSeconds;
   const founding = (n: number): number =>
     gas("deployment") + gas("genesis7") + n * gas("registerValidator") + gas(`keyGeneration${n}`);
-  const posts = (postEvery: number): number =>
-    (postEvery === 0 ? 0 : headsPerDay / postEvery) * (gas("postHead") + gas("postCheckpoint"));
+  const interval = (chain: keyof typeof CHAINS): number =>
+    postingInterval({ chainId: CHAINS[chain].chainId, seats: 7, parameters: CHAIN_PARAMETERS[chain] }, "auto");
+  const posts = (postEvery: number | "auto"): number =>
+    postEvery === "auto"
+      ? (headsPerDay / interval("ethereum") + DAILY.fleets + DAILY.revocations) * gas("postHead") +
+        gas("postCheckpoint")
+      : (postEvery === 0 ? 0 : headsPerDay / postEvery) * (gas("postHead") + gas("postCheckpoint"));
   const work = DAILY.fleets * gas("registerFleet1M") + DAILY.revocations * gas("revoke1");
 
   return `# Costs on the ledger
@@ -58,6 +65,10 @@ There are ${headsPerDay} scheduled heads a day (\`headSeconds\` ${PUBLIC_PARAMET
 init --post-every\`), for contracts and gateways that read them there; devices get heads from validators and from each other. The table
 assumes ${DAILY.fleets} new fleet a day, of up to a million devices, and ${DAILY.revocations} separate revocations; revoking 256 devices of one word together costs as
 much as one. Issuing, renewing and proving need no transaction, whatever the number of devices.
+
+With \`auto\`, a head is posted when the list has changed, and otherwise only if the one on the ledger would expire before the next arrives: one
+of ${interval("ethereum")} on Ethereum, of ${interval("gnosis")} on Gnosis and of ${interval("optimism")} on OP Stack chains. A checkpoint is posted once a day. The table counts one more head for each change,
+which is the most that it can cost. On a development chain, \`auto\` posts every head. One validator that posts every head pays for all that the others leave out.
 
 A swarm signature is verified as one signature, so the daily gas is the same with 7 and with 16 validators.
 

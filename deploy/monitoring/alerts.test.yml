@@ -56,3 +56,25 @@ tests:
           - { labels: '{alertname="SwarmkeepRootSignatureDue", subject="root-crl"}', value: 1 }
           - { labels: '{alertname="SwarmkeepRootSignatureEnding", subject="root-crl"}', value: 1 }
           - { labels: '{alertname="SwarmkeepIssuerKeyUnusable", instance="a"}', value: 1 }
+  - interval: 1m
+    input_series:
+      # 10 days, none, 100 days with a peak of the price, and a chain without fees.
+      - { series: 'swarmkeep_funds_left_seconds{instance="a"}', values: "864000x90" }
+      - { series: 'swarmkeep_funds_left_seconds{instance="b"}', values: "0x90" }
+      - { series: 'swarmkeep_funds_left_seconds{instance="c"}', values: "8640000x40 864000x50" }
+      - { series: 'swarmkeep_funds_left_seconds{instance="d"}', values: "1e+308x90" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepFundsLow", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepFundsLow", instance="b"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepFundsEnding", instance="b"}', value: 1 }
+    alert_rule_test:
+      - alertname: SwarmkeepFundsEnding
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations:
+              summary: The account of b has funds for 0.0 days
+              description: Send ether to it now. A validator that cannot pay misses the next handover, and is slashed.

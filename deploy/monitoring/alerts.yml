@@ -25,6 +25,21 @@ groups:
         annotations:
           summary: The clock of {{ $labels.instance }} differs from the chain's by {{ $value }} s
           description: Synchronise it with NTP. A validator with a wrong clock stops signing.
+      - alert: SwarmkeepFundsLow
+        expr: swarmkeep_funds_left_seconds / 86400 < 14
+        # The price of gas has short peaks.
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The account of {{ $labels.instance }} has funds for {{ $value | printf "%.1f" }} days
+          description: Send ether to it; the field `fundsWarning` of /health has its address and what it spends.
+      - alert: SwarmkeepFundsEnding
+        expr: swarmkeep_funds_left_seconds / 86400 < 2
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: The account of {{ $labels.instance }} has funds for {{ $value | printf "%.1f" }} days
+          description: Send ether to it now. A validator that cannot pay misses the next handover, and is slashed.
       - alert: SwarmkeepErrors
         expr: >-
           sum by (instance) (rate(swarmkeep_http_answers_total{status=~"5.."}[10m]))

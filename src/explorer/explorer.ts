@@ -11,6 +11,7 @@ import { AlertWatch } from "./alerts/watch.js";
 import { AttestationReader } from "./attestation-reader.js";
 import { Database } from "./database.js";
 import { Follower } from "./follower.js";
+import { FundsReader, watchedAccounts } from "./funds-reader.js";
 import { HealthReader } from "./health-reader.js";
 import type { Labels } from "./labels.js";
 import { Live } from "./live.js";
@@ -67,6 +68,7 @@ const REQUESTS_FILE = "requests.sqlite";
 const DEFAULT_POLL = 1_000;
 /** Polls of the ledger between two of the validators' health. */
 const POLLS_PER_HEALTH = 5;
+const FUNDS_MILLISECONDS = 60_000;
 
 export async function startExplorer(options: ExplorerOptions): Promise<RunningExplorer> {
   const { rpc, anchor, chainId, folder, firstBlock = 0, pollMs = DEFAULT_POLL, onStatus } = options;
@@ -90,6 +92,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
   });
   const { host = "127.0.0.1", port, now, labels = new Map() } = options;
   const health = new HealthReader(options.metrics ?? [], now);
+  const funds = new FundsReader(endpoint, () => (follower.status.phase === "live" ? watchedAccounts(database) : []));
   const registrar = options.registrar && new RegistrarAccess(options.registrar);
   let requests: RequestRecord | undefined;
   try {
@@ -105,11 +108,12 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       endpoint,
       labels,
       health,
+      funds,
       registrar,
       ...(requests === undefined ? {} : { requests }),
       ...(now === undefined ? {} : { now }),
     });
-    const watch = await watchOf(options, { url: server.url, database, follower, endpoint, health }).catch(
+    const watch = await watchOf(options, { url: server.url, database, follower, endpoint, health, funds }).catch(
       async (error: unknown) => {
         // An open server would keep the process running, without an index.
         await server.close();
@@ -128,6 +132,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
       requests?.run(),
       attestations.run(),
       health.run(POLLS_PER_HEALTH * pollMs),
+      funds.run(POLLS_PER_HEALTH * pollMs, FUNDS_MILLISECONDS),
     ]);
     return {
       url: server.url,
@@ -137,6 +142,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
         watch?.close();
         attestations.close();
         health.close();
+        funds.close();
         follower.close();
         endpoint.close();
         await server.close();
@@ -165,7 +171,17 @@ async function requestsOf(options: ExplorerOptions): Promise<RequestRecord | und
 /** Watches the mesh if there are rules of alerts. */
 async function watchOf(
   { alerts, anchor, folder, now = () => Date.now() / 1000, onProblem = () => undefined }: ExplorerOptions,
-  { url, ...parts }: { url: string; database: Database; follower: Follower; endpoint: Endpoint; health: HealthReader },
+  {
+    url,
+    ...parts
+  }: {
+    url: string;
+    database: Database;
+    follower: Follower;
+    endpoint: Endpoint;
+    health: HealthReader;
+    funds: FundsReader;
+  },
 ): Promise<AlertWatch | undefined> {
   if (alerts === undefined) return undefined;
   const { follower } = parts;

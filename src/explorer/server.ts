@@ -40,6 +40,7 @@ export interface ExplorerServerOptions {
   readonly labels?: Labels;
   readonly requests?: ViewContext["requests"];
   readonly health?: ViewContext["health"];
+  readonly funds?: ViewContext["funds"];
   readonly registrar?: RegistrarAccess | undefined;
   readonly now?: () => number;
 }
@@ -198,7 +199,7 @@ function contextFor(options: ExplorerServerOptions, { headers }: FastifyRequest)
 /** @throws HttpError `mesh-unknown` if the mesh has not been found yet */
 export function contextOf(
   options: ViewOptions &
-    Pick<ExplorerServerOptions, "database" | "endpoint" | "labels" | "requests" | "health" | "now">,
+    Pick<ExplorerServerOptions, "database" | "endpoint" | "labels" | "requests" | "health" | "funds" | "now">,
 ): ViewContext {
   const { database, follower, endpoint, requests, now = () => Date.now() / 1000 } = options;
   const { mesh } = follower;
@@ -223,6 +224,7 @@ export function contextOf(
     status: () => follower.status,
     now,
     health: options.health,
+    funds: options.funds,
     ...(requests === undefined ? {} : { requests }),
   };
 }

@@ -7,6 +7,7 @@ import type { Release } from "../base/ledger/release.js";
 import type { AnyContractName, MeshAddresses } from "../base/ledger/contracts.js";
 import type { Database } from "./database.js";
 import type { Decoder, MeshContracts } from "./decoding.js";
+import type { FundsReader } from "./funds-reader.js";
 import type { HealthReader } from "./health-reader.js";
 import type { Args } from "./json.js";
 import type { Labels } from "./labels.js";
@@ -48,6 +49,7 @@ export interface ViewContext {
   readonly requests?: Pick<RequestRecord, "served">;
   /** State of the validators and of the P-256 issuer, from the same addresses. */
   readonly health?: Pick<HealthReader, "reports" | "issuer"> | undefined;
+  readonly funds?: Pick<FundsReader, "balances"> | undefined;
   /** Set only for a request that has the key for a registrar's data. */
   readonly registrar?: Pick<RegistrarAccess, "use"> | undefined;
   /** All available routes by subject. */

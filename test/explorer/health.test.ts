@@ -1,7 +1,9 @@
 /** The overview's texts about members and ceremonies, and a ceremony reconstructed from its events. */
 import { expect } from "chai";
 
+import { conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { Database } from "../../src/explorer/database.js";
+import { FundsReader, watchedAccounts } from "../../src/explorer/funds-reader.js";
 import type { EventRow } from "../../src/explorer/records.js";
 import { CORE_TABLES, rowNumber } from "../../src/explorer/schema.js";
 import { tellStory } from "../../src/explorer/views/ceremonies/story.js";
@@ -380,6 +382,33 @@ describe("the health of a mesh", () => {
     expect(level(health, "Signatures")).to.equal("good");
     expect(level(health, "Revocation list")).to.equal("note");
     expect(level(await judged(mesh, T + 500), "Revocation list")).to.equal("bad");
+  });
+
+  it("expects heads on a public chain as rarely as new validators post them", async () => {
+    const mesh = founded().heads(T + 30, T + 30);
+    const every = async (chainId: string): Promise<number> => {
+      await judged(mesh, T + 31, { chainId });
+      return factsOf((opened as OpenStage).context).postedEvery;
+    };
+    expect([await every("31337"), await every("777")]).to.deep.equal([10, 20]);
+  });
+
+  it("warns of an account that is running empty, with its days, also in an alert", async () => {
+    await judged(founded().heads(T + 30, T + 200), T + 205);
+    const balances = new Map([1, 2, 3].map((seat) => [accountOf(seat), seat === 3 ? 10n ** 18n : 10n ** 21n]));
+    const node = {
+      send: async (_: string, [account]: readonly unknown[] = []) =>
+        balances.get(String(account)) ?? (account ? 10n ** 21n : 10n ** 9n),
+    };
+    const { context, database } = opened as OpenStage;
+    const funds = new FundsReader(node, () => watchedAccounts(database));
+    await funds.read();
+    const health = healthOf(factsOf({ ...context, funds }));
+    expect(health).to.include({ level: "warning", problem: "Funds" });
+    expect(health.words).to.match(/Seat 3 has 1 ETH, which lasts about 1\.\d days at 0\.\d+ ETH a day\.$/);
+    const observed = { now: T + 205, status: context.status(), context: { ...context, funds } };
+    const alerts = conditionsOf(observed, new Map([["funds-low", {}]])).get("funds-low");
+    expect(alerts?.map(({ validator }) => validator)).to.deep.equal([accountOf(3)]);
   });
 
   it("keeps the last known state while the node is unavailable, and announces the next attempt", async () => {

@@ -110,6 +110,17 @@ const LEDGER_RULES = {
         }));
     },
   },
+  "funds-low": {
+    limits: {},
+    // The price of gas has short peaks.
+    patience: 3_600,
+    check: ({ lowFunds = [] }) =>
+      lowFunds.map(({ account, warning }) => ({
+        validator: account,
+        summary: `Its account ${warning}.`,
+        path: `/validators/${account}`,
+      })),
+  },
   "cost-above": {
     limits: { ether: "ether", gas: "number" },
     needsLimit: true,

@@ -17,6 +17,7 @@ import { describeGenesis, payFounders, readFounders } from "../../client/mesh/fo
 import { foundMesh } from "../../client/mesh/founding.js";
 import { parseMember, parseRegistrar } from "../../client/mesh/genesis.js";
 import { agrees, confirmHolders, keyHolders } from "../../client/mesh/key-holders.js";
+import { costOfDay, gasPriceOf } from "../../client/mesh/running-costs.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
 const CRL_URL = [
@@ -155,15 +156,20 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
         withSender(ledger.endpoint, operator.wallet, (sender) => payFounders(operator.folder, ledger, sender, fund)),
       );
     }
+    const cost = await withLedger(mesh, async ({ contracts, endpoint }) => {
+      const parameters = await contracts.anchor.parameters();
+      return costOfDay({ chainId, seats: Number(parameters.committeeSize), parameters }, await gasPriceOf(endpoint));
+    });
     const path = operator.folder.file("mesh.json");
     return {
       mesh,
       // A repeated command may name other files than those that the root has signed.
       members: (await readFounders(operator.folder)).members,
-      value: { meshId: mesh.meshId, meshFile: path, contracts: { ...addresses } },
+      value: { meshId: mesh.meshId, meshFile: path, contracts: { ...addresses }, costOfDay: cost.value },
       lines: [
         `mesh         ${toHex0x(mesh.meshId)}`,
         ...Object.entries(addresses).map(([name, address]) => `${name.padEnd(12)} ${address}`),
+        `cost         ${cost.text}`,
         `mesh file    ${path}; distribute it to validators, registrars and verifiers`,
       ],
     };

@@ -10,6 +10,7 @@ import { formatEther } from "../../../base/statements/ether.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime } from "../ledger.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "./parameters.js";
+import { balanceOf, fundsOf, gasPriceOf, memberGas } from "./running-costs.js";
 import { type Presence, type Signing, askValidators, presenceOf, signingOf } from "./signing-check.js";
 
 export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
@@ -46,6 +47,10 @@ export async function meshStatus(ledger: MeshLedger) {
   };
   const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
   const replies = await askValidators(expected, term.committee);
+  const gasPrice = await gasPriceOf(endpoint);
+  // The ledger does not have the validators' settings, but only a fixed interval brings a checkpoint with each head.
+  const postEvery = head.number !== 0n && head.number === checkpoint.number ? 1 : "auto";
+  const gas = memberGas({ chainId: mesh.chainId, seats: office.committee.length || seats.n, parameters }, postEvery);
   return {
     meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
@@ -87,11 +92,13 @@ export async function meshStatus(ledger: MeshLedger) {
       entries.map(async ({ account, state, stake, endpoint: address, scope }, rank) => {
         const reply = replies.get(account);
         const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
-        const [quality, score, weight] = await Promise.all([
+        const [quality, score, weight, balance] = await Promise.all([
           measurement.qualityOf(rank),
           reputation.scoreOf(account),
           rotation.weightOf(rank),
+          balanceOf(endpoint, account),
         ]);
+        const { daysLeft, warning } = fundsOf(balance, gasPrice, gas);
         return {
           account,
           /** From 1; undefined for a candidate that is not in office. */
@@ -107,6 +114,12 @@ export async function meshStatus(ledger: MeshLedger) {
           quality: Number(quality),
           reputation: Number(score),
           weight: Number(weight),
+          /** Wei. */
+          balance,
+          /** Undefined if transactions cost nothing. */
+          fundsDaysLeft: daysLeft,
+          /** Only for a validator that has duties. */
+          fundsWarning: expected.some((one) => one.account === account) ? warning : undefined,
         };
       }),
     ),
@@ -161,6 +174,15 @@ function describeMember(member: MeshStatus["members"][number]): string {
   return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${endpoint}${why}`;
 }
 
+function describeFunds(members: MeshStatus["members"]): string[] {
+  const low = members.flatMap(({ account, fundsWarning }) =>
+    fundsWarning ? `funds        LOW: ${account} ${fundsWarning}` : [],
+  );
+  const days = members.flatMap(({ state, fundsDaysLeft }) => (state === "active" ? (fundsDaysLeft ?? []) : []));
+  if (low.length > 0 || days.length === 0) return low;
+  return [`funds        each validator has enough for about ${Math.floor(Math.min(...days))} days or more`];
+}
+
 /** Formats the status as text, with a line or two on each subject. @param issuer lines that the ledger does not have */
 export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
   const { office, ceremony, members, head, signing } = status;
@@ -193,6 +215,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
         : `${formatEther(status.rewards.unallotted)} in the pool, ${formatEther(status.rewards.owed)} to claim`
     }`,
     ...members.map(describeMember),
+    ...describeFunds(members),
     ...Object.entries(status.parameters).map(([name, value]) => `parameter    ${name} ${value}`),
   ];
   return lines.join("\n");

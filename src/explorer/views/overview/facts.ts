@@ -1,4 +1,5 @@
 /** Collects the evidence for the state of the mesh from the index and from side ports. */
+import { type RunningMesh, postingInterval } from "../../../committee/client/mesh/running-costs.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
@@ -32,6 +33,7 @@ import { schedulesOfFleets } from "../shards/schedule.js";
 import type { Schedule } from "../shards/view.js";
 import { firstClause, isNobody } from "../../wording.js";
 import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../validators/table.js";
+import { type LowFunds, lowFundsOf } from "./funds.js";
 import { type Outage, type Outages, outagesOf } from "./outages.js";
 import type { Overview, Seat, SilentCandidate } from "./view.js";
 
@@ -89,6 +91,7 @@ export interface Facts {
   readonly shards: readonly Schedule[];
   /** As the validators report it. */
   readonly issuer?: IssuerState | undefined;
+  readonly lowFunds?: readonly LowFunds[] | undefined;
 }
 
 /** Maximum count of eligible candidates: more than any committee has seats. */
@@ -112,6 +115,22 @@ export function factsOf(context: ViewContext): Facts {
   const certification = office === undefined ? undefined : certificationOf(database, office.generation);
   const signed = database.get<TransactionRow>(NEWEST_SIGNED);
   const successor = newest(database, "SuccessorNamed");
+  const mesh: RunningMesh = {
+    chainId: BigInt(status().chainId),
+    seats: office?.n ?? nextSeatsOf(database),
+    parameters: {
+      tickSeconds: parameter("tickSeconds"),
+      headSeconds,
+      headLifetimeSeconds: parameter("headLifetimeSeconds"),
+      finalityBlocks: parameter("finalityBlocks"),
+      epochSeconds: parameter("epochSeconds"),
+      probesPerEpoch: parameter("probesPerEpoch"),
+    },
+  };
+  const postedEvery =
+    genesis === undefined ? 0 : Math.max(headSeconds, usualGap(heads) ?? headSeconds * postingInterval(mesh, "auto"));
+  const balances = genesis && context.funds?.balances();
+  const committee = office?.seats.map(({ account }) => account) ?? [];
   return {
     now,
     labels: context.labels,
@@ -124,13 +143,14 @@ export function factsOf(context: ViewContext): Facts {
     signature: signed === undefined ? undefined : seenIn(signed),
     head: newestHead(database)?.head,
     headSeconds,
-    postedEvery: Math.max(headSeconds, usualGap(heads.map(({ time }) => time))),
+    postedEvery,
     headLifetimeSeconds: parameter("headLifetimeSeconds"),
     certified: certification !== undefined,
     certifiedUntil: certification === undefined ? undefined : certificateEnd(argsOf(certification)),
     successor: successor === undefined ? undefined : textOf(successor.args, "anchor"),
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
     issuer: context.health?.issuer(),
+    lowFunds: balances && lowFundsOf(balances, mesh, committee, heads.length === 0 ? 0 : postedEvery),
   };
 }
 
@@ -163,13 +183,20 @@ interface PostedHead {
   readonly block: number;
   readonly time: number;
   readonly number: number;
+  readonly root: string;
 }
 
 /** Newest first. */
 function headsOf(database: Database): readonly PostedHead[] {
   return database
     .all<EventRow>("SELECT * FROM events WHERE name = 'HeadPosted' ORDER BY id DESC LIMIT ?", HEADS)
-    .map((row) => ({ id: row.id, block: row.block, time: row.time, number: numberOf(argsOf(row), "number") }));
+    .map((row) => ({
+      id: row.id,
+      block: row.block,
+      time: row.time,
+      number: numberOf(argsOf(row), "number"),
+      root: textOf(argsOf(row), "head", "root"),
+    }));
 }
 
 interface Evidence {
@@ -324,10 +351,15 @@ function drawOf(database: Database): Facts["draw"] {
   return { epoch, hasBeacon: beacon !== undefined && numberOf(beacon.args, "epoch") === epoch };
 }
 
-/** The median of the gaps between times; 0 for fewer than three times. @param times newest first */
-function usualGap(times: readonly number[]): number {
-  const gaps = times.slice(1).map((time, i) => (times[i] ?? time) - time);
-  return gaps.length < 2 ? 0 : (gaps.toSorted((a, b) => a - b)[gaps.length >> 1] ?? 0);
+/**
+ * The median time from a head to the next one with the same list: a change may be posted at once. Undefined for fewer
+ * than two such times. @param heads newest first
+ */
+function usualGap(heads: readonly PostedHead[]): number | undefined {
+  const gaps = heads.flatMap(({ time, root }, i) =>
+    heads[i + 1]?.root === root ? time - (heads[i + 1]?.time ?? 0) : [],
+  );
+  return gaps.length < 2 ? undefined : gaps.toSorted((a, b) => a - b)[gaps.length >> 1];
 }
 
 function eligibleOf(database: Database): number {

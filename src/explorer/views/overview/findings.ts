@@ -1,6 +1,7 @@
 /** Checks of a mesh by the evidence on the ledger. Each finding describes the state, and the consequence if it is bad. */
 import type { Schedule } from "../shards/view.js";
 import type { Facts } from "./facts.js";
+import { fundsFinding } from "./funds.js";
 import { ceremonyFinding } from "./handover.js";
 import { issuerFindings } from "./issuer.js";
 import {
@@ -49,6 +50,7 @@ export function findingsOf(facts: Facts): Finding[] {
     ceremonyFinding(facts),
     membersFinding(facts, signed?.level),
     silentCandidatesFinding(facts),
+    fundsFinding(facts.lowFunds ?? [], facts.labels),
     portsFinding(facts),
     keys(facts),
     list(facts),

@@ -1,0 +1,58 @@
+import { readFileSync } from "node:fs";
+
+import { expect } from "chai";
+
+import { CHAIN_PARAMETERS } from "../../../src/committee/client/mesh/chains.js";
+import {
+  costOfDay,
+  dailyGas,
+  fundsOf,
+  memberGas,
+  postingInterval,
+} from "../../../src/committee/client/mesh/running-costs.js";
+import { placeInTurn } from "../../../src/committee/core/turns.js";
+
+const GWEI = 10n ** 9n;
+const ETHER = 10n ** 18n;
+const onEthereum = (seats: number) => ({ chainId: 1n, seats, parameters: CHAIN_PARAMETERS.ethereum });
+
+describe("running costs", () => {
+  it("are estimated within 5% of the measured gas", () => {
+    const rows = JSON.parse(readFileSync("bench/results/gas.json", "utf8")) as { operation: string; gas: number }[];
+    const gas = (name: string): number => rows.find(({ operation }) => operation === name)?.gas ?? NaN;
+    for (const seats of [7, 16]) {
+      const { heads, epochs } = dailyGas(onEthereum(seats), 1);
+      expect(heads / (144 * (gas("postHead") + gas("postCheckpoint")))).to.be.closeTo(1, 0.05);
+      expect(epochs / (gas(`rotation${seats}`) + gas(`measurement${seats}`))).to.be.closeTo(1, 0.05);
+    }
+  });
+
+  it("follow the posting of heads, which is every head on a development chain", () => {
+    expect(postingInterval(onEthereum(7), "auto")).to.equal(3);
+    expect(postingInterval({ ...onEthereum(7), chainId: 31_337n }, "auto")).to.equal(1);
+    expect(dailyGas(onEthereum(7), 0).heads).to.equal(0);
+    expect(costOfDay(onEthereum(7), 2n * GWEI).text).to.equal(
+      "about 0.0298 ETH a day (14.9 million gas at 2 gwei), up to 0.00425 ETH for one validator",
+    );
+  });
+
+  it("count for one member the heads of the seat that has most turns", () => {
+    for (const seats of [4, 6, 7, 16]) {
+      const numbers = Array.from({ length: seats }, (_, i) => 20 * i);
+      const most = numbers.filter((number) => placeInTurn(seats, number, seats) === 0).length;
+      const { heads, epochs } = dailyGas(onEthereum(seats), 1);
+      expect(memberGas(onEthereum(seats), 1), `${seats} seats`).to.be.closeTo((heads * most + epochs) / seats, 1);
+    }
+  });
+
+  it("give the days of a balance beyond a reserve, and a warning below two weeks", () => {
+    const at = (balance: bigint, spent = 0n) => fundsOf(balance, GWEI, 10_000_000, spent);
+    expect(at((142n * ETHER) / 1_000n)).to.include({ daysLeft: 14, warning: undefined });
+    expect(at((141n * ETHER) / 1_000n).warning).to.equal(
+      "has 0.141 ETH, which lasts about 13.9 days at 0.01 ETH a day",
+    );
+    expect(at(ETHER, ETHER / 2n).daysLeft).to.equal(1.9);
+    expect(at(0n).warning).to.contain("0 days");
+    expect(fundsOf(0n, 0n, 10_000_000)).to.include({ daysLeft: undefined, warning: undefined });
+  });
+});
