@@ -13,9 +13,10 @@ export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];
 const REMEMBERED_BATCHES = 5_000;
 
 export class AttestationBook implements PartState {
-  readonly #batches: LoggedBatch[] = [];
-  readonly #policies = new Map<bigint, ChangedPolicy>();
-  readonly #changes = new Map<bigint, History<Omit<ChangedPolicy, "policy">>>();
+  readonly name = "attestation";
+  #batches: LoggedBatch[] = [];
+  #policies = new Map<bigint, ChangedPolicy>();
+  #changes = new Map<bigint, History<Omit<ChangedPolicy, "policy">>>();
 
   apply(event: LedgerEvent): void {
     if (event.name === "RecordsAppended") {
@@ -28,6 +29,14 @@ export class AttestationBook implements PartState {
       this.#changes.set(change.fleetId, changes);
       changes.set(event.blockNumber, change);
     }
+  }
+
+  save() {
+    return { batches: this.#batches, policies: this.#policies, changes: this.#changes };
+  }
+
+  restore({ batches, policies, changes }: ReturnType<AttestationBook["save"]>): void {
+    [this.#batches, this.#policies, this.#changes] = [batches, policies, changes];
   }
 
   /** The newest batch; undefined before the first. */

@@ -10,11 +10,11 @@ import { History } from "./history.js";
 export type PolicyTerm = Pick<LedgerEventNamed<"PolicyChanged">["args"], "term" | "digest">;
 
 export class AttestationRules {
-  readonly #validatorFleet = new History<bigint>();
+  #validatorFleet = new History<bigint>();
   /** By account in lower case. */
-  readonly #confirmations = new Map<string, History<LedgerEventNamed<"CandidateConfirmed">["args"]>>();
+  #confirmations = new Map<string, History<LedgerEventNamed<"CandidateConfirmed">["args"]>>();
   /** By fleet; `isLifted` if its machines need not attest from then on. */
-  readonly #changes = new Map<bigint, History<PolicyTerm & { readonly isLifted: boolean }>>();
+  #changes = new Map<bigint, History<PolicyTerm & { readonly isLifted: boolean }>>();
 
   apply(event: Extract<LedgerEvent, { contract: "attestations" }>): void {
     if (event.name === "PolicyChanged") {
@@ -28,6 +28,21 @@ export class AttestationRules {
       this.#confirmations.set(key, history);
       history.set(event.blockNumber, event.args);
     } else if (event.name === "ValidatorFleetChanged") this.#validatorFleet.set(event.blockNumber, event.args.fleetId);
+  }
+
+  /** Drops what only a reader of blocks before `block` needs. */
+  prune(block: number): void {
+    for (const history of [this.#validatorFleet, ...this.#confirmations.values(), ...this.#changes.values()]) {
+      history.prune(block);
+    }
+  }
+
+  save() {
+    return { validatorFleet: this.#validatorFleet, confirmations: this.#confirmations, changes: this.#changes };
+  }
+
+  restore({ validatorFleet, confirmations, changes }: ReturnType<AttestationRules["save"]>): void {
+    [this.#validatorFleet, this.#confirmations, this.#changes] = [validatorFleet, confirmations, changes];
   }
 
   /** The fleet whose attested devices validators have to be; 0 if they need not be attested. */

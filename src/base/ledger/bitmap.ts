@@ -1,5 +1,5 @@
 /** The revocation bitmap at any block (docs/protocol.md, section 3.6). */
-import { History } from "./history.js";
+import { History, type Version } from "./history.js";
 
 /** The two bitmaps of one word in the RevocationList, 256 bits each. */
 export interface RevocationWord {
@@ -34,9 +34,9 @@ const WORD_BITS = 256;
 const EMPTY: ListedWord = { revoked: 0n, held: 0n, unattested: 0n };
 
 export class RevocationBitmap {
-  readonly #words = new Map<number, History<ListedWord>>();
+  #words = new Map<number, History<ListedWord>>();
   /** Changed words in order, to compare two blocks without reading all words. */
-  readonly #touched: { readonly block: number; readonly word: number }[] = [];
+  #touched: { readonly block: number; readonly word: number }[] = [];
 
   /**
    * Changes words in `block`.
@@ -145,6 +145,39 @@ export class RevocationBitmap {
     return false;
   }
 
+  /** Drops what only a reader of blocks before `block` needs. Each listed device keeps the block since which it is. */
+  prune(block: number): void {
+    this.#touched = this.#touched.filter((touched) => touched.block > block);
+    for (const [word, { versions }] of this.#words) {
+      const old = versions.findLastIndex((version) => version.block <= block) + 1;
+      this.#words.set(word, new History([...beginnings(versions.slice(0, old)), ...versions.slice(old)]));
+    }
+  }
+
+  /** Blocks in which words changed: all that `listedSince` and `releasedBetween` can return. */
+  *changedIn(): Generator<number> {
+    for (const { versions } of this.#words.values()) for (const { block } of versions) yield block;
+  }
+
+  /** As lists, since this is the largest part of a snapshot. */
+  save() {
+    const listOf = ({ block, value }: Version<ListedWord>) =>
+      [block, value.revoked, value.held, value.unattested] as const;
+    return {
+      words: [...this.#words].map(([word, { versions }]) => [word, versions.map(listOf)] as const),
+      touched: this.#touched.map(({ block, word }) => [block, word] as const),
+    };
+  }
+
+  restore({ words, touched }: ReturnType<RevocationBitmap["save"]>): void {
+    this.#touched = touched.map(([block, word]) => ({ block, word }));
+    this.#words = new Map();
+    for (const [word, lists] of words) {
+      const versions = lists.map(([block, revoked, held, unattested]) => ({ block, value: { revoked, held, unattested } }));
+      this.#words.set(word, new History(versions));
+    }
+  }
+
   #change(block: number, entries: string, to: (before: ListedWord, mask: bigint) => ListedWord): void {
     for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
       const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
@@ -164,6 +197,26 @@ export class RevocationBitmap {
   #wordOf(index: number, block?: number): ListedWord {
     return this.#at(Math.floor(index / WORD_BITS), block);
   }
+}
+
+/**
+ * Reduces the versions of a word to those in which a bit of the last one was set for good. Each gets the last one's
+ * bits that are set from then on, so the result does not depend on earlier reductions.
+ */
+function beginnings(versions: readonly Version<ListedWord>[]): Version<ListedWord>[] {
+  const last = versions.at(-1)?.value ?? EMPTY;
+  const kept: Version<ListedWord>[] = [];
+  for (let at = versions.length - 1, open = union(last); open !== 0n; at--) {
+    const version = versions[at] as Version<ListedWord>;
+    const earlier = open & union(versions[at - 1]?.value ?? EMPTY);
+    if (earlier === open) continue;
+    const value = { revoked: last.revoked & open, held: last.held & open, unattested: last.unattested & open };
+    const isSame = version.value.revoked === value.revoked && version.value.held === value.held && version.value.unattested === value.unattested;
+    // Unchanged objects stay, so that a large list causes little work for the garbage collector.
+    kept.push(isSame ? version : { block: version.block, value });
+    open = earlier;
+  }
+  return kept.reverse();
 }
 
 function bitsOf(word: bigint): number[] {

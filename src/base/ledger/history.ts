@@ -1,9 +1,32 @@
+/** A value, and the block in which it was set. */
+export interface Version<T> {
+  readonly block: number;
+  readonly value: T;
+}
+
 /**
  * A value that changes with blocks, readable as of any block, so that all members get the same answer for the same
  * block.
  */
 export class History<T> {
-  readonly #versions: { readonly block: number; readonly value: T }[] = [];
+  #versions: Version<T>[];
+
+  /** @param versions by ascending block; they belong to this object from now on */
+  constructor(versions: Version<T>[] = []) {
+    this.#versions = versions;
+  }
+
+  get versions(): readonly Version<T>[] {
+    return this.#versions;
+  }
+
+  /** Drops the values that were replaced by the end of `block`, except those for which `isKept` is true. */
+  prune(block: number, isKept: (value: T, next: T) => boolean = () => false): void {
+    this.#versions = this.#versions.filter(({ value }, i, all) => {
+      const next = all[i + 1];
+      return next === undefined || next.block > block || isKept(value, next.value);
+    });
+  }
 
   /** Sets the value from `block` on. Blocks must not decrease; within a block the last value applies. */
   set(block: number, value: T): void {
@@ -28,7 +51,7 @@ export class History<T> {
   }
 
   /** The values up to `block`, newest first, each with the block in which it was set. */
-  *before(block: number): Generator<{ readonly block: number; readonly value: T }> {
+  *before(block: number): Generator<Version<T>> {
     for (let at = this.#versions.length - 1; at >= 0; at--) {
       const version = this.#versions[at];
       if (version !== undefined && version.block <= block) yield version;

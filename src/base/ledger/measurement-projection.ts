@@ -2,9 +2,11 @@
  * Results of measurements from events: rounds, the quality of each candidate, and the reputation of members
  * (docs/protocol.md, section 15).
  */
+import { keepLast, refill } from "../collections/maps.js";
 import { CLASSES, classAt } from "../statements/classes.js";
 import { WEIGHT } from "../statements/sortition.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
+import { KEPT_EPOCHS } from "./horizon.js";
 
 /** The round of an epoch. Immutable: each event creates a new object. */
 export interface Round {
@@ -45,8 +47,8 @@ export class MeasurementProjection {
   readonly rounds = new Map<bigint, Round>();
   /** The last epoch whose members were credited; 0 initially. */
   lastCredited = 0n;
-  readonly #qualities: number[] = [];
-  readonly #credits = new Map<string, readonly Credit[]>();
+  #qualities: number[] = [];
+  #credits = new Map<string, readonly Credit[]>();
 
   apply(event: Extract<LedgerEvent, { contract: "measurement" | "reputation" }>): void {
     switch (event.name) {
@@ -102,6 +104,20 @@ export class MeasurementProjection {
   /** Credits of an account, in order. */
   creditsOf(account: string): readonly Credit[] {
     return this.#credits.get(account.toLowerCase()) ?? [];
+  }
+
+  prune(): void {
+    keepLast(this.rounds, KEPT_EPOCHS);
+    for (const [account, credits] of this.#credits) this.#credits.set(account, credits.slice(-KEPT_EPOCHS));
+  }
+
+  save() {
+    return { rounds: this.rounds, lastCredited: this.lastCredited, qualities: this.#qualities, credits: this.#credits };
+  }
+
+  restore({ rounds, lastCredited, qualities, credits }: ReturnType<MeasurementProjection["save"]>): void {
+    refill(this.rounds, rounds);
+    [this.lastCredited, this.#qualities, this.#credits] = [lastCredited, qualities, credits];
   }
 
   #settle({ args, blockNumber }: LedgerEventNamed<"RoundSettled">): void {

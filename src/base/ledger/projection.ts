@@ -3,10 +3,11 @@
  * whatever batches they arrive. So it can be rebuilt from logs at any time, and all members see the same state at the
  * same block. The history of a mesh that moved to other contracts is continuous (mesh-history.ts): the genesis of new
  * contracts begins with the records that were copied to them. State that members sign about can be read as of any
- * block; informative state only as of the latest.
+ * block since the horizon of the last `prune`; informative state only as of the latest.
  */
 import { AbiCoder, dataSlice, keccak256, toBeHex } from "ethers";
 
+import { refill } from "../collections/maps.js";
 import type { WeightInputs } from "../statements/weight.js";
 import { deviceOfOperator } from "../statements/device-operator.js";
 import { RevocationBitmap } from "./bitmap.js";
@@ -17,13 +18,16 @@ import { MeasurementProjection } from "./measurement-projection.js";
 import { RewardProjection } from "./reward-projection.js";
 import { RotationProjection } from "./rotation-projection.js";
 import { AttestationRules } from "./attestation-rules.js";
-import { type Member, memberAfter, newMember } from "./members.js";
+import type { Member } from "./members.js";
+import type { Horizon } from "./horizon.js";
+import { type Office, Offices, type Takeover } from "./offices.js";
+import { Registries } from "./registries.js";
 
 export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
 export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
 export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
 export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
-export type Office = LedgerEventNamed<"OfficeTaken">["args"];
+export type { Office, Takeover };
 export type CeremonyEvent = Extract<LedgerEvent, { contract: "ceremony"; args: { ceremony: bigint } }>;
 
 export interface GenesisFacts {
@@ -31,13 +35,6 @@ export interface GenesisFacts {
   readonly parameters: Parameters;
   /** Its timestamp is `start`, the zero of all ticks. */
   readonly blockNumber: number;
-}
-
-export interface Takeover {
-  readonly office: Office;
-  readonly before: Office | undefined;
-  readonly blockNumber: number;
-  readonly probationHead: bigint | undefined;
 }
 
 export interface Grant {
@@ -81,10 +78,18 @@ export interface Slash {
 
 /** State that a part computes from the events of its contracts (`Projection.register`). */
 export interface PartState {
+  /** Its name in snapshots. */
+  readonly name: string;
   /** Called with each event of the mesh, after the projection has applied it. */
   apply(event: LedgerEvent): void;
   /** Called when the mesh moves to other contracts, before their genesis is applied. */
   leavePlace?(): void;
+  /** Drops the past. The result must not depend on earlier calls, since members sign it. */
+  prune?(horizon: Horizon): void;
+  /** Returns the state, without copying it, in the types of `state-codec.ts`. */
+  save(): unknown;
+  /** Replaces the whole state. */
+  restore(saved: never): void;
 }
 
 /** Mask of an entry that names only a word. */
@@ -106,33 +111,31 @@ export class Projection {
   readonly attestation = new AttestationRules();
   /** All events of each ceremony in order, from which its state machine is replayed. */
   readonly ceremonies = new Map<bigint, CeremonyEvent[]>();
-  readonly slashes: Slash[] = [];
+  slashes: Slash[] = [];
   latestHead: PostedHead | undefined;
   latestCheckpoint: PostedCheckpoint | undefined;
 
   /** Ceremonies of recoveries by the root CA. */
-  readonly recoveries = new Set<bigint>();
+  recoveries = new Set<bigint>();
   /** Succession of group keys, by generation. */
   readonly successions = new Map<bigint, LedgerEventNamed<"KeysSucceeded">["args"]>();
 
-  /** Candidates by account, in the registry that was current at a block. */
-  readonly #registries = new History<Map<string, History<Member>>>();
-  readonly #office = new History<Office>();
-  readonly #takeovers: Takeover[] = [];
+  /** Times of final blocks that the state refers to, and bytes of dealings by transaction: nodes drop both. */
+  readonly times = new Map<number, number>();
+  readonly dealings = new Map<string, Uint8Array>();
+
+  readonly #registries = new Registries();
+  readonly #offices = new Offices();
   /** The group keys of each generation. */
   readonly #generations = new Map<bigint, Office>();
   /** Batches of all fleets, by ascending base. */
   #batches: Batch[] = [];
-  readonly #nextIndex = new History<bigint>();
+  #nextIndex = new History<bigint>();
   /** Fleets at the time when the mesh left its previous place. */
   #formerFleets: ReadonlyMap<bigint, Fleet> = new Map();
   /** By class. */
   readonly #parts = new Map<new () => PartState, PartState>();
   #isBegun = false;
-
-  constructor() {
-    this.#registries.set(0, new Map());
-  }
 
   /** Adds the state of a part. @throws RangeError after the first event, which the state would have missed */
   register(State: new () => PartState): this {
@@ -153,6 +156,80 @@ export class Projection {
     this.#isBegun = true;
     this.#applyOwn(event);
     for (const state of this.#parts.values()) state.apply(event);
+  }
+
+  /** Drops the past that no member reads any more (docs/protocol.md, section 10.2). */
+  prune(horizon: Horizon): void {
+    const takeover = this.takeovers.at(-1);
+    const ids = [...this.ceremonies.keys()];
+    const activated = ids.findLast((id) => this.ceremonies.get(id)?.some(({ name }) => name === "Activated"));
+    // Office can return to the previous committee, and a move abandons the newest ceremony unless it was activated.
+    const kept = new Set([takeover?.office.ceremony, takeover?.before?.ceremony, activated, ids.at(-1)]);
+    for (const id of ids) if (!kept.has(id)) this.ceremonies.delete(id);
+    // A ceremony is replayed with the committee and the rules of its start.
+    const starts = [...this.ceremonies.values()].flatMap(([started]) => started?.blockNumber ?? []);
+    const from = Math.min(horizon.block, horizon.officesFrom, ...starts);
+    for (const state of [this.#offices, this.#registries, this.attestation]) state.prune(from);
+    this.slashes = this.slashes.filter(({ blockNumber }) => blockNumber > from);
+    this.bitmap.prune(horizon.block);
+    this.#nextIndex.prune(horizon.block);
+    this.measurement.prune();
+    this.rewards.prune();
+    this.rotation.prune(this.office?.epoch ?? 0n);
+    for (const state of this.#parts.values()) state.prune?.(horizon);
+  }
+
+  /** Returns the state without `times` and `dealings`. It is not a copy: encode it before the next event. */
+  save() {
+    const { genesis, successor, successorNamedIn, certificates, grants, fleets, ceremonies, slashes } = this;
+    const { latestHead, latestCheckpoint, recoveries, successions } = this;
+    return {
+      ...{ genesis, successor, successorNamedIn, certificates, grants, fleets, ceremonies, slashes },
+      ...{ latestHead, latestCheckpoint, recoveries, successions },
+      ...{ generations: this.#generations, nextIndex: this.#nextIndex, formerFleets: this.#formerFleets },
+      ...{ registries: this.#registries.save(), offices: this.#offices.save(), bitmap: this.bitmap.save() },
+      ...{ measurement: this.measurement.save(), rewards: this.rewards.save(), rotation: this.rotation.save() },
+      attestation: this.attestation.save(),
+      parts: Object.fromEntries([...this.#parts.values()].map((state) => [state.name, state.save()])),
+    };
+  }
+
+  /**
+   * Replaces the whole state, by default with that before the first event. States of other parts are ignored.
+   * @throws RangeError if it lacks a registered part
+   */
+  restore(saved: SavedProjection = this.#empty()): void {
+    for (const state of this.#parts.values()) {
+      if (!Object.hasOwn(saved.parts, state.name)) throw new RangeError(`it has no state of the part ${state.name}`);
+      state.restore(saved.parts[state.name] as never);
+    }
+    this.#isBegun = true;
+    [this.genesis, this.successor, this.successorNamedIn] = [saved.genesis, saved.successor, saved.successorNamedIn];
+    [this.latestHead, this.latestCheckpoint] = [saved.latestHead, saved.latestCheckpoint];
+    [this.slashes, this.recoveries] = [saved.slashes, saved.recoveries];
+    [this.#nextIndex, this.#formerFleets] = [saved.nextIndex, saved.formerFleets];
+    refill(this.certificates, saved.certificates);
+    refill(this.grants, saved.grants);
+    refill(this.fleets, saved.fleets);
+    refill(this.ceremonies, saved.ceremonies);
+    refill(this.successions, saved.successions);
+    refill(this.#generations, saved.generations);
+    this.#batches = [...this.fleets.values()].flatMap(({ batches }) => batches).sort((a, b) => Number(a.base - b.base));
+    this.#registries.restore(saved.registries);
+    this.#offices.restore(saved.offices);
+    this.bitmap.restore(saved.bitmap);
+    this.measurement.restore(saved.measurement);
+    this.rewards.restore(saved.rewards);
+    this.rotation.restore(saved.rotation);
+    this.attestation.restore(saved.attestation);
+    this.times.clear();
+    this.dealings.clear();
+  }
+
+  #empty(): SavedProjection {
+    const empty = new Projection();
+    for (const State of this.#parts.keys()) empty.register(State);
+    return empty.save();
   }
 
   #applyOwn(event: LedgerEvent): void {
@@ -188,12 +265,11 @@ export class Projection {
         this.successorNamedIn = block;
         return;
       case "OfficeTaken":
-        this.#takeovers.push({ office: event.args, before: this.office, blockNumber: block, probationHead: undefined });
-        this.#office.set(block, event.args);
+        this.#offices.take(event.args, block);
         this.#generations.set(event.args.generation, event.args);
         return;
       case "ProbationBegan":
-        this.#beginProbation(event.args);
+        this.#offices.beginProbation(event.args.head);
         return;
       case "GrantGiven":
         this.grants.set(event.args.grantId, event.args);
@@ -244,7 +320,7 @@ export class Projection {
 
   /** The committee in office at the end of `block`; undefined before the first. */
   officeAt(block: number): Office | undefined {
-    return this.#office.at(block);
+    return this.#offices.at(block);
   }
 
   /**
@@ -252,16 +328,25 @@ export class Projection {
    * Undefined for committees without probation: the first one, and one to which office returned.
    */
   takeoverOf(office: Office): Takeover | undefined {
-    return this.#takeovers.findLast((takeover) => takeover.office === office);
+    return this.#offices.takeovers.findLast((takeover) => takeover.office === office);
   }
 
-  /** All committees that took office, in order. */
+  /** Position of a committee among all that took office, from 1, including dropped ones. */
+  termOf(office: Office): number {
+    return this.#offices.numberOf(office);
+  }
+
+  get takeovers(): readonly Takeover[] {
+    return this.#offices.takeovers;
+  }
+
+  /** The committees that took office and were not dropped, in order. */
   offices(): readonly Office[] {
-    return this.#office.values();
+    return this.#offices.all();
   }
 
   get office(): Office | undefined {
-    return this.#office.latest;
+    return this.#offices.latest;
   }
 
   /** Keys of a generation, as held by its newest committee. */
@@ -271,28 +356,26 @@ export class Projection {
 
   /** State of a candidate at the end of `block`. */
   memberAt(account: string, block: number): Member | undefined {
-    return this.#registries.at(block)?.get(account.toLowerCase())?.at(block);
+    return this.#registries.memberAt(account, block);
   }
 
   member(account: string): Member | undefined {
-    return this.#registries.latest?.get(account.toLowerCase())?.latest;
+    return this.memberAt(account, Infinity);
   }
 
   /** Pins of all TLS keys that a validator has had, in hex, including the current one. */
   tlsPins(account: string): readonly string[] {
-    const histories = this.#registries.values().flatMap((registry) => registry.get(account.toLowerCase()) ?? []);
-    const pins = histories.flatMap((history) => history.values().map(({ contact }) => contact?.tlsPin.toLowerCase()));
-    return pins.filter((pin) => pin !== undefined);
+    return this.#registries.tlsPins(account);
   }
 
   /** All candidates in the order of their admission, in their current state. */
   members(): readonly Member[] {
-    return [...(this.#registries.latest?.values() ?? [])].flatMap((history) => history.latest ?? []);
+    return this.membersAt(Infinity);
   }
 
   /** All candidates in the order of their admission, in their state at the end of `block`. */
   membersAt(block: number): readonly Member[] {
-    return [...(this.#registries.at(block)?.values() ?? [])].flatMap((history) => history.at(block) ?? []);
+    return this.#registries.membersAt(block);
   }
 
   /**
@@ -358,7 +441,7 @@ export class Projection {
   #leavePlace(block: number): void {
     this.successor = undefined;
     this.successorNamedIn = undefined;
-    this.#registries.set(block, new Map());
+    this.#registries.begin(block);
     this.#formerFleets = new Map(this.fleets);
     this.fleets.clear();
     this.#batches = [];
@@ -381,25 +464,11 @@ export class Projection {
     return !this.attestation.isConfirmed(account, device, block) || this.bitmap.isUnattested(device, block);
   }
 
-  /** Follows the `OfficeTaken` of the same transaction. */
-  #beginProbation({ head }: LedgerEventNamed<"ProbationBegan">["args"]): void {
-    const takeover = this.#takeovers.pop();
-    if (takeover !== undefined) this.#takeovers.push({ ...takeover, probationHead: head });
-  }
-
   #applyMember(event: Extract<LedgerEvent, { contract: "registry" }>): void {
-    const { args, blockNumber } = event;
-    if (!("account" in args)) return;
-    const key = args.account.toLowerCase();
-    const members = this.#registries.latest ?? new Map<string, History<Member>>();
-    const history = members.get(key) ?? new History<Member>();
-    members.set(key, history);
-    const before = history.latest ?? newMember(args.account);
-    history.set(blockNumber, memberAfter(before, event));
-    if (event.name === "Slashed") {
-      const { account, offence, amount } = event.args;
-      this.slashes.push({ account, offence, amount, blockNumber });
-    }
+    this.#registries.apply(event);
+    if (event.name !== "Slashed") return;
+    const { account, offence, amount } = event.args;
+    this.slashes.push({ account, offence, amount, blockNumber: event.blockNumber });
   }
 
   #applyCeremony(event: Extract<LedgerEvent, { contract: "ceremony" }>): void {
@@ -433,6 +502,8 @@ export class Projection {
     });
   }
 }
+
+export type SavedProjection = ReturnType<Projection["save"]>;
 
 const POLICY_TYPE = INTERFACES.fleets.getEvent("FleetRegistered")?.inputs.find((input) => input.name === "policy");
 

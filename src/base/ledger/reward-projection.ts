@@ -2,7 +2,9 @@
  * The reward pool, computed from its events: payments, earnings and unclaimed amounts (docs/protocol.md, section 15).
  * All amounts are wei.
  */
+import { keepLast } from "../collections/maps.js";
 import type { LedgerEvent } from "./events.js";
+import { KEPT_EPOCHS } from "./horizon.js";
 
 export interface Payment {
   readonly payer: string;
@@ -33,15 +35,15 @@ export function paysRewards(parameters: {
 const NOTHING: Earnings = { earned: 0n, owed: 0n };
 
 export class RewardProjection {
-  readonly payments: Payment[] = [];
+  payments: Payment[] = [];
   /** Amount available for future epochs. */
   unallotted = 0n;
   totalOwed = 0n;
   totalClaimed = 0n;
   /** The last epoch that was paid. */
   lastEpoch = 0n;
-  readonly #earnings = new Map<string, Earnings>();
-  readonly #byEpoch = new Map<bigint, Map<string, bigint>>();
+  #earnings = new Map<string, Earnings>();
+  #byEpoch = new Map<bigint, Map<string, bigint>>();
 
   apply({ name, args, blockNumber }: Extract<LedgerEvent, { contract: "rewards" }>): void {
     switch (name) {
@@ -77,6 +79,22 @@ export class RewardProjection {
   /** Called when the mesh moves to other contracts: the rest of the pool stays there. */
   leavePlace(): void {
     this.unallotted = 0n;
+  }
+
+  prune(): void {
+    this.payments = this.payments.slice(-KEPT_EPOCHS);
+    keepLast(this.#byEpoch, KEPT_EPOCHS);
+  }
+
+  save() {
+    const { payments, unallotted, totalOwed, totalClaimed, lastEpoch } = this;
+    const totals = { unallotted, totalOwed, totalClaimed, lastEpoch };
+    return { ...totals, payments, earnings: this.#earnings, byEpoch: this.#byEpoch };
+  }
+
+  restore({ earnings, byEpoch, payments, ...totals }: ReturnType<RewardProjection["save"]>): void {
+    [this.#earnings, this.#byEpoch, this.payments] = [earnings, byEpoch, payments];
+    ({ unallotted: this.unallotted, totalOwed: this.totalOwed, totalClaimed: this.totalClaimed, lastEpoch: this.lastEpoch } = totals);
   }
 
   earningsOf(account: string): Earnings {

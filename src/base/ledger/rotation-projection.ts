@@ -1,7 +1,8 @@
 /**
  * The rotation, computed from its events: weights of the candidates, the current rotation, and the chain of beacons.
- * The frozen weights of each rotation are kept, so that its draw can be replayed.
+ * The frozen weights of a rotation are kept, so that its draw can be replayed.
  */
+import { refill } from "../collections/maps.js";
 import type { WeightInputs } from "../statements/weight.js";
 import type { LedgerEvent } from "./events.js";
 
@@ -42,8 +43,8 @@ export class RotationProjection {
   lastBeacon: string | undefined;
   /** Block from which draws exclude candidates that lack a required attestation. It outlasts moves. */
   followsAttestationsFrom: number | undefined;
-  readonly #weights: number[] = [];
-  readonly #weighedBy: (WeightInputs | undefined)[] = [];
+  #weights: number[] = [];
+  #weighedBy: (WeightInputs | undefined)[] = [];
   readonly #inputsOf: (rank: number, account: string) => WeightInputs;
 
   /** @param inputsOf returns the inputs of `refresh` for a candidate, as of the event that is being applied */
@@ -106,6 +107,27 @@ export class RotationProjection {
     this.lastBeacon = undefined;
     this.#weights.length = 0;
     this.#weighedBy.length = 0;
+  }
+
+  /** Keeps the newest rotation, and those from `epoch` on, that of the committee in office. */
+  prune(epoch: bigint): void {
+    for (const [led, turn] of this.turns) if (led < epoch && turn !== this.latest) this.turns.delete(led);
+  }
+
+  save() {
+    const { turns, seats, latest, lastBeacon, followsAttestationsFrom } = this;
+    const weights = { weights: this.#weights, weighedBy: this.#weighedBy };
+    return { turns, seats, latest: latest?.epoch, lastBeacon, followsAttestationsFrom, ...weights };
+  }
+
+  restore(saved: ReturnType<RotationProjection["save"]>): void {
+    refill(this.turns, saved.turns);
+    this.seats = saved.seats;
+    this.latest = saved.latest === undefined ? undefined : this.turns.get(saved.latest);
+    this.lastBeacon = saved.lastBeacon;
+    this.followsAttestationsFrom = saved.followsAttestationsFrom;
+    this.#weights = saved.weights;
+    this.#weighedBy = saved.weighedBy;
   }
 
   /** Current weight of the candidate with this number in the registry. */

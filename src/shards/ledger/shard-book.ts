@@ -3,6 +3,7 @@
  * devices and scopes. The times are those of `IShardMap`.
  */
 import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
+import type { Horizon } from "../../base/ledger/horizon.js";
 import type { PartState } from "../../base/ledger/projection.js";
 
 export type MapFields = LedgerEventNamed<"MapRotated">["args"]["terms"];
@@ -66,12 +67,16 @@ export function withLimit(limits: readonly number[] | undefined, until: number):
   return [...((before.at(-1) ?? 0) >= until ? before.slice(0, -1) : before), until];
 }
 
+/** Seconds for which a version is kept after its grace period. */
+const ENDED_SECONDS = 30 * 86_400;
+
 export class ShardBook implements PartState {
-  /** Versions in ascending order, by fleet and subject. */
-  readonly #versions = new Map<string, MapVersion[]>();
-  readonly #scopes = new Map<bigint, Map<string, readonly number[]>>();
-  readonly #devices = new Map<bigint, Map<bigint, readonly number[]>>();
-  readonly #holders = new Map<bigint, Map<bigint, OfferedHolder>>();
+  readonly name = "shards";
+  /** Consecutive versions in ascending order, by fleet and subject. */
+  #versions = new Map<string, MapVersion[]>();
+  #scopes = new Map<bigint, Map<string, readonly number[]>>();
+  #devices = new Map<bigint, Map<bigint, readonly number[]>>();
+  #holders = new Map<bigint, Map<bigint, OfferedHolder>>();
 
   apply(event: LedgerEvent): void {
     if (event.contract !== "shards" || event.name === "EIP712DomainChanged") return;
@@ -81,7 +86,8 @@ export class ShardBook implements PartState {
         const { subject, terms: map, holders } = event.args;
         const version: MapVersion = { fleetId, subject, map, holders, invalidated: false };
         // Replaces versions of the former contracts that a move did not copy: their numbers are given again.
-        inner(this.#versions, nameOf(fleetId, subject), () => []).splice(Number(map.version) - 1, Infinity, version);
+        const versions = inner(this.#versions, nameOf(fleetId, subject), () => []);
+        versions.splice(Math.max(0, placeOf(versions, Number(map.version))), Infinity, version);
         return;
       }
       case "MapAdopted": {
@@ -134,12 +140,40 @@ export class ShardBook implements PartState {
     }
   }
 
+  /** Drops the oldest versions that ended a month ago. The newest two stay: members prove them, and a move copies them. */
+  prune({ time }: Horizon): void {
+    const hasEnded = (version: MapVersion): boolean =>
+      this.statusAt({ ...version, invalidated: false, isLeft: false }, time - ENDED_SECONDS) === "ended";
+    for (const versions of this.#versions.values()) {
+      versions.splice(0, versions.findIndex((version, i) => i >= versions.length - 2 || !hasEnded(version)));
+    }
+  }
+
+  save() {
+    return { versions: this.#versions, scopes: this.#scopes, devices: this.#devices, holders: this.#holders };
+  }
+
+  restore({ versions, scopes, devices, holders }: ReturnType<ShardBook["save"]>): void {
+    [this.#versions, this.#scopes, this.#devices, this.#holders] = [versions, scopes, devices, holders];
+  }
+
+  /** Number of the newest version; 0 before the first. */
+  newest(fleetId: bigint, subject: bigint): number {
+    return Number(this.versions(fleetId, subject).at(-1)?.map.version ?? 0n);
+  }
+
+  /** Whether a version was on the ledger, and ended so long ago that it was dropped. */
+  isDropped(fleetId: bigint, subject: bigint, version: number): boolean {
+    return version >= 1 && placeOf(this.versions(fleetId, subject), version) < 0;
+  }
+
   versions(fleetId: bigint, subject: bigint): readonly MapVersion[] {
     return this.#versions.get(nameOf(fleetId, subject)) ?? [];
   }
 
   version(fleetId: bigint, subject: bigint, version: number): MapVersion | undefined {
-    return this.versions(fleetId, subject)[version - 1];
+    const versions = this.versions(fleetId, subject);
+    return versions[placeOf(versions, version)];
   }
 
   /** All versions of all subjects. */
@@ -176,10 +210,14 @@ export class ShardBook implements PartState {
 
   #change(fleetId: bigint, subject: bigint, version: bigint, to: (was: MapVersion) => MapVersion): void {
     const versions = this.#versions.get(nameOf(fleetId, subject)) ?? [];
-    const place = Number(version) - 1;
+    const place = placeOf(versions, Number(version));
     const was = versions[place];
     if (was !== undefined) versions[place] = to(was);
   }
+}
+
+function placeOf(versions: readonly MapVersion[], version: number): number {
+  return version - Number(versions[0]?.map.version ?? 1n);
 }
 
 function nameOf(fleetId: bigint, subject: bigint): string {

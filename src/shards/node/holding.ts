@@ -135,7 +135,7 @@ export class Holding {
    */
   #expectNext({ fleetId, subject, version, shards }: ShardDelivery): void {
     const { ledger } = this.#options;
-    const newest = ledger.projection.stateOf(ShardBook).versions(BigInt(fleetId), BigInt(subject)).length;
+    const newest = ledger.projection.stateOf(ShardBook).newest(BigInt(fleetId), BigInt(subject));
     if (subject !== 0 && shards.some(({ device }) => device + 1 !== subject)) {
       throw new SwarmkeepError(`subject ${subject} is not the device of all these shards`, {
         kind: "refused",

@@ -148,7 +148,7 @@ export class Handover {
 
   /** Counts terms, since a committee that returns to office has its earlier ceremony and epoch. */
   #numberOf(office: Office): number {
-    return this.#options.signingStatus.projection.offices().lastIndexOf(office) + 1;
+    return this.#options.signingStatus.projection.termOf(office);
   }
 
   #release(): void {

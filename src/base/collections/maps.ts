@@ -1,0 +1,12 @@
+/** Changes of maps in place. */
+
+/** Replaces the entries of a map, which readers may refer to. */
+export function refill<K, V>(map: Map<K, V>, entries: ReadonlyMap<K, V>): void {
+  map.clear();
+  for (const [key, value] of entries) map.set(key, value);
+}
+
+/** Drops all but the last entries of a map. */
+export function keepLast<K>(map: Map<K, unknown>, count: number): void {
+  for (const key of [...map.keys()].slice(0, -count)) map.delete(key);
+}

@@ -1,0 +1,52 @@
+/**
+ * Limits of the past that a projection keeps (docs/protocol.md, section 10.2). They follow from the finalised chain
+ * alone and only move forward, so members get the same state however often they prune.
+ */
+
+export interface Horizon {
+  /** Time of the block at which the state is pruned, seconds since 1970. */
+  readonly time: number;
+  /** The revocation list can be read as of this block and later ones. */
+  readonly block: number;
+  /** Committees that were in office at the end of this block or later are kept. */
+  readonly officesFrom: number;
+}
+
+/** Number of terms of office, rounds of measurements, credits of an account and payments that are kept at least. */
+export const KEPT_EPOCHS = 16;
+/** A day more than former members keep their shares of an issuer's keys. */
+const OFFICE_SECONDS = 8 * 86_400;
+const LIST_SECONDS = 6 * 3_600;
+/** The base of a delta CRL is up to seven scheduled heads older than its head. */
+const LIST_HEADS = 8;
+/** The limit of the list is a multiple of this, so that few times of blocks determine it. */
+const GRID = 2_048;
+
+export interface HorizonInputs {
+  readonly genesisBlock: number;
+  readonly headSeconds: number;
+  readonly headLifetimeSeconds: number;
+  /** Blocks in which committees took office, ascending. */
+  readonly takeovers: readonly number[];
+}
+
+/** @param timeOf returns the time of a final block; it is asked for no block before the horizon */
+export async function horizonAt(
+  { number, timestamp: time }: { readonly number: number; readonly timestamp: number },
+  { genesisBlock, headSeconds, headLifetimeSeconds, takeovers }: HorizonInputs,
+  timeOf: (block: number) => Promise<number>,
+): Promise<Horizon> {
+  const seconds = Math.max(LIST_SECONDS, 2 * (LIST_HEADS * headSeconds + headLifetimeSeconds));
+  let block = number - (number % GRID);
+  while (block > genesisBlock && (await timeOf(block)) > time - seconds) block -= GRID;
+  let first = Math.max(0, takeovers.length - KEPT_EPOCHS);
+  while (first > 0 && (await timeOf(takeovers[first] ?? 0)) > time - OFFICE_SECONDS) first--;
+  return { time, block: block > genesisBlock ? block : 0, officesFrom: takeovers[first] ?? 0 };
+}
+
+/** Returns the blocks up to `last` whose times the search for a later horizon can ask for. */
+export function gridBlocks({ block }: Horizon, genesisBlock: number, last: number): number[] {
+  const blocks: number[] = [];
+  for (let at = last - (last % GRID); at >= block && at > genesisBlock; at -= GRID) blocks.push(at);
+  return blocks;
+}

@@ -1,0 +1,57 @@
+/** The candidates of each registry that a mesh has had, as of any block. */
+import type { LedgerEvent } from "./events.js";
+import { History } from "./history.js";
+import { type Member, memberAfter, newMember } from "./members.js";
+
+/** By account in lower case, in the order of admission. */
+type Registry = Map<string, History<Member>>;
+
+export class Registries {
+  #all = new History<Registry>();
+
+  constructor() {
+    this.begin(0);
+  }
+
+  /** Starts an empty registry. */
+  begin(block: number): void {
+    this.#all.set(block, new Map());
+  }
+
+  apply(event: Extract<LedgerEvent, { contract: "registry" }>): void {
+    const { args, blockNumber } = event;
+    if (!("account" in args)) return;
+    const key = args.account.toLowerCase();
+    const history = this.#all.latest?.get(key) ?? new History<Member>();
+    this.#all.latest?.set(key, history);
+    history.set(blockNumber, memberAfter(history.latest ?? newMember(args.account), event));
+  }
+
+  memberAt(account: string, block: number): Member | undefined {
+    return this.#all.at(block)?.get(account.toLowerCase())?.at(block);
+  }
+
+  membersAt(block: number): readonly Member[] {
+    return [...(this.#all.at(block)?.values() ?? [])].flatMap((history) => history.at(block) ?? []);
+  }
+
+  tlsPins(account: string): readonly string[] {
+    const histories = this.#all.values().flatMap((registry) => registry.get(account.toLowerCase()) ?? []);
+    return histories.flatMap((history) => history.values().flatMap(({ contact }) => contact?.tlsPin.toLowerCase() ?? []));
+  }
+
+  /** Drops states that were replaced by the end of `block`, except the last one with each TLS key. */
+  prune(block: number): void {
+    const isLastOfKey = ({ contact }: Member, next: Member): boolean =>
+      contact !== undefined && contact.tlsPin !== next.contact?.tlsPin;
+    for (const registry of this.#all.values()) for (const history of registry.values()) history.prune(block, isLastOfKey);
+  }
+
+  save(): History<Registry> {
+    return this.#all;
+  }
+
+  restore(saved: History<Registry>): void {
+    this.#all = saved;
+  }
+}
