@@ -2,7 +2,6 @@
 import { fromHex0x } from "../base/encoding/hex.js";
 import { ManifestNodes } from "../ca/core/manifest-nodes.js";
 import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
-import type { MeshHistory } from "../base/ledger/mesh-history.js";
 import { MeshReader } from "../base/ledger/mesh-reader.js";
 import { addressKey } from "../base/net/addresses.js";
 import { MemberServers } from "../ca/client/member-servers.js";
@@ -14,6 +13,7 @@ import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { openAnonymousCredentials, openAttestation } from "../attestation/node/index.js";
 import { formerKeys } from "../committee/node/office/generations.js";
 import { type CommitteeModule, type CommitteeParts, openCommittee, openMeasuring } from "../committee/node/index.js";
+import { type SnapshotModule, openSnapshots } from "../committee/node/chain/snapshot-signing.js";
 import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
@@ -45,9 +45,7 @@ const DEVICE_RATE = { perSecond: 1, burst: 16, maximumKeys: 32_768 } as const;
 const COSTLY = { perSecond: 0.2, burst: 20 } as const;
 
 /** The connection to the ledger. */
-export interface Reached extends Pick<MemberHost, "context" | "source" | "sender"> {
-  readonly history: MeshHistory;
-}
+export type Reached = Pick<MemberHost, "context" | "source" | "sender">;
 
 export interface AssemblyOptions extends Pick<MemberHost, "keys" | "signingStatus" | "bls" | "metrics"> {
   readonly host: Omit<DaemonHost, "connect">;
@@ -73,6 +71,7 @@ interface Core extends IssuingHost, Reached {
 export interface Parts extends Core {
   readonly modules: readonly ValidatorModule[];
   readonly issuer: IssuerModule;
+  readonly snapshots: SnapshotModule;
 }
 
 /** @throws SwarmkeepError naming the damaged file */
@@ -94,8 +93,9 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
   modules.push(core.committee, core.ca, core.measuring);
   for (const open of MODULES) modules.push(await open(host, settings));
   const issuer = await openIssuer(host);
-  modules.push(issuer);
-  return { ...core, modules, issuer };
+  const snapshots = openSnapshots(host, core);
+  modules.push(issuer, snapshots);
+  return { ...core, modules, issuer, snapshots };
 }
 
 async function openCore(

@@ -6,13 +6,13 @@
 import type { Bls } from "../base/crypto/bls.js";
 import { toHex0x } from "../base/encoding/hex.js";
 import { contractsAt } from "../base/ledger/contracts.js";
-import type { LedgerEvent } from "../base/ledger/events.js";
-import { Follower, type FollowerHealth } from "../base/ledger/follower.js";
-import type { MeshHistory } from "../base/ledger/mesh-history.js";
+import type { FollowerHealth } from "../base/ledger/follower.js";
 import type { Place } from "../base/ledger/places.js";
 import { Projection } from "../base/ledger/projection.js";
 import { TransactionSender } from "../base/ledger/sender.js";
+import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
 import type { LedgerSource } from "../base/ledger/source.js";
+import { StateFollower } from "../base/ledger/state-follower.js";
 import type { ServerLimits } from "../base/net/server.js";
 import type { Health } from "../base/net/side-server.js";
 import { blstBls } from "../base/runtime/blst.js";
@@ -136,13 +136,13 @@ class Validator implements RunningValidator {
         const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
         const own = new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas });
         atEnd(() => own.close());
-        const { places: all } = followed.history;
+        const { places: all } = followed;
         const domains = meshContext(mesh.meshId, mesh.chainId, all.first.addresses, all, mesh.attestationLog);
-        return { ...followed, sender: own, context: domains };
+        return { source: followed.source, sender: own, context: domains };
       },
     });
-    const { context, source, history, sender, modules, ca, calling } = parts;
-    const { places } = history;
+    const { context, source, sender, modules, ca, calling } = parts;
+    const { places } = context;
     const { instanceLease } = parts.committee;
     const { psk, files, heads } = parts.stores;
     for (const module of modules) await module.beforeListening?.();
@@ -182,7 +182,13 @@ class Validator implements RunningValidator {
     this.#reach = parts.reach;
     const move = new MoveWatch({ ...registered, provider: endpoint.provider });
     const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move }, metrics);
-    this.#ended = this.#follow(this.#follower(source, history), step, {
+    const follower = new StateFollower({
+      ...{ source, places, mesh, projection, bls, signal, log },
+      path: folder.file(SNAPSHOT_FILE),
+      onSnapshot: parts.snapshots.offer,
+      onHealth: (health) => this.#look(health),
+    });
+    this.#ended = this.#follow(follower, step, {
       place: () => places.current,
       expectAlone: () => instanceLease.expectAlone(projection.member(this.account)),
       register: () => ensureRegistered(registered),
@@ -215,17 +221,6 @@ class Validator implements RunningValidator {
     }
     this.#cleanUp = [];
     if (failures.length > 0) throw failures[0];
-  }
-
-  #follower(source: LedgerSource, history: MeshHistory): Follower<LedgerEvent> {
-    return new Follower<LedgerEvent>({
-      source,
-      logs: (from, to) => history.logs(from, to),
-      cursor: { number: Math.max(0, this.#options.mesh.deployedBlock - 1) },
-      decode: history.decode,
-      onHealth: (health) => this.#look(health),
-      signal: this.#stop.signal,
-    });
   }
 
   /** Returns the function that processes each finalised block, once its events are in the projection. */
@@ -263,7 +258,7 @@ class Validator implements RunningValidator {
   }
 
   async #follow(
-    follower: Follower<LedgerEvent>,
+    follower: StateFollower,
     onBlock: (finalised: FinalisedBlock) => Promise<void>,
     first: {
       readonly expectAlone: () => Promise<void>;
@@ -277,7 +272,6 @@ class Validator implements RunningValidator {
     let place = first.place();
     try {
       for await (const batch of follower) {
-        for (const event of batch.events) signingStatus.projection.apply(event);
         signingStatus.finalised = batch.through;
         if (!batch.upToDate) continue;
         if (place !== first.place()) {

@@ -6,11 +6,10 @@
 import { equalBytes } from "../base/crypto/bytes.js";
 import { g1FromEip2537, packG1 } from "../base/crypto/points.js";
 import { fromHex0x } from "../base/encoding/hex.js";
-import type { LedgerEvent } from "../base/ledger/events.js";
-import { Follower } from "../base/ledger/follower.js";
-import type { MeshHistory } from "../base/ledger/mesh-history.js";
 import { MeshReader } from "../base/ledger/mesh-reader.js";
 import { Projection } from "../base/ledger/projection.js";
+import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
+import { StateFollower } from "../base/ledger/state-follower.js";
 import { parseListen } from "../base/net/endpoint.js";
 import { type Route, type RunningServer, startServer } from "../base/net/server.js";
 import { PATH, encodeStatus } from "../committee/core/api.js";
@@ -70,14 +69,14 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const nowSeconds = (): number => seconds(clock);
     const atEnd = (step: () => Promise<void> | void): void => void cleanUp.push(step);
     const mark = new HistoryMark(folder.file("finalised.json"));
-    const reach = async (onWait: () => void): Promise<LedgerHost & { readonly history: MeshHistory }> => {
+    const reach = async (onWait: () => void): Promise<LedgerHost> => {
       const endpoints = openEndpoints(mesh);
       atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
-      const { source, history } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log, onWait });
-      const context = meshContext(mesh.meshId, mesh.chainId, history.places.first.addresses, history.places);
+      const { source, places } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log, onWait });
+      const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places);
       const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
       const withCaller = (routes: readonly CalledRoute[]): Route[] => routesWithCaller(routes, calling);
-      return { context, source, history, calling, nowSeconds, withCaller };
+      return { context, source, calling, nowSeconds, withCaller };
     };
     let reached: ReturnType<typeof reach> | undefined;
     const connect = (onWait = (): void => undefined): ReturnType<typeof reach> => (reached ??= reach(onWait));
@@ -89,7 +88,8 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       await openHolderShards(host, { quota: settings.quotaBytes, ipfs }, () => hasCaughtUp),
     ];
 
-    const { source, history, withCaller } = await connect();
+    const { source, context, withCaller } = await connect();
+    const { places } = context;
     const status: CalledRoute = {
       method: "GET",
       path: PATH.status,
@@ -115,7 +115,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     });
     cleanUp.push(() => server.close());
 
-    const reader = new MeshReader(source, history.places);
+    const reader = new MeshReader(source, places);
     let asked: Uint8Array | undefined;
     /** The authority of device certificates: the mesh certificate under the group keys in office. */
     const follow = async (finalised: FinalisedBlock): Promise<void> => {
@@ -131,16 +131,10 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
         server.renew({ key: identity.key, chain: [identity.certificate], clientAuthorities: [authority] });
       }
     };
-    const follower = new Follower<LedgerEvent>({
-      source,
-      logs: (from, to) => history.logs(from, to),
-      cursor: { number: Math.max(0, mesh.deployedBlock - 1) },
-      decode: history.decode,
-      signal: abort.signal,
-    });
+    const path = folder.file(SNAPSHOT_FILE);
+    const follower = new StateFollower({ source, places, mesh, projection, path, signal: abort.signal, log });
     const run = async (): Promise<void> => {
       for await (const batch of follower) {
-        for (const event of batch.events) projection.apply(event);
         ledger.finalised = batch.through;
         if (!batch.upToDate) continue;
         hasCaughtUp = true;

@@ -11,18 +11,8 @@ import { INTERFACES } from "../../base/ledger/contracts.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 import type { LedgerLog, LedgerSource } from "../../base/ledger/source.js";
 import { type VerifiedHeader, wordHex } from "../../base/ledger/state-proof.js";
-import { bitsOf, mappingSlot } from "../../base/ledger/storage-layout.js";
-
-/** Slot 0 of the log is the mapping of used statements. */
-const ATTESTATION_SLOTS = {
-  /** uint64 number, blockNumber and records from bit 0; and the digest. */
-  head: [1n, 2n],
-  /** uint64 version, blockNumber and term from bit 0; and the digest. */
-  policy: (fleetId: bigint): readonly [bigint, bigint] => {
-    const first = mappingSlot(fleetId, 3n);
-    return [first, first + 1n];
-  },
-} as const;
+import { ATTESTATION_SLOTS } from "../../base/ledger/attestation-slots.js";
+import { bitsOf } from "../../base/ledger/storage-layout.js";
 
 const APPENDED = INTERFACES.attestations.getEvent("RecordsAppended")?.topicHash;
 

@@ -10,3 +10,7 @@ export function refill<K, V>(map: Map<K, V>, entries: ReadonlyMap<K, V>): void {
 export function keepLast<K>(map: Map<K, unknown>, count: number): void {
   for (const key of [...map.keys()].slice(0, -count)) map.delete(key);
 }
+
+export function keepOnly<K>(map: Map<K, unknown>, keys: ReadonlySet<K>): void {
+  for (const key of map.keys()) if (!keys.has(key)) map.delete(key);
+}

@@ -38,6 +38,25 @@ export class RevocationBitmap {
   /** Changed words in order, to compare two blocks without reading all words. */
   #touched: { readonly block: number; readonly word: number }[] = [];
 
+  /** Revoked devices by their reason and word. */
+  #reasons = new Map<number, Map<number, bigint>>();
+
+  /** Records the reason of a revocation. The first one stays: a move repeats revocations without their reasons. */
+  explain(entries: string, reason: number): void {
+    const masks = this.#reasons.get(reason) ?? new Map<number, bigint>();
+    this.#reasons.set(reason, masks);
+    for (const { word, mask } of entriesOf(entries)) {
+      const known = [...this.#reasons.values()].reduce((bits, of) => bits | (of.get(word) ?? 0n), 0n);
+      if ((mask & ~known) !== 0n) masks.set(word, (masks.get(word) ?? 0n) | (mask & ~known));
+    }
+  }
+
+  /** The reason for which a device was first revoked. */
+  reasonOf(index: number): number | undefined {
+    const word = Math.floor(index / WORD_BITS);
+    return [...this.#reasons].find(([, masks]) => hasDevice(masks.get(word) ?? 0n, index))?.[0];
+  }
+
   /**
    * Changes words in `block`.
    * @param entries of an event: 36 bytes each in hex, the word in 4 bytes and the mask in 32
@@ -166,10 +185,12 @@ export class RevocationBitmap {
     return {
       words: [...this.#words].map(([word, { versions }]) => [word, versions.map(listOf)] as const),
       touched: this.#touched.map(({ block, word }) => [block, word] as const),
+      reasons: this.#reasons,
     };
   }
 
-  restore({ words, touched }: ReturnType<RevocationBitmap["save"]>): void {
+  restore({ words, touched, reasons }: ReturnType<RevocationBitmap["save"]>): void {
+    this.#reasons = reasons;
     this.#touched = touched.map(([block, word]) => ({ block, word }));
     this.#words = new Map();
     for (const [word, lists] of words) {
@@ -179,9 +200,7 @@ export class RevocationBitmap {
   }
 
   #change(block: number, entries: string, to: (before: ListedWord, mask: bigint) => ListedWord): void {
-    for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
-      const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
-      const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);
+    for (const { word, mask } of entriesOf(entries)) {
       const history = this.#words.get(word) ?? new History<ListedWord>();
       this.#words.set(word, history);
       history.set(block, to(history.latest ?? EMPTY, mask));
@@ -197,6 +216,14 @@ export class RevocationBitmap {
   #wordOf(index: number, block?: number): ListedWord {
     return this.#at(Math.floor(index / WORD_BITS), block);
   }
+}
+
+function* entriesOf(entries: string): Generator<{ readonly word: number; readonly mask: bigint }> {
+    for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
+      const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
+      const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);
+yield { word, mask };
+}
 }
 
 /**

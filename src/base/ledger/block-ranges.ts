@@ -8,6 +8,8 @@ import { LedgerError, type LedgerErrorCode } from "./errors.js";
 
 /** Initial number of blocks in a request, which most public endpoints accept. */
 export const USUAL_RANGE = 2_000;
+/** Longest range: 24 days at 2 s blocks, with about 9,000 events of an idle mesh. */
+const LONGEST_RANGE = 2 ** 20;
 /** After a timeout, which costs seconds, the next range is much shorter. */
 const TIMEOUT_DIVISOR = 16;
 /**
@@ -48,9 +50,9 @@ export class BlockRanges {
   #patience = 1;
 
   /** @param maximum longest range, in blocks */
-  constructor(maximum = USUAL_RANGE) {
+  constructor(maximum = LONGEST_RANGE) {
     this.#maximum = maximum;
-    this.#size = maximum;
+    this.#size = Math.min(maximum, USUAL_RANGE);
   }
 
   /** Number of blocks in the next attempt. */
@@ -72,7 +74,8 @@ export class BlockRanges {
     const to = Math.min(last, from + this.#size - 1);
     try {
       const result = await ask(from, to);
-      this.#grow();
+      // A range that ended early says nothing about longer ones.
+      if (this.#size < USUAL_RANGE || to - from + 1 === this.#size) this.#grow();
       return { to, result };
     } catch (error) {
       if (!(error instanceof LedgerError) || !MAYBE_TOO_LARGE.has(error.code)) throw error;

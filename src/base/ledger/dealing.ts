@@ -27,6 +27,24 @@ export interface PostedDealing {
   readonly dealing: Dealing;
 }
 
+export function shapeOf({ args: { kind, seats, threshold } }: LedgerEventNamed<"CeremonyStarted">): DealingShape {
+  return { kind: kind === 1n ? "resharing" : "generation", seats: Number(seats), threshold: Number(threshold) };
+}
+
+/**
+ * Returns the bytes of a dealing, and adds them to the known ones.
+ * @param known `Projection.dealings`
+ * @throws errors of `readDealing`
+ */
+export async function dealingBytes(
+  known: Map<string, Uint8Array>,
+  ...[source, places, event, shape]: Parameters<typeof readDealing>
+): Promise<Uint8Array> {
+  const bytes = known.get(event.transactionHash) ?? (await readDealing(source, places, event, shape)).bytes;
+  known.set(event.transactionHash, bytes);
+  return bytes;
+}
+
 /**
  * Fetches and decodes a dealing.
  * @throws LedgerError `behind` or `history-missing` if no endpoint has the transaction, `bad-proof` if its bytes do not match the event

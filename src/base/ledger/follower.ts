@@ -5,7 +5,7 @@
  */
 import { pause } from "../runtime/clock.js";
 import { backoff } from "../runtime/retry.js";
-import { BlockRanges } from "./block-ranges.js";
+import { BlockRanges, type Part } from "./block-ranges.js";
 import { LedgerError, isPassing } from "./errors.js";
 import { HeadSignal } from "./heads.js";
 import type { LedgerLog, LedgerSource } from "./source.js";
@@ -44,7 +44,9 @@ export interface FollowerOptions<Event> {
   readonly decode: (log: LedgerLog) => Event;
   readonly onHealth?: (health: FollowerHealth) => void;
   readonly signal?: AbortSignal;
-  /** Maximum range of a request, default 2000 blocks; reduced if the endpoint refuses it. */
+  /** Ends a batch at the newest final block that is a multiple of this. */
+  readonly stride?: number;
+  /** Maximum range of a request. Ranges begin with 2,000 blocks, and grow until the endpoint refuses one. */
   readonly rangeBlocks?: number;
   /** Polling interval in milliseconds if no WebSocket announces blocks, default 1000. */
   readonly pollMs?: number;
@@ -54,6 +56,9 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
   readonly #options: FollowerOptions<Event>;
   readonly #ranges: BlockRanges;
   #health: FollowerHealth = { ok: false, finalised: undefined, error: undefined };
+  /** The finalised block of a catch-up that takes several ranges. */
+  #goal: VerifiedHeader | undefined;
+  #isUpToDate = false;
 
   constructor(options: FollowerOptions<Event>) {
     this.#options = options;
@@ -92,6 +97,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
         failures = 0;
         if (batch !== undefined) {
           cursor = batch.through;
+          this.#isUpToDate = batch.upToDate;
           yield batch;
         }
         if (batch === undefined || batch.upToDate) await heads.wait(signal);
@@ -102,8 +108,32 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
   }
 
   async #next(cursor: Cursor): Promise<Batch<Event> | undefined> {
-    const { source, logs, decode } = this.#options;
-    const finalised = await source.finalised();
+    const { source, logs, decode, stride = 1 } = this.#options;
+    const goal = this.#goal;
+    this.#goal = undefined;
+    const finalised = goal ?? (await this.#look(cursor));
+    if (finalised.number === cursor.number) {
+      return this.#isUpToDate ? undefined : { events: [], through: finalised, upToDate: true };
+    }
+    // Contracts emit no logs without a transaction.
+    if (goal === undefined && finalised.number === cursor.number + 1 && finalised.isEmpty === true) {
+      return { events: [], through: finalised, upToDate: true };
+    }
+
+    const multiple = finalised.number - (finalised.number % stride);
+    const last = multiple > cursor.number ? multiple : finalised.number;
+    let part: Part<readonly LedgerLog[]> | undefined;
+    while (part === undefined) part = await this.#ranges.attempt(cursor.number + 1, last, (from, to) => logs(from, to));
+    const through = part.to === finalised.number ? finalised : await source.block(part.to);
+    const events = part.result.map(decode);
+    if (part.to < last) this.#goal = finalised;
+    // The goal may be hours old: the next look at the chain decides.
+    return { events, through, upToDate: goal === undefined && part.to === finalised.number };
+  }
+
+  /** Returns the finalised block, if its chain contains the cursor. */
+  async #look(cursor: Cursor): Promise<VerifiedHeader> {
+    const finalised = await this.#options.source.finalised();
     if (finalised.number < cursor.number) {
       throw new LedgerError(
         "behind",
@@ -116,17 +146,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
       if (hash !== cursor.hash) throw reorganised(cursor, hash);
     }
     this.#report({ ok: true, finalised, error: undefined });
-    if (finalised.number === cursor.number) return undefined;
-    // Contracts emit no logs without a transaction.
-    if (finalised.number === cursor.number + 1 && finalised.isEmpty === true) {
-      return { events: [], through: finalised, upToDate: true };
-    }
-
-    const part = await this.#ranges.attempt(cursor.number + 1, finalised.number, (from, to) => logs(from, to));
-    // The range was too large: the next attempt starts with a new look at the chain.
-    if (part === undefined) return this.#next(cursor);
-    const through = part.to === finalised.number ? finalised : await source.block(part.to);
-    return { events: part.result.map(decode), through, upToDate: part.to === finalised.number };
+    return finalised;
   }
 
   /**

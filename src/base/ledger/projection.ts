@@ -5,13 +5,15 @@
  * contracts begins with the records that were copied to them. State that members sign about can be read as of any
  * block since the horizon of the last `prune`; informative state only as of the latest.
  */
-import { AbiCoder, dataSlice, keccak256, toBeHex } from "ethers";
+import { toBeHex } from "ethers";
 
 import { refill } from "../collections/maps.js";
 import type { WeightInputs } from "../statements/weight.js";
 import { deviceOfOperator } from "../statements/device-operator.js";
 import { RevocationBitmap } from "./bitmap.js";
-import { INTERFACES } from "./contracts.js";
+import { type Ceremonies, type CeremonyEvent, abandonCeremonies, addCeremonyEvent, pruneCeremonies } from "./ceremonies.js";
+import { batchHash, policyHash } from "./fleet-hashes.js";
+import type { PartState } from "./part-state.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
 import { MeasurementProjection } from "./measurement-projection.js";
@@ -27,8 +29,9 @@ export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters
 export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
 export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
 export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
-export type { Office, Takeover };
-export type CeremonyEvent = Extract<LedgerEvent, { contract: "ceremony"; args: { ceremony: bigint } }>;
+export type { CeremonyEvent, Office, PartState, Takeover };
+export { batchHash, policyHash };
+
 
 export interface GenesisFacts {
   readonly meshId: string;
@@ -76,22 +79,6 @@ export interface Slash {
   readonly blockNumber: number;
 }
 
-/** State that a part computes from the events of its contracts (`Projection.register`). */
-export interface PartState {
-  /** Its name in snapshots. */
-  readonly name: string;
-  /** Called with each event of the mesh, after the projection has applied it. */
-  apply(event: LedgerEvent): void;
-  /** Called when the mesh moves to other contracts, before their genesis is applied. */
-  leavePlace?(): void;
-  /** Drops the past. The result must not depend on earlier calls, since members sign it. */
-  prune?(horizon: Horizon): void;
-  /** Returns the state, without copying it, in the types of `state-codec.ts`. */
-  save(): unknown;
-  /** Replaces the whole state. */
-  restore(saved: never): void;
-}
-
 /** Mask of an entry that names only a word. */
 const ZERO_MASK = "0".repeat(64);
 
@@ -102,6 +89,8 @@ export class Projection {
   successorNamedIn: number | undefined;
   /** The newest cross-certificate of the group keys of each generation, DER in hex. */
   readonly certificates = new Map<bigint, string>();
+  /** All of them, in order. */
+  readonly certifications = new Map<bigint, readonly string[]>();
   readonly grants = new Map<bigint, Grant>();
   readonly fleets = new Map<bigint, Fleet>();
   readonly bitmap = new RevocationBitmap();
@@ -109,8 +98,7 @@ export class Projection {
   readonly rewards = new RewardProjection();
   readonly rotation = new RotationProjection((rank, account) => this.weightInputsOf(rank, this.member(account)));
   readonly attestation = new AttestationRules();
-  /** All events of each ceremony in order, from which its state machine is replayed. */
-  readonly ceremonies = new Map<bigint, CeremonyEvent[]>();
+  readonly ceremonies: Ceremonies = new Map();
   slashes: Slash[] = [];
   latestHead: PostedHead | undefined;
   latestCheckpoint: PostedCheckpoint | undefined;
@@ -160,15 +148,8 @@ export class Projection {
 
   /** Drops the past that no member reads any more (docs/protocol.md, section 10.2). */
   prune(horizon: Horizon): void {
-    const takeover = this.takeovers.at(-1);
-    const ids = [...this.ceremonies.keys()];
-    const activated = ids.findLast((id) => this.ceremonies.get(id)?.some(({ name }) => name === "Activated"));
-    // Office can return to the previous committee, and a move abandons the newest ceremony unless it was activated.
-    const kept = new Set([takeover?.office.ceremony, takeover?.before?.ceremony, activated, ids.at(-1)]);
-    for (const id of ids) if (!kept.has(id)) this.ceremonies.delete(id);
     // A ceremony is replayed with the committee and the rules of its start.
-    const starts = [...this.ceremonies.values()].flatMap(([started]) => started?.blockNumber ?? []);
-    const from = Math.min(horizon.block, horizon.officesFrom, ...starts);
+    const from = Math.min(horizon.block, horizon.officesFrom, pruneCeremonies(this.ceremonies, this.takeovers.at(-1)));
     for (const state of [this.#offices, this.#registries, this.attestation]) state.prune(from);
     this.slashes = this.slashes.filter(({ blockNumber }) => blockNumber > from);
     this.bitmap.prune(horizon.block);
@@ -181,10 +162,10 @@ export class Projection {
 
   /** Returns the state without `times` and `dealings`. It is not a copy: encode it before the next event. */
   save() {
-    const { genesis, successor, successorNamedIn, certificates, grants, fleets, ceremonies, slashes } = this;
+    const { genesis, successor, successorNamedIn, certifications, grants, fleets, ceremonies, slashes } = this;
     const { latestHead, latestCheckpoint, recoveries, successions } = this;
     return {
-      ...{ genesis, successor, successorNamedIn, certificates, grants, fleets, ceremonies, slashes },
+      ...{ genesis, successor, successorNamedIn, certifications, grants, fleets, ceremonies, slashes },
       ...{ latestHead, latestCheckpoint, recoveries, successions },
       ...{ generations: this.#generations, nextIndex: this.#nextIndex, formerFleets: this.#formerFleets },
       ...{ registries: this.#registries.save(), offices: this.#offices.save(), bitmap: this.bitmap.save() },
@@ -208,7 +189,8 @@ export class Projection {
     [this.latestHead, this.latestCheckpoint] = [saved.latestHead, saved.latestCheckpoint];
     [this.slashes, this.recoveries] = [saved.slashes, saved.recoveries];
     [this.#nextIndex, this.#formerFleets] = [saved.nextIndex, saved.formerFleets];
-    refill(this.certificates, saved.certificates);
+    refill(this.certifications, saved.certifications);
+    refill(this.certificates, new Map([...saved.certifications].map(([generation, all]) => [generation, all.at(-1) ?? ""])));
     refill(this.grants, saved.grants);
     refill(this.fleets, saved.fleets);
     refill(this.ceremonies, saved.ceremonies);
@@ -242,9 +224,12 @@ export class Projection {
         this.genesis = { meshId, parameters, blockNumber: this.genesis?.blockNumber ?? block };
         return;
       }
-      case "KeysCertified":
-        this.certificates.set(event.args.generation, event.args.certificate);
+      case "KeysCertified": {
+        const { generation, certificate } = event.args;
+        this.certificates.set(generation, certificate);
+        this.certifications.set(generation, [...(this.certifications.get(generation) ?? []), certificate]);
         return;
+      }
       case "KeysSucceeded":
         this.successions.set(event.args.generation, event.args);
         return;
@@ -314,7 +299,7 @@ export class Projection {
         else if (event.contract === "measurement" || event.contract === "reputation") this.measurement.apply(event);
         else if (event.contract === "rewards") this.rewards.apply(event);
         else if (event.contract === "attestations") this.attestation.apply(event);
-        else if (event.contract !== "shards") this.#applyCeremony(event);
+        else if (event.contract !== "shards") addCeremonyEvent(this.ceremonies, event);
     }
   }
 
@@ -451,10 +436,7 @@ export class Projection {
     this.rotation.leavePlace(this.office?.epoch ?? 0n);
     this.measurement.leavePlace();
     this.rewards.leavePlace();
-    // Ceremonies that were not activated are abandoned with their contract.
-    for (const [id, events] of this.ceremonies) {
-      if (!events.some(({ name }) => name === "Activated")) this.ceremonies.delete(id);
-    }
+    abandonCeremonies(this.ceremonies);
   }
 
   #lacksAttestation(account: string, device: number | undefined, block = Infinity): boolean {
@@ -469,14 +451,6 @@ export class Projection {
     if (event.name !== "Slashed") return;
     const { account, offence, amount } = event.args;
     this.slashes.push({ account, offence, amount, blockNumber: event.blockNumber });
-  }
-
-  #applyCeremony(event: Extract<LedgerEvent, { contract: "ceremony" }>): void {
-    if (!("ceremony" in event.args)) return;
-    const { ceremony } = event.args;
-    const events = this.ceremonies.get(ceremony) ?? [];
-    events.push(event as CeremonyEvent);
-    this.ceremonies.set(ceremony, events);
   }
 
   #applyFleet(event: LedgerEventNamed<"FleetRegistered" | "BatchAppended">): void {
@@ -496,6 +470,7 @@ export class Projection {
   }
 
   #applyRevocation(event: LedgerEventNamed<"Revoked" | "Held" | "Released">): void {
+    if (event.name === "Revoked") this.bitmap.explain(event.args.entries, Number(event.args.reason));
     this.bitmap.change(event.blockNumber, event.args.entries, ({ revoked, held }, mask) => {
       if (event.name === "Revoked") return { revoked: revoked | mask, held };
       return { revoked, held: event.name === "Held" ? held | mask : held & ~mask };
@@ -505,20 +480,3 @@ export class Projection {
 
 export type SavedProjection = ReturnType<Projection["save"]>;
 
-const POLICY_TYPE = INTERFACES.fleets.getEvent("FleetRegistered")?.inputs.find((input) => input.name === "policy");
-
-/** The first 24 bytes of keccak256(abi.encode(policy)), as stored on the ledger. */
-export function policyHash(policy: Policy): string {
-  return dataSlice(keccak256(AbiCoder.defaultAbiCoder().encode([POLICY_TYPE ?? ""], [policy])), 0, 24);
-}
-
-/** keccak256(abi.encode(fleetId, batch, manifestRoot, base, count)), as stored on the ledger. */
-export function batchHash(batch: Omit<Batch, "blockNumber">): string {
-  const { fleetId, manifestRoot, base, count } = batch;
-  return keccak256(
-    AbiCoder.defaultAbiCoder().encode(
-      ["uint64", "uint32", "bytes32", "uint64", "uint64"],
-      [fleetId, batch.batch, manifestRoot, base, count],
-    ),
-  );
-}

@@ -56,8 +56,8 @@ export interface DueHead {
 
 /** Number of cached reference blocks: a day of ticks of 30 seconds. */
 const CACHE_SIZE = 2880;
-/** The last blocks are searched first for a tick of the last seconds. */
-const RECENT = { blocks: 32, seconds: 60 } as const;
+/** Blocks below the finalised one that are searched first. */
+const FIRST_STEP = 32;
 
 /** Finds reference blocks. Only finalised blocks are read, so cached results stay valid. */
 export class TickClock {
@@ -95,10 +95,9 @@ export class TickClock {
     if (below !== undefined) low = Math.max(low, below);
     // The block after B(k + 1) exists and is later than T_(k + 1).
     if (above !== undefined) high = Math.min(high, above + 1);
-    // Most searches are for a recent tick, whose blocks the reader still has in memory.
-    const recent = finalised.timestamp - time <= RECENT.seconds ? finalised.number - RECENT.blocks : low;
-    while (high - low > 1) {
-      const middle = low < recent && recent < high ? recent : low + Math.floor((high - low) / 2);
+    // Backwards in growing steps: nodes drop old blocks, and the reader has the last ones in memory.
+    for (let step = FIRST_STEP; high - low > 1; step *= 2) {
+      const middle = finalised.number - step > low ? Math.min(high - 1, finalised.number - step) : Math.floor((low + high) / 2);
       const block = await this.#read(middle);
       if (block.timestamp <= time) low = middle;
       else high = middle;

@@ -58,6 +58,7 @@ export const STATEMENTS = {
   // Verified by validators alone: no contract has its type.
   FleetIssuer: "uint64 fleetId,uint8 isP256,uint8 uriName,uint64 issued",
   RecordAccess: "uint64 fleetId,address member,uint64 expiry",
+  StateSnapshot: "uint32 format,uint64 blockNumber,uint32 length,bytes32 contentHash",
   // For contracts of release 1, instead of RekeyAfter and CommitteeResize.
   Rekey: "uint64 generation,uint64 expiry",
   Resize: "uint8 seats,uint64 expiry",

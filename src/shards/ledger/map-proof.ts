@@ -46,7 +46,7 @@ export async function proveShardMaps(
       ? [0n, 0n, 0n, 0n]
       : [shardMapWord(map), BigInt(map.root), BigInt(keccak256(holders)), invalidated ? 1n : 0n],
   );
-  const latest = recent.at(-1)?.isLeft === true ? 0n : BigInt(versions.length);
+  const latest = recent.at(-1)?.isLeft === true ? 0n : (recent.at(-1)?.map.version ?? 0n);
   const isSame = [latest, ...expected].every((word, i) => word === words[i]);
   if (isSame) return;
   const message = `the logs and the state of the shard map of fleet ${fleetId}, subject ${subject} differ`;

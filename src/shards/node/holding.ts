@@ -71,6 +71,7 @@ export class Holding {
     if (version !== undefined && OVER.has(this.#statusOf(version))) {
       throw notServed(delivery, this.#statusOf(version));
     }
+    if (this.#isDropped(delivery)) throw notServed(delivery, "ended");
     if (version === undefined) this.#expectNext(delivery);
     this.#expectShare(delivery);
     if (version === undefined) await this.#makeRoom(delivery);
@@ -122,8 +123,9 @@ export class Holding {
     const { store } = this.#options;
     const over = store.usage().filter(({ collection }) => {
       const name = mapOfCollection(collection);
-      const version = name === undefined ? undefined : this.#version(name);
-      return version !== undefined && OVER.has(this.#statusOf(version));
+      if (name === undefined) return false;
+      const version = this.#version(name);
+      return version === undefined ? this.#isDropped(name) : OVER.has(this.#statusOf(version));
     });
     for (const { collection } of over) await store.drop(collection);
     return over.map(({ collection }) => collection);
@@ -201,6 +203,10 @@ export class Holding {
 
   #version({ fleetId, subject, version }: MapName): MapVersion | undefined {
     return this.#options.ledger.projection.stateOf(ShardBook).version(BigInt(fleetId), BigInt(subject), version);
+  }
+
+  #isDropped({ fleetId, subject, version }: MapName): boolean {
+    return this.#options.ledger.projection.stateOf(ShardBook).isDropped(BigInt(fleetId), BigInt(subject), version);
   }
 
   #statusOf(version: MapVersion): MapStatus {

@@ -84,7 +84,14 @@ function projected(events: readonly LedgerEvent[], into = new Projection()): Pro
 describe("projection", () => {
   describe("with the state of a part", () => {
     class Recorded implements PartState {
-      readonly seen: string[] = [];
+      readonly name = "recorded";
+      seen: string[] = [];
+      save(): string[] {
+        return this.seen;
+      }
+      restore(saved: string[]): void {
+        this.seen = saved;
+      }
       apply({ name }: LedgerEvent): void {
         this.seen.push(name);
       }

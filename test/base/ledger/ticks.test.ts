@@ -80,10 +80,17 @@ describe("ticks", () => {
     const clock = clockOf(chain, reads);
     const finalised = chain[1000] as TimedBlock;
     await clock.referenceBlock(200, finalised);
-    expect(reads.length).to.be.at.most(10);
+    expect(reads.length).to.be.at.most(15);
     const before = reads.length;
     await clock.referenceBlock(200, finalised);
     expect(reads.length).to.equal(before);
+  });
+
+  it("reads no block that is more than twice as old as the one that it finds, since nodes drop old ones", async () => {
+    const chain = chainOf(Array.from({ length: 20_000 }, () => 2));
+    const reads: number[] = [];
+    expect(await clockOf(chain, reads).referenceBlock(1_200, chain[20_000] as TimedBlock)).to.equal(18_000);
+    expect(Math.min(...reads)).to.be.at.least(16_000);
   });
 
   it("reads only the last blocks for a recent tick", async () => {

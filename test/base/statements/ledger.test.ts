@@ -23,7 +23,7 @@ const harness = await ethers.deployContract("StatementsHarness");
 /** Statements of release 1, which deployed contracts still accept. The current contracts replace them by others. */
 const OF_RELEASE_1: readonly StatementName[] = ["Rekey", "Resize"];
 /** Statements that no contract verifies or names. */
-const OFF_LEDGER: readonly StatementName[] = ["FleetIssuer", "PolicyTrial", "RecordAccess"];
+const OFF_LEDGER: readonly StatementName[] = ["FleetIssuer", "PolicyTrial", "RecordAccess", "StateSnapshot"];
 
 describe("the ledger and the programs have the same", () => {
   it("every statement's type, and its hash", () => {

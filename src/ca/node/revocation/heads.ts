@@ -15,6 +15,7 @@ import {
 } from "../../core/committee-list.js";
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
+import { blockTime } from "../../../base/ledger/block-time.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
@@ -105,7 +106,7 @@ export class HeadMaker {
       ticks: this.#ticks,
       generation: options.committee.generation,
       meshId: options.context.meshId,
-      timeOf: async (block) => (await options.source.knownBlock(block)).timestamp,
+      timeOf: (block) => blockTime(options.projection, options.source, block),
     });
     this.frost = new FrostObjects({
       ...options,

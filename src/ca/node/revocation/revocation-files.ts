@@ -37,7 +37,6 @@ export interface RevocationFilesOptions {
 
 export class RevocationFiles {
   readonly #options: RevocationFilesOptions;
-  readonly #times = new Map<number, number>();
   /** The last requested lists: members request each several times. */
   readonly #made = new BoundedMap<string, Promise<Uint8Array | undefined>>(4);
 
@@ -127,16 +126,10 @@ export class RevocationFiles {
         // A bit without a device: the rest of a batch's last word.
         if (policy === undefined || !isX509Offered(policy, times)) continue;
         const { maximumLifetime, quota } = policy;
-        devices.push({ index, since: await this.#timeOf(since), held, maximumLifetime, quota });
+        devices.push({ index, since: await this.#options.timeOf(since), held, maximumLifetime, quota });
       }
     }
     return devices;
-  }
-
-  async #timeOf(block: number): Promise<number> {
-    let time = this.#times.get(block);
-    if (time === undefined) this.#times.set(block, (time = await this.#options.timeOf(block)));
-    return time;
   }
 }
 

@@ -5,6 +5,7 @@
  */
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
+import { isHistoryMissing } from "../../../base/ledger/pruning.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { FinalisedBlock } from "../signing-status.js";
@@ -26,8 +27,11 @@ export class HistoryMark {
     const bytes = await readIfPresent(this.#path, 4_096);
     if (bytes === undefined) return;
     const { number, hash } = parse(this.#path, bytes);
-    const now = await source.block(number);
-    if (now.hash === hash) return;
+    const now = await source.block(number).catch((error: unknown) => {
+      if (!isHistoryMissing(error)) throw error;
+    });
+    // A block that the node has dropped cannot be compared.
+    if (now === undefined || now.hash === hash) return;
     throw new LedgerError(
       "reorganised",
       `block ${number} was final as ${hash} when this validator last ran, but is now ${now.hash}; investigate the cause, and remove ${this.#path} to let it sign again`,

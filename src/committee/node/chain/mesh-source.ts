@@ -7,10 +7,9 @@ import { expectAnchor } from "../../../base/ledger/anchor-check.js";
 import { type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
 import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
-import { MeshHistory } from "../../../base/ledger/mesh-history.js";
 import { expectFitNodes } from "../../../base/ledger/node-check.js";
 import { whenReachable } from "../../../base/ledger/when-reachable.js";
-import { placesOf } from "../../../base/ledger/places.js";
+import { type Places, placesOf } from "../../../base/ledger/places.js";
 import { provenPlaces } from "../../../base/ledger/proven-places.js";
 import { LedgerSource } from "../../../base/ledger/source.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -32,10 +31,10 @@ export function openEndpoints(mesh: MeshFile): readonly [Endpoint, ...Endpoint[]
   });
 }
 
-/** The ledger of a mesh, and its history over all places. */
+/** The ledger of a mesh, and its contracts. */
 export interface MeshSource {
   readonly source: LedgerSource;
-  readonly history: MeshHistory;
+  readonly places: Places;
 }
 
 /** @throws LedgerError `endpoints-disagree`, `too-few-endpoints`, `no-mesh`, `unfit-node`; SwarmkeepError `wrong-mesh` */
@@ -46,7 +45,7 @@ export async function openMeshSource(mesh: MeshFile, endpoints: readonly Endpoin
   const source = new LedgerSource({ endpoints, ownNode: mesh.ownNode, finalityBlocks });
   const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
   const places = await provenPlaces([{ addresses: first, move: undefined }], name, source, await source.finalised());
-  return { source, history: new MeshHistory({ source, places, mesh }) };
+  return { source, places };
 }
 
 /**

@@ -8,6 +8,7 @@ import { randomBytes, randomInt } from "node:crypto";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
+import { blockTime } from "../../../base/ledger/block-time.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Round } from "../../../base/ledger/measurement-projection.js";
 import type { Office } from "../../../base/ledger/projection.js";
@@ -117,7 +118,7 @@ export class MeasuringRunner {
     this.close();
     const participation = parts()?.participation;
     if (signer !== undefined && participation !== undefined) {
-      const { timestamp: since } = await source.block(projection.takeoverOf(office)?.blockNumber ?? 0);
+      const since = await blockTime(projection, source, projection.takeoverOf(office)?.blockNumber ?? 0);
       const { from, spread } = commitTime(since, Number(parameters.epochSeconds), Number(parameters.phaseSeconds));
       const probing = this.#probing(office, participation, committee.accounts);
       const report = await this.#storedReport(Number(office.epoch));

@@ -54,7 +54,7 @@ export class CeremonyArchive {
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
-    this.#feed = new CeremonyFeed(options.source, options.context.places);
+    this.#feed = new CeremonyFeed(options.source, options.context.places, options.signingStatus.projection.dealings);
   }
 
   /**

@@ -6,7 +6,7 @@ import { ZeroAddress } from "ethers";
 import type { GroupName } from "../../../base/crypto/group.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { seatsOf, type CeremonyEvent as EngineEvent } from "../../core/ceremony/events.js";
-import { type DealingShape, readDealing } from "../../../base/ledger/dealing.js";
+import { type DealingShape, dealingBytes, shapeOf } from "../../../base/ledger/dealing.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import type { Places } from "../../../base/ledger/places.js";
 import { g1Bytes } from "../../../base/ledger/points.js";
@@ -17,8 +17,11 @@ export class CeremonyFeed {
   readonly #source: LedgerSource;
   readonly #places: Pick<Places, "contractAt">;
   readonly #shapes = new Map<bigint, DealingShape>();
+  readonly #dealings: Map<string, Uint8Array>;
 
-  constructor(source: LedgerSource, places: Pick<Places, "contractAt">) {
+  /** @param dealings `Projection.dealings` */
+  constructor(source: LedgerSource, places: Pick<Places, "contractAt">, dealings = new Map<string, Uint8Array>()) {
+    this.#dealings = dealings;
     this.#source = source;
     this.#places = places;
   }
@@ -30,12 +33,7 @@ export class CeremonyFeed {
   async translate(event: CeremonyEvent): Promise<EngineEvent> {
     const { ceremony } = event.args;
     if (event.name === "CeremonyStarted") {
-      const { kind, seats, threshold } = event.args;
-      const shape = {
-        kind: kind === 1n ? "resharing" : "generation",
-        seats: Number(seats),
-        threshold: Number(threshold),
-      } as const;
+      const shape = shapeOf(event);
       this.#shapes.set(ceremony, shape);
       return { name: event.name, ceremony, ...shape };
     }
@@ -52,7 +50,7 @@ export class CeremonyFeed {
       case "Seated":
         return { name: event.name, ...of, accounts: event.args.accounts, deadline: Number(event.args.deadline) };
       case "Dealt": {
-        const { bytes } = await readDealing(this.#source, this.#places, event, this.#shapeOf(ceremony));
+        const bytes = await dealingBytes(this.#dealings, this.#source, this.#places, event, this.#shapeOf(ceremony));
         return {
           name: event.name,
           ...of,

@@ -8,6 +8,7 @@ import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { verificationRoot } from "../../../base/crypto/outcome.js";
 import type { SharePair } from "../../../base/crypto/sealing.js";
+import { blockTime } from "../../../base/ledger/block-time.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import type { Office } from "../../../base/ledger/projection.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
@@ -206,7 +207,7 @@ export class CeremonyRunner {
     const { genesis } = signingStatus.projection;
     if (genesis === undefined) return;
     const members = signingStatus.projection.members();
-    const { timestamp: start } = await source.block(genesis.blockNumber);
+    const start = await blockTime(signingStatus.projection, source, genesis.blockNumber);
     const isRegistered = members.map(({ state }) => state === "active");
     const { committeeSize, certificatePeriodSeconds } = genesis.parameters;
     const first = {

@@ -2,6 +2,7 @@
  * Pauses the rotation while the mesh moves, so that the committee in office is the one that continues at the next
  * contracts (docs/protocol.md, section 3.9).
  */
+import { blockTime } from "../../../base/ledger/block-time.js";
 import { contractsAt } from "../../../base/ledger/contracts.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import type { MeshContext } from "../mesh-context.js";
@@ -29,7 +30,7 @@ export async function isPausedByMove(
   const { successorNamedIn } = signingStatus.projection;
   // Places are proven at a later block than the events have reached.
   if (successorNamedIn === undefined) return true;
-  return timestamp < (await source.knownBlock(successorNamedIn)).timestamp + PAUSE_SECONDS;
+  return timestamp < (await blockTime(signingStatus.projection, source, successorNamedIn)) + PAUSE_SECONDS;
 }
 
 /**

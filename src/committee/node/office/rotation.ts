@@ -5,6 +5,7 @@
  * member is required.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
+import { blockTime } from "../../../base/ledger/block-time.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
 import type { Office, Projection } from "../../../base/ledger/projection.js";
@@ -70,8 +71,8 @@ export class RotationRunner {
     const { office, genesis } = projection;
     if (office === undefined || genesis === undefined || genesis.parameters.epochSeconds === 0n) return;
     if (this.#since?.office !== office) {
-      const { timestamp } = await this.#options.source.block(projection.takeoverOf(office)?.blockNumber ?? 0);
-      this.#since = { office, time: timestamp };
+      const time = await blockTime(projection, this.#options.source, projection.takeoverOf(office)?.blockNumber ?? 0);
+      this.#since = { office, time };
     }
     const { calls, context } = this.#options;
     // No epoch ends while the mesh moves: the committee in office continues at the next contracts.

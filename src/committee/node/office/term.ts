@@ -3,6 +3,7 @@
  * with its share votes and signs; one without repairs it with the others. Other parts join through `TermHooks`.
  */
 import type { Bls } from "../../../base/crypto/bls.js";
+import { blockTime } from "../../../base/ledger/block-time.js";
 import type { Office } from "../../../base/ledger/projection.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { Participation } from "../../core/participation.js";
@@ -77,9 +78,9 @@ export class CommitteeTerm {
     const { signingStatus, source, account, hooks, instanceLease, ownRepair } = this.#options;
     const { projection } = signingStatus;
     const takeover = projection.takeoverOf(office);
-    const { timestamp } = await source.block(takeover?.blockNumber ?? 0);
+    const timestamp = await blockTime(projection, source, takeover?.blockNumber ?? 0);
     // Zero of all ticks. Read before any change, so that a failed read is repeated with the next block.
-    const { timestamp: start } = await source.block(projection.genesis?.blockNumber ?? 0);
+    const start = await blockTime(projection, source, projection.genesis?.blockNumber ?? 0);
     const earlier = takeover?.before;
     const before = earlier && { office: earlier, isDisputed: instanceLease.wasDisputed(earlier) };
     for (const part of hooks())

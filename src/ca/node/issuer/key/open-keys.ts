@@ -1,4 +1,5 @@
 /** The P-256 issuer's keys in a validator. Until the validator has an issuer chain, nothing is loaded and no timer runs. */
+import { blockTime } from "../../../../base/ledger/block-time.js";
 import type { Route } from "../../../../base/net/server.js";
 import { failpoint } from "../../../../base/runtime/failpoint.js";
 import { type DaemonHost, type MemberHost, type Peers, registeredPeers } from "../../../../committee/node/published.js";
@@ -42,7 +43,7 @@ export function openKeys(host: DaemonHost, member: MemberHost, chains: ChainStor
       sealer: member.keys.sealer,
       externalAad: context.separators.anchor,
       chain: () => chains.current() ?? first,
-      blockTime: async (number) => (await source.block(number)).timestamp,
+      blockTime: (number) => blockTime(signingStatus.projection, source, number),
       connect({ epoch, accounts, seat }): Peers {
         // The term's own connections are open already.
         const shared = epoch === signingStatus.committee?.epoch ? member.term().office?.peers : undefined;
