@@ -1,8 +1,21 @@
-/** Hashes by which the FleetRegistry stores policies and batches. */
+/** Policies and batches of fleets, and the hashes by which the FleetRegistry stores them. */
 import { AbiCoder, dataSlice, keccak256 } from "ethers";
 
 import { INTERFACES } from "./contracts.js";
-import type { Batch, Policy } from "./projection.js";
+import type { LedgerEventNamed } from "./events.js";
+
+export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
+
+/** Devices [base, base + count) of a fleet. */
+export interface Batch {
+  readonly fleetId: bigint;
+  readonly batch: bigint;
+  readonly manifestRoot: string;
+  readonly base: bigint;
+  readonly count: bigint;
+  readonly blockNumber: number;
+}
+
 
 const POLICY_TYPE = INTERFACES.fleets.getEvent("FleetRegistered")?.inputs.find((input) => input.name === "policy");
 

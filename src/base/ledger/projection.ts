@@ -12,7 +12,7 @@ import type { WeightInputs } from "../statements/weight.js";
 import { deviceOfOperator } from "../statements/device-operator.js";
 import { RevocationBitmap } from "./bitmap.js";
 import { type Ceremonies, type CeremonyEvent, abandonCeremonies, addCeremonyEvent, pruneCeremonies } from "./ceremonies.js";
-import { batchHash, policyHash } from "./fleet-hashes.js";
+import { type Batch, type Policy, batchHash, policyHash } from "./fleet-hashes.js";
 import type { PartState } from "./part-state.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
@@ -26,10 +26,9 @@ import { type Office, Offices, type Takeover } from "./offices.js";
 import { Registries } from "./registries.js";
 
 export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
-export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
 export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
 export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
-export type { CeremonyEvent, Office, PartState, Takeover };
+export type { Batch, CeremonyEvent, Office, PartState, Policy, Takeover };
 export { batchHash, policyHash };
 
 
@@ -59,16 +58,6 @@ export interface Fleet {
   /** The first 24 bytes of keccak256(abi.encode(policy)). */
   readonly policyHash: string;
   readonly batches: readonly Batch[];
-}
-
-/** Devices [base, base + count) of a fleet. */
-export interface Batch {
-  readonly fleetId: bigint;
-  readonly batch: bigint;
-  readonly manifestRoot: string;
-  readonly base: bigint;
-  readonly count: bigint;
-  readonly blockNumber: number;
 }
 
 export interface Slash {

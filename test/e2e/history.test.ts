@@ -1,0 +1,117 @@
+/** Scenario: validators start, join and sign at a node that has dropped the mesh's first blocks. */
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { SNAPSHOT_BLOCKS, SNAPSHOT_FILE, SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
+import { createClient } from "../../src/base/net/client.js";
+import { parseEndpoint } from "../../src/base/net/endpoint.js";
+import { KEY_TYPE } from "../../src/base/statements/cose.js";
+import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { Proxy } from "../base/ledger/support/proxy.js";
+import { refuseBefore } from "../base/ledger/support/pruning.js";
+import { codeOf } from "../errors.js";
+import { type Fleet, makeFleet, openFrom } from "./devices.js";
+import { ON_DEMAND, rotateUntil } from "./epochs.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { succeed } from "./processes.js";
+import type { ValidatorProcess } from "./validator-process.js";
+import { eventually } from "./waiting.js";
+
+describe("a mesh whose nodes drop history", function () {
+  this.timeout(900_000);
+  let mesh: ScenarioMesh;
+  let fleet: Fleet;
+  let proxy: Proxy;
+  let pruned: { readonly meshFile: string };
+  tellLogsOnFailure(() => mesh);
+
+  const founders = (): ValidatorProcess[] => mesh.validators.slice(0, 4);
+
+  /** Mines at least `blocks` empty blocks, up to that of a snapshot, and waits until these validators serve it. */
+  async function nextSnapshot(validators: readonly ValidatorProcess[], blocks = 1): Promise<void> {
+    const { endpoint } = mesh.ledger;
+    const newest = Number(await endpoint.send("eth_blockNumber"));
+    const block = Math.ceil((newest + blocks) / SNAPSHOT_BLOCKS) * SNAPSHOT_BLOCKS;
+    await endpoint.send("anvil_mine", [block - newest, 0]);
+    for (const { place } of validators) {
+      const client = createClient({ endpoint: parseEndpoint(`127.0.0.1:${place.port}`), trust: { kind: "unverified" } });
+      const isSigned = async (): Promise<true | undefined> => {
+        const { body } = await client.request({ method: "GET", path: SNAPSHOT_PATH.header });
+        return decodeSnapshotHeader(body).block >= block || undefined;
+      };
+      await eventually(`validator ${place.number} serves snapshot ${block}`, isSigned, 300).finally(() => client.close());
+    }
+  }
+
+  /** Returns the origin of the state at the last start. */
+  async function originOf({ logFile }: ValidatorProcess): Promise<unknown> {
+    const lines = (await readFile(logFile, "utf8")).split("\n");
+    const line = lines.findLast((one) => one.includes("the state of the ledger was read"));
+    return (JSON.parse(line ?? "{}") as { origin?: unknown }).origin;
+  }
+
+  before(async () => {
+    mesh = await ScenarioMesh.found({
+      validators: 5,
+      parameters: { ...ON_DEMAND, committeeSize: 4 },
+      skipsWaits: true,
+      start: async ({ validators }) => void (await Promise.all(validators.slice(0, 4).map((one) => one.start()))),
+    });
+    fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 3 }]);
+    const { blockNumber } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
+      holdDevices(mesh.ledger, sender, "hold", [fleet.batch.facts.base]),
+    );
+    await nextSnapshot(founders(), 128);
+    proxy = await new Proxy(mesh.node.url).start();
+    refuseBefore(proxy, blockNumber + 1);
+    pruned = { meshFile: await mesh.meshFileWith([proxy.url]) };
+  });
+
+  after(async () => {
+    await mesh?.close();
+    await proxy?.stop();
+  });
+
+  async function enrol(position: number): Promise<void> {
+    const { agent } = await openFrom(fleet, position);
+    await agent.enrol({ attempts: 30 }).finally(() => agent.close());
+  }
+
+  it("restarts all validators from their files, and one with a damaged file from the swarm's snapshot", async () => {
+    const [damaged, ...others] = founders() as [ValidatorProcess, ...ValidatorProcess[]];
+    await Promise.all(founders().map((one) => one.kill()));
+    await writeFile(join(damaged.place.folder, SNAPSHOT_FILE), "damaged");
+    await Promise.all(others.map((one) => one.restart(pruned)));
+    expect(await Promise.all(others.map(originOf))).to.deep.equal(["file", "file", "file"]);
+
+    await nextSnapshot(others);
+    await damaged.restart(pruned);
+    expect(await originOf(damaged)).to.equal("swarm");
+    await mesh.untilNewHead(damaged);
+    await enrol(1);
+    expect(await codeOf(enrol(0)), "the hold is known").to.be.a("string");
+  });
+
+  it("lets a newcomer start from the swarm's snapshot, take a seat, and sign with the same state", async () => {
+    const [leaving, stopped, newcomer] = [mesh.validator(1), mesh.validator(2), mesh.validator(5)];
+    const { registry, groupKeys } = mesh.ledger.contracts;
+    const { account } = newcomer.place;
+    await newcomer.start(pruned);
+    await eventually("the newcomer is a candidate", async () => (await registry.eligibleAmong([account])) === 1n || undefined);
+    expect(await originOf(newcomer)).to.equal("swarm");
+
+    await succeed(["validator", "exit", `--data=${leaving.place.folder}`, `--mesh=${mesh.meshFile}`]);
+    const isSeated = async (): Promise<boolean> =>
+      (await groupKeys.committee()).includes(account) && !(await groupKeys.inProbation());
+    await rotateUntil(mesh, "the newcomer has a seat", isSeated);
+    await newcomer.inOffice();
+    // Three of four are left, so each signature has a part of the newcomer.
+    await Promise.all([leaving.kill(), stopped.kill()]);
+    await nextSnapshot([newcomer]);
+    await mesh.untilNewHead(newcomer);
+    await enrol(2);
+  });
+});
