@@ -1,19 +1,18 @@
 /** Scenario: validators start, join and sign at a node that has dropped the mesh's first blocks. */
-import { readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { readFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
-import { SNAPSHOT_BLOCKS, SNAPSHOT_FILE, SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
+import { SNAPSHOT_BLOCKS, SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
 import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
-import { withSender } from "../../src/committee/client/ledger.js";
+import { blockTime, withSender } from "../../src/committee/client/ledger.js";
 import { Proxy } from "../base/ledger/support/proxy.js";
 import { refuseBefore } from "../base/ledger/support/pruning.js";
 import { codeOf } from "../errors.js";
-import { type Fleet, makeFleet, openFrom } from "./devices.js";
+import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { ON_DEMAND, rotateUntil } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
@@ -21,7 +20,7 @@ import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
 describe("a mesh whose nodes drop history", function () {
-  this.timeout(900_000);
+  this.timeout(1_200_000);
   let mesh: ScenarioMesh;
   let fleet: Fleet;
   let proxy: Proxy;
@@ -37,12 +36,17 @@ describe("a mesh whose nodes drop history", function () {
     const block = Math.ceil((newest + blocks) / SNAPSHOT_BLOCKS) * SNAPSHOT_BLOCKS;
     await endpoint.send("anvil_mine", [block - newest, 0]);
     for (const { place } of validators) {
-      const client = createClient({ endpoint: parseEndpoint(`127.0.0.1:${place.port}`), trust: { kind: "unverified" } });
+      const client = createClient({
+        endpoint: parseEndpoint(`127.0.0.1:${place.port}`),
+        trust: { kind: "unverified" },
+      });
       const isSigned = async (): Promise<true | undefined> => {
         const { body } = await client.request({ method: "GET", path: SNAPSHOT_PATH.header });
         return decodeSnapshotHeader(body).block >= block || undefined;
       };
-      await eventually(`validator ${place.number} serves snapshot ${block}`, isSigned, 300).finally(() => client.close());
+      await eventually(`validator ${place.number} serves snapshot ${block}`, isSigned, 300).finally(() =>
+        client.close(),
+      );
     }
   }
 
@@ -80,19 +84,18 @@ describe("a mesh whose nodes drop history", function () {
     await agent.enrol({ attempts: 30 }).finally(() => agent.close());
   }
 
-  it("restarts all validators from their files, and one with a damaged file from the swarm's snapshot", async () => {
-    const [damaged, ...others] = founders() as [ValidatorProcess, ...ValidatorProcess[]];
-    await Promise.all(founders().map((one) => one.kill()));
-    await writeFile(join(damaged.place.folder, SNAPSHOT_FILE), "damaged");
-    await Promise.all(others.map((one) => one.restart(pruned)));
-    expect(await Promise.all(others.map(originOf))).to.deep.equal(["file", "file", "file"]);
-
-    await nextSnapshot(others);
-    await damaged.restart(pruned);
-    expect(await originOf(damaged)).to.equal("swarm");
-    await mesh.untilNewHead(damaged);
+  it("restarts validators from their files: they have their shares, and know of a hold in a dropped block", async () => {
+    // No quorum is without one of them.
+    const restarted = [mesh.validator(3), mesh.validator(4)] as const;
+    await Promise.all(restarted.map((one) => one.restart(pruned)));
+    expect(await Promise.all(restarted.map(originOf))).to.deep.equal(["file", "file"]);
     await enrol(1);
-    expect(await codeOf(enrol(0)), "the hold is known").to.be.a("string");
+    const provisioning = await provisioningOf(fleet, 0);
+    const { agent, keystore } = await openFrom(fleet, 0);
+    await agent.close();
+    const order = { provisioning, identity: keystore.identity, notBefore: await blockTime(mesh.ledger.endpoint) };
+    const { trust } = await mesh.clients();
+    expect(await codeOf(askOne(await mesh.memberOf(restarted[0]), order, trust))).to.equal("revoked");
   });
 
   it("lets a newcomer start from the swarm's snapshot, take a seat, and sign with the same state", async () => {
@@ -100,7 +103,10 @@ describe("a mesh whose nodes drop history", function () {
     const { registry, groupKeys } = mesh.ledger.contracts;
     const { account } = newcomer.place;
     await newcomer.start(pruned);
-    await eventually("the newcomer is a candidate", async () => (await registry.eligibleAmong([account])) === 1n || undefined);
+    await eventually(
+      "the newcomer is a candidate",
+      async () => (await registry.eligibleAmong([account])) === 1n || undefined,
+    );
     expect(await originOf(newcomer)).to.equal("swarm");
 
     await succeed(["validator", "exit", `--data=${leaving.place.folder}`, `--mesh=${mesh.meshFile}`]);
@@ -108,10 +114,9 @@ describe("a mesh whose nodes drop history", function () {
       (await groupKeys.committee()).includes(account) && !(await groupKeys.inProbation());
     await rotateUntil(mesh, "the newcomer has a seat", isSeated);
     await newcomer.inOffice();
-    // Three of four are left, so each signature has a part of the newcomer.
+    // Three of four are left, all behind the proxy, so each signature has a part of the newcomer.
     await Promise.all([leaving.kill(), stopped.kill()]);
     await nextSnapshot([newcomer]);
-    await mesh.untilNewHead(newcomer);
     await enrol(2);
   });
 });

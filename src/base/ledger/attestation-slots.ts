@@ -14,4 +14,3 @@ export const ATTESTATION_SLOTS = {
   /** uint64 validatorFleet and decisions from bit 0. */
   decisions: 6n,
 } as const;
-

@@ -194,7 +194,10 @@ export class RevocationBitmap {
     this.#touched = touched.map(([block, word]) => ({ block, word }));
     this.#words = new Map();
     for (const [word, lists] of words) {
-      const versions = lists.map(([block, revoked, held, unattested]) => ({ block, value: { revoked, held, unattested } }));
+      const versions = lists.map(([block, revoked, held, unattested]) => ({
+        block,
+        value: { revoked, held, unattested },
+      }));
       this.#words.set(word, new History(versions));
     }
   }
@@ -219,11 +222,11 @@ export class RevocationBitmap {
 }
 
 function* entriesOf(entries: string): Generator<{ readonly word: number; readonly mask: bigint }> {
-    for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
-      const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
-      const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);
-yield { word, mask };
-}
+  for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
+    const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
+    const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);
+    yield { word, mask };
+  }
 }
 
 /**
@@ -238,7 +241,10 @@ function beginnings(versions: readonly Version<ListedWord>[]): Version<ListedWor
     const earlier = open & union(versions[at - 1]?.value ?? EMPTY);
     if (earlier === open) continue;
     const value = { revoked: last.revoked & open, held: last.held & open, unattested: last.unattested & open };
-    const isSame = version.value.revoked === value.revoked && version.value.held === value.held && version.value.unattested === value.unattested;
+    const isSame =
+      version.value.revoked === value.revoked &&
+      version.value.held === value.held &&
+      version.value.unattested === value.unattested;
     // Unchanged objects stay, so that a large list causes little work for the garbage collector.
     kept.push(isSame ? version : { block: version.block, value });
     open = earlier;

@@ -16,7 +16,6 @@ export interface Batch {
   readonly blockNumber: number;
 }
 
-
 const POLICY_TYPE = INTERFACES.fleets.getEvent("FleetRegistered")?.inputs.find((input) => input.name === "policy");
 
 /** The first 24 bytes of keccak256(abi.encode(policy)), as stored on the ledger. */

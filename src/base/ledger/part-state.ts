@@ -16,4 +16,3 @@ export interface PartState {
   /** Replaces the whole state. */
   restore(saved: never): void;
 }
-

@@ -11,7 +11,13 @@ import { refill } from "../collections/maps.js";
 import type { WeightInputs } from "../statements/weight.js";
 import { deviceOfOperator } from "../statements/device-operator.js";
 import { RevocationBitmap } from "./bitmap.js";
-import { type Ceremonies, type CeremonyEvent, abandonCeremonies, addCeremonyEvent, pruneCeremonies } from "./ceremonies.js";
+import {
+  type Ceremonies,
+  type CeremonyEvent,
+  abandonCeremonies,
+  addCeremonyEvent,
+  pruneCeremonies,
+} from "./ceremonies.js";
 import { type Batch, type Policy, batchHash, policyHash } from "./fleet-hashes.js";
 import type { PartState } from "./part-state.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
@@ -30,7 +36,6 @@ export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
 export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
 export type { Batch, CeremonyEvent, Office, PartState, Policy, Takeover };
 export { batchHash, policyHash };
-
 
 export interface GenesisFacts {
   readonly meshId: string;
@@ -179,7 +184,10 @@ export class Projection {
     [this.slashes, this.recoveries] = [saved.slashes, saved.recoveries];
     [this.#nextIndex, this.#formerFleets] = [saved.nextIndex, saved.formerFleets];
     refill(this.certifications, saved.certifications);
-    refill(this.certificates, new Map([...saved.certifications].map(([generation, all]) => [generation, all.at(-1) ?? ""])));
+    refill(
+      this.certificates,
+      new Map([...saved.certifications].map(([generation, all]) => [generation, all.at(-1) ?? ""])),
+    );
     refill(this.grants, saved.grants);
     refill(this.fleets, saved.fleets);
     refill(this.ceremonies, saved.ceremonies);
@@ -468,4 +476,3 @@ export class Projection {
 }
 
 export type SavedProjection = ReturnType<Projection["save"]>;
-

@@ -37,14 +37,17 @@ export class Registries {
 
   tlsPins(account: string): readonly string[] {
     const histories = this.#all.values().flatMap((registry) => registry.get(account.toLowerCase()) ?? []);
-    return histories.flatMap((history) => history.values().flatMap(({ contact }) => contact?.tlsPin.toLowerCase() ?? []));
+    return histories.flatMap((history) =>
+      history.values().flatMap(({ contact }) => contact?.tlsPin.toLowerCase() ?? []),
+    );
   }
 
   /** Drops states that were replaced by the end of `block`, except the last one with each TLS key. */
   prune(block: number): void {
     const isLastOfKey = ({ contact }: Member, next: Member): boolean =>
       contact !== undefined && contact.tlsPin !== next.contact?.tlsPin;
-    for (const registry of this.#all.values()) for (const history of registry.values()) history.prune(block, isLastOfKey);
+    for (const registry of this.#all.values())
+      for (const history of registry.values()) history.prune(block, isLastOfKey);
   }
 
   save(): History<Registry> {

@@ -94,7 +94,12 @@ export class RewardProjection {
 
   restore({ earnings, byEpoch, payments, ...totals }: ReturnType<RewardProjection["save"]>): void {
     [this.#earnings, this.#byEpoch, this.payments] = [earnings, byEpoch, payments];
-    ({ unallotted: this.unallotted, totalOwed: this.totalOwed, totalClaimed: this.totalClaimed, lastEpoch: this.lastEpoch } = totals);
+    ({
+      unallotted: this.unallotted,
+      totalOwed: this.totalOwed,
+      totalClaimed: this.totalClaimed,
+      lastEpoch: this.lastEpoch,
+    } = totals);
   }
 
   earningsOf(account: string): Earnings {

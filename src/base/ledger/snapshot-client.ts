@@ -53,7 +53,11 @@ export async function fetchSnapshot(options: SnapshotFetch): Promise<OpenedSnaps
   const { generation, blsKey } = await new MeshReader(source, places).groupKeys(await source.finalised());
   if (generation === 0n) throw noSnapshot(["no committee is in office"]);
   const key = g1FromEip2537(fromHex0x(blsKey)).toBytes();
-  const domain = { chainId: scope.chainId, meshId: fromHex0x(scope.meshId), verifyingContract: fromHex0x(scope.anchor) };
+  const domain = {
+    chainId: scope.chainId,
+    meshId: fromHex0x(scope.meshId),
+    verifyingContract: fromHex0x(scope.anchor),
+  };
   const failures: string[] = [];
   const failed = ({ name }: SnapshotServer, error: unknown): [] => {
     signal?.throwIfAborted();
@@ -105,7 +109,10 @@ async function membersInOffice({ source, places }: SnapshotFetch): Promise<Snaps
   return entries.map(({ endpoint, tlsPin }, i) => ({
     name: accounts[i] ?? "",
     async get(request) {
-      const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
+      const client = createClient({
+        endpoint: parseEndpoint(endpoint),
+        trust: { kind: "pin", pin: fromHex0x(tlsPin) },
+      });
       try {
         return (await client.request({ method: "GET", ...request })).body;
       } finally {

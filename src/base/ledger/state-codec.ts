@@ -36,7 +36,8 @@ function itemOf(value: unknown): CborValue {
   if (Array.isArray(value)) return [KIND.list, ...[...value].map(itemOf)];
   if (value instanceof Map) return [KIND.map, ...[...value].flatMap(([key, entry]) => [itemOf(key), itemOf(entry)])];
   if (value instanceof Set) return [KIND.set, ...[...value].map(itemOf)];
-  if (value instanceof History) return [KIND.history, ...value.versions.flatMap((one) => [one.block, itemOf(one.value)])];
+  if (value instanceof History)
+    return [KIND.history, ...value.versions.flatMap((one) => [one.block, itemOf(one.value)])];
   if (typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype) {
     return new Map(Object.entries(value).map(([name, field]) => [name, itemOf(field)]));
   }
@@ -54,7 +55,8 @@ function valueOf(item: CborValue): unknown {
   if (typeof item === "bigint") throw malformed("state", `has the number ${item}, beyond 2^53`);
   if (typeof item !== "object") return item;
   if (item instanceof Uint8Array) {
-    if (item[0] === 0 || item.length > 32) throw malformed("state", "has an integer with a leading zero or over 32 bytes");
+    if (item[0] === 0 || item.length > 32)
+      throw malformed("state", "has an integer with a leading zero or over 32 bytes");
     return item.length === 0 ? 0n : BigInt(toHex0x(item));
   }
   if (item instanceof Map) return Object.fromEntries([...item].map(([name, field]) => [name, valueOf(field)]));
@@ -66,5 +68,7 @@ function valueOf(item: CborValue): unknown {
     throw malformed("state", "has an array that is no list, map, set or history");
   }
   const pairs = Array.from({ length: values.length / 2 }, (_, i) => [values[2 * i], values[2 * i + 1]] as const);
-  return kind === KIND.map ? new Map(pairs) : new History(pairs.map(([block, value]) => ({ block: block as number, value })));
+  return kind === KIND.map
+    ? new Map(pairs)
+    : new History(pairs.map(([block, value]) => ({ block: block as number, value })));
 }

@@ -90,7 +90,9 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
     try {
       const { number } = await this.#patiently(() => source.finalised());
       const isYoung = number - mesh.deployedBlock <= YOUNG_BLOCKS;
-      for (const origin of isYoung ? (["file", "history", "swarm"] as const) : (["file", "swarm", "history"] as const)) {
+      for (const origin of isYoung
+        ? (["file", "history", "swarm"] as const)
+        : (["file", "swarm", "history"] as const)) {
         try {
           const cursor = await this.#patiently(() => this.#open(origin));
           if (cursor === undefined) continue;
@@ -113,7 +115,9 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
   }
 
   #nameOf(origin: StateOrigin): string {
-    return { file: `the file ${this.#options.path}`, swarm: "a snapshot of the swarm", history: "the node's history" }[origin];
+    return { file: `the file ${this.#options.path}`, swarm: "a snapshot of the swarm", history: "the node's history" }[
+      origin
+    ];
   }
 
   #patiently<T>(work: () => Promise<T>): Promise<T> {
@@ -221,7 +225,8 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
         throw historyMissing({ label: source.endpoints.map(({ label }) => label).join(" and ") }, from + 1, evidence);
       }
     }
-    if (this.#trusted === undefined) log?.info({ ...this.#start, to: block.number }, "the state of the ledger was read");
+    if (this.#trusted === undefined)
+      log?.info({ ...this.#start, to: block.number }, "the state of the ledger was read");
     this.#trusted = block.number;
     return true;
   }
@@ -272,7 +277,7 @@ export interface ReadState {
 export async function readState(options: Omit<StateOptions, "onHealth" | "signal">): Promise<ReadState> {
   const stop = new AbortController();
   const onHealth = ({ error }: FollowerHealth): void => {
-    if (error !== undefined && error.code !== "rate-limited") stop.abort(error);
+    if (isPassing(error) && error?.code !== "rate-limited") stop.abort(error);
   };
   const follower = new StateFollower({ ...options, onHealth, signal: stop.signal });
   for await (const { through, upToDate } of follower) {

@@ -97,7 +97,8 @@ export class TickClock {
     if (above !== undefined) high = Math.min(high, above + 1);
     // Backwards in growing steps: nodes drop old blocks, and the reader has the last ones in memory.
     for (let step = FIRST_STEP; high - low > 1; step *= 2) {
-      const middle = finalised.number - step > low ? Math.min(high - 1, finalised.number - step) : Math.floor((low + high) / 2);
+      const middle =
+        finalised.number - step > low ? Math.min(high - 1, finalised.number - step) : Math.floor((low + high) / 2);
       const block = await this.#read(middle);
       if (block.timestamp <= time) low = middle;
       else high = middle;

@@ -145,7 +145,10 @@ export class ShardBook implements PartState {
     const hasEnded = (version: MapVersion): boolean =>
       this.statusAt({ ...version, invalidated: false, isLeft: false }, time - ENDED_SECONDS) === "ended";
     for (const versions of this.#versions.values()) {
-      versions.splice(0, versions.findIndex((version, i) => i >= versions.length - 2 || !hasEnded(version)));
+      versions.splice(
+        0,
+        versions.findIndex((version, i) => i >= versions.length - 2 || !hasEnded(version)),
+      );
     }
   }
 

@@ -57,7 +57,8 @@ export class SnapshotSigning {
   readonly #own = new BoundedMap<number, Own>(2);
   #newest: EncodedSnapshot | undefined;
   #signed: { readonly header: SnapshotHeader; readonly content: Uint8Array; readonly generation: number } | undefined;
-  #collecting: { readonly snapshot: EncodedSnapshot; readonly signer: Signer; readonly stop: AbortController } | undefined;
+  #collecting:
+    { readonly snapshot: EncodedSnapshot; readonly signer: Signer; readonly stop: AbortController } | undefined;
   /** The last failure that was logged. */
   #failure = "";
 
@@ -118,7 +119,8 @@ export class SnapshotSigning {
     const { signer } = this.#options.inOffice();
     const own = this.#own.get(block);
     if (own === undefined) throw noSnapshot(`it has made no snapshot of block ${block}`);
-    const signature = own.votes.get(signer) ?? signer.partial(snapshotDigest(this.#options.separator, own.statement)).partial;
+    const signature =
+      own.votes.get(signer) ?? signer.partial(snapshotDigest(this.#options.separator, own.statement)).partial;
     own.votes.set(signer, signature);
     return { ...own.statement, signature };
   }

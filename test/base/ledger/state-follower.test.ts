@@ -1,0 +1,275 @@
+/** The start from a file, a snapshot of the swarm or the history, on real contracts behind a node that drops history. */
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { getBytes } from "ethers";
+import { network } from "hardhat";
+
+import { AttestationBook } from "../../../src/attestation/ledger/attestation-book.js";
+import { placesOf } from "../../../src/base/ledger/places.js";
+import { Projection } from "../../../src/base/ledger/projection.js";
+import { provenPlaces } from "../../../src/base/ledger/proven-places.js";
+import type { SnapshotServer } from "../../../src/base/ledger/snapshot-client.js";
+import {
+  type EncodedSnapshot,
+  SNAPSHOT_BLOCKS,
+  SNAPSHOT_PATH,
+  decodeSnapshot,
+  encodeSnapshot,
+  encodeSnapshotHeader,
+  hashed,
+  readSnapshotFile,
+  statementOf,
+  writeSnapshotFile,
+} from "../../../src/base/ledger/snapshot.js";
+import { LedgerSource } from "../../../src/base/ledger/source.js";
+import { type StateOptions, readState } from "../../../src/base/ledger/state-follower.js";
+import { blstBls } from "../../../src/base/runtime/blst.js";
+import { SwarmkeepError } from "../../../src/base/statements/errors.js";
+import { HistoryMark } from "../../../src/committee/node/chain/history-mark.js";
+import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { deployLog } from "../../contracts/attestation-log-fixture.js";
+import { GROUP_SECRET, type Mesh, officeOf, openMesh, secretOf, word } from "../../contracts/mesh.js";
+import { move, revoke, use } from "../../contracts/move-fixture.js";
+import { release1 } from "../../contracts/releases.js";
+import { errorOf } from "../../errors.js";
+import { endpointOf } from "./support/chain.js";
+import { Proxy } from "./support/proxy.js";
+import { omitBefore, refuseBefore } from "./support/pruning.js";
+import { type Served, serve } from "./support/serve.js";
+
+describe("the start of a reader of the ledger", function () {
+  this.timeout(300_000);
+  let mesh: Mesh;
+  let served: Served;
+  let proxy: Proxy;
+  let folder: string;
+  let path: string;
+  let reset: () => Promise<void>;
+  /** Of block 256. */
+  let first: EncodedSnapshot;
+  let warnings: string[];
+
+  type Start = Partial<Pick<StateOptions, "path">> & { readonly members?: SnapshotServer[]; readonly log?: string };
+
+  async function start({ members = [], log: attestationLog, ...rest }: Start = {}) {
+    const endpoint = endpointOf(proxy.url);
+    const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 0 });
+    try {
+      const anchor = await mesh.anchor.getAddress();
+      const { addresses } = (await placesOf(anchor, endpoint.provider)).first;
+      const places = await provenPlaces([{ addresses, move: undefined }], mesh, source, await source.finalised());
+      const projection = new Projection().register(ShardBook).register(AttestationBook);
+      const warn = (_: unknown, message: string): void => void warnings.push(message);
+      const read = await readState({
+        ...{ source, places, projection, path, bls: blstBls, ...rest },
+        mesh: { ...mesh, meshId: getBytes(mesh.meshId), deployedBlock: 1, ...(attestationLog && { attestationLog }) },
+        servers: () => Promise.resolve(members),
+        log: { info: () => undefined, warn } as never,
+      });
+      return { ...read, projection };
+    } finally {
+      source.close();
+    }
+  }
+
+  /** Mines up to the next block of a snapshot, and one more. Blocks of `hardhat_mine` would have no valid hashes. */
+  async function passSnapshot(): Promise<void> {
+    const newest = await mesh.on.ethers.provider.getBlockNumber();
+    for (let block = newest; block % SNAPSHOT_BLOCKS !== 1 || block === newest; block++) {
+      await mesh.on.provider.request({ method: "evm_mine" });
+    }
+  }
+
+  const stored = async (): Promise<EncodedSnapshot> =>
+    ((await readSnapshotFile(path)) ?? expect.fail("no file")).encoded;
+
+  /** Returns a member that serves a snapshot. */
+  async function serving(snapshot: EncodedSnapshot, secret = GROUP_SECRET, content = snapshot.content) {
+    const { format, block: blockNumber, length, hash: contentHash } = statementOf(snapshot);
+    const digest = await mesh.digest(mesh.anchor, "StateSnapshot", { format, blockNumber, length, contentHash });
+    const header = encodeSnapshotHeader({ ...statementOf(snapshot), signature: blstBls.sign(secret, digest) });
+    const get: SnapshotServer["get"] = (request) =>
+      Promise.resolve(request.path === SNAPSHOT_PATH.header ? header : content);
+    return { name: "a member", get };
+  }
+
+  const ofRelease: SnapshotServer = {
+    name: "an older member",
+    get: () => Promise.reject(new SwarmkeepError("no such path", { kind: "usage", code: "not-found", advice: "" })),
+  };
+
+  before(async () => {
+    const connection = await network.create();
+    mesh = await use(await openMesh(connection, 1n, { deploy: release1(connection) }));
+    served = await serve(connection.provider);
+    proxy = await new Proxy(served.url).start();
+    folder = await mkdtemp(join(tmpdir(), "swarmkeep-test-"));
+    [path, warnings] = [join(folder, "snapshot.cbor"), []];
+    await passSnapshot();
+    expect(await start()).to.include({ origin: "history", from: 0 });
+    first = await stored();
+    const { restore } = await connection.networkHelpers.takeSnapshot();
+    reset = restore;
+  });
+
+  beforeEach(async () => {
+    await reset();
+    await writeSnapshotFile(path, first);
+    refuseBefore(proxy, SNAPSHOT_BLOCKS);
+    warnings = [];
+  });
+
+  after(async () => {
+    await proxy.stop();
+    await served.close();
+    await rm(folder, { recursive: true, force: true });
+  });
+
+  it("continues from its file without older blocks, and makes the same next snapshot as a reader of all history", async () => {
+    await revoke(mesh, [1], [8n]);
+    await passSnapshot();
+    const { projection, ...read } = await start();
+    expect(read).to.include({ origin: "file", from: 256 });
+    expect([1, 2, 3, 259].map((index) => projection.bitmap.lists(index))).to.deep.equal([true, true, false, true]);
+    const continued = await stored();
+    expect(continued.block).to.equal(512);
+
+    await rm(path);
+    refuseBefore(proxy, 0);
+    expect(await start()).to.include({ origin: "history" });
+    expect((await stored()).hash).to.deep.equal(continued.hash);
+  });
+
+  it("replaces a file that it cannot use by the swarm's snapshot, and says why", async () => {
+    const snapshot = decodeSnapshot(first.content);
+    const file = await readFile(path);
+    const rewritten = (change: object) => () => writeSnapshotFile(path, encodeSnapshot({ ...snapshot, ...change }));
+    const cases: Record<string, () => Promise<void>> = {
+      "does not match its checksum": () => writeFile(path, file.subarray(0, -1)),
+      "is damaged": () => writeFile(path, ""),
+      "has format 2, but this program reads format 1": () => writeSnapshotFile(path, hashed(0, Uint8Array.of(0x81, 2))),
+      "belongs to mesh 0x00": rewritten({ scope: { ...snapshot.scope, meshId: word(5) } }),
+      "which the mesh file does not name": rewritten({
+        scope: { ...snapshot.scope, attestationLog: snapshot.scope.anchor },
+      }),
+      "it has block 256 as 0x00": rewritten({ block: { number: 256, hash: word(5) } }),
+      "does not have block 0x200": rewritten({ block: { number: 512, hash: word(5) } }),
+      "lacks the history of block 128": rewritten({ block: { number: 128, hash: word(5) } }),
+    };
+    const members = [await serving(first)];
+    for (const [reason, spoil] of Object.entries(cases)) {
+      await spoil();
+      warnings = [];
+      expect(await start({ members }), reason).to.include({ origin: "swarm", from: 256 });
+      expect(warnings[0]).to.include(path).and.include(reason);
+      expect(await readFile(path)).to.deep.equal(file);
+    }
+  });
+
+  it("takes the newest signed snapshot, whatever other members offer", async () => {
+    await passSnapshot();
+    await start();
+    const second = await stored();
+    await rm(path);
+    const forged = encodeSnapshot({ ...decodeSnapshot(second.content), times: new Map() });
+    const members = [
+      await serving(first),
+      await serving(forged, secretOf(8n)),
+      await serving(second, GROUP_SECRET, forged.content),
+      ofRelease,
+      await serving(second),
+    ];
+    expect(await start({ members })).to.include({ origin: "swarm", from: 512 });
+    expect((await stored()).hash).to.deep.equal(second.hash);
+  });
+
+  it("accepts only the keys of the generation in office, and names each cause if nothing is left", async () => {
+    await mesh.ceremony.install(officeOf(mesh, 2n, 2n, secretOf(8n)));
+    await rm(path);
+    const { code, message } = await errorOf(start({ members: [await serving(first), ofRelease] }));
+    expect(code).to.equal("history-missing");
+    expect(message).to.include("a member: its snapshot is not signed by the keys of generation 2");
+    expect(message).to.include("an older member: its version has no snapshots");
+    expect(message).to.match(/the node's history: the ledger endpoint \S+ lacks the history of block 1/);
+    expect(await start({ members: [await serving(first, secretOf(8n))] })).to.include({ origin: "swarm" });
+  });
+
+  it("reads the history if no member has a snapshot", async () => {
+    await writeFile(path, "damaged");
+    refuseBefore(proxy, 0);
+    expect(await start({ members: [ofRelease] })).to.include({ origin: "history" });
+    expect((await stored()).hash).to.deep.equal(first.hash);
+  });
+
+  const hidden: Record<string, () => Promise<unknown>> = {
+    "word 1 of the revocation list": () => revoke(mesh, [1], [8n]),
+    "fleet 2": () => mesh.fleets.connect(mesh.registrar).appendBatch(2, word(12), 1_024, 1),
+    "the committee in office": () => mesh.ceremony.install(officeOf(mesh, 2n)),
+  };
+  for (const [what, change] of Object.entries(hidden)) {
+    it(`finds by proofs that a node has omitted a change of ${what}, and stores nothing`, async () => {
+      await change();
+      await passSnapshot();
+      // Only the logs of the mesh, so that a comparison with blooms finds nothing.
+      proxy.lie = ({ method, params }, result) =>
+        method === "eth_getLogs" && "address" in (params[0] as object) ? [] : result;
+      const { code, message } = await errorOf(start());
+      expect(code).to.equal("history-missing");
+      expect(message).to.include(`${what} differs from the proven state`);
+      expect((await stored()).block).to.equal(256);
+    });
+  }
+
+  it("takes the swarm's snapshot at a node that omits old logs in silence", async () => {
+    await rm(path);
+    omitBefore(proxy, SNAPSHOT_BLOCKS);
+    const { origin, projection } = await start({ members: [await serving(first)] });
+    expect(origin).to.equal("swarm");
+    expect(projection.fleets.size).to.equal(2);
+  });
+
+  it("continues with an attestation log that the mesh file names later, with the policies that were set meanwhile", async () => {
+    const log = await deployLog(mesh);
+    for (const policy of ["0x01", "0x02"]) await log.connect(mesh.registrar).changePolicy(1, policy);
+    await passSnapshot();
+    await start();
+    await log.connect(mesh.registrar).changePolicy(1, "0x03");
+    await passSnapshot();
+    const address = await log.getAddress();
+    expect(await start({ log: address })).to.include({ origin: "file", from: 512 });
+    const continued = await stored();
+
+    await rm(path);
+    refuseBefore(proxy, 0);
+    expect((await start({ log: address })).projection.attestation.policyOf(1n)).not.to.equal(undefined);
+    expect((await stored()).hash).to.deep.equal(continued.hash);
+  });
+
+  it("follows a move after its file, and starts from a snapshot of the new contracts", async () => {
+    const next = await move(mesh);
+    await revoke(next, [1], [8n]);
+    await passSnapshot();
+    expect(await start()).to.include({ origin: "file", from: 256 });
+    const moved = await stored();
+    await rm(path);
+    refuseBefore(proxy, 512);
+    const { origin, projection } = await start({ members: [await serving(moved)] });
+    expect(origin).to.equal("swarm");
+    expect([1, 259].map((index) => projection.bitmap.isRevoked(index))).to.deep.equal([true, true]);
+    expect(projection.office?.epoch).to.equal(2n);
+  });
+
+  it("does not wait for a node to return the last block of an earlier run, which it has dropped", async () => {
+    const source = new LedgerSource({ endpoints: [endpointOf(proxy.url)], ownNode: true, finalityBlocks: 0 });
+    const mark = join(folder, "finalised.json");
+    const check = async (number: number): Promise<void> => {
+      await writeFile(mark, JSON.stringify({ number, hash: word(5) }));
+      await new HistoryMark(mark).check(source);
+    };
+    await check(100);
+    expect((await errorOf(check(256)).finally(() => source.close())).code).to.equal("reorganised");
+  });
+});
