@@ -183,7 +183,13 @@ class Validator implements RunningValidator {
     const move = new MoveWatch({ ...registered, provider: endpoint.provider });
     const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move }, metrics);
     const follower = new StateFollower({
-      ...{ source, places, mesh, projection, bls, signal, log },
+      source,
+      places,
+      mesh,
+      projection,
+      bls,
+      signal,
+      log,
       path: folder.file(SNAPSHOT_FILE),
       onSnapshot: parts.snapshots.offer,
       onHealth: (health) => this.#look(health),

@@ -60,7 +60,11 @@ export class Offices {
   }
 
   save() {
-    const takeovers = this.#takeovers.map(({ before: _, ...takeover }) => takeover);
+    const takeovers = this.#takeovers.map(({ office, blockNumber, probationHead }) => ({
+      office,
+      blockNumber,
+      probationHead,
+    }));
     return { takeovers, before: this.#takeovers[0]?.before, droppedTerms: this.#droppedTerms };
   }
 

@@ -156,14 +156,28 @@ export class Projection {
 
   /** Returns the state without `times` and `dealings`. It is not a copy: encode it before the next event. */
   save() {
-    const { genesis, successor, successorNamedIn, certifications, grants, fleets, ceremonies, slashes } = this;
-    const { latestHead, latestCheckpoint, recoveries, successions } = this;
     return {
-      ...{ genesis, successor, successorNamedIn, certifications, grants, fleets, ceremonies, slashes },
-      ...{ latestHead, latestCheckpoint, recoveries, successions },
-      ...{ generations: this.#generations, nextIndex: this.#nextIndex, formerFleets: this.#formerFleets },
-      ...{ registries: this.#registries.save(), offices: this.#offices.save(), bitmap: this.bitmap.save() },
-      ...{ measurement: this.measurement.save(), rewards: this.rewards.save(), rotation: this.rotation.save() },
+      genesis: this.genesis,
+      successor: this.successor,
+      successorNamedIn: this.successorNamedIn,
+      certifications: this.certifications,
+      grants: this.grants,
+      fleets: this.fleets,
+      ceremonies: this.ceremonies,
+      slashes: this.slashes,
+      latestHead: this.latestHead,
+      latestCheckpoint: this.latestCheckpoint,
+      recoveries: this.recoveries,
+      successions: this.successions,
+      generations: this.#generations,
+      nextIndex: this.#nextIndex,
+      formerFleets: this.#formerFleets,
+      registries: this.#registries.save(),
+      offices: this.#offices.save(),
+      bitmap: this.bitmap.save(),
+      measurement: this.measurement.save(),
+      rewards: this.rewards.save(),
+      rotation: this.rotation.save(),
       attestation: this.attestation.save(),
       parts: Object.fromEntries([...this.#parts.values()].map((state) => [state.name, state.save()])),
     };

@@ -64,7 +64,12 @@ describe("the start of a reader of the ledger", function () {
       const projection = new Projection().register(ShardBook).register(AttestationBook);
       const warn = (_: unknown, message: string): void => void warnings.push(message);
       const read = await readState({
-        ...{ source, places, projection, path, bls: blstBls, ...rest },
+        source,
+        places,
+        projection,
+        path,
+        bls: blstBls,
+        ...rest,
         mesh: { ...mesh, meshId: getBytes(mesh.meshId), deployedBlock: 1, ...(attestationLog && { attestationLog }) },
         servers: () => Promise.resolve(members),
         log: { info: () => undefined, warn } as never,
