@@ -14,11 +14,7 @@ const HEADLINES: readonly (readonly [operation: string, words: string, unit: str
   ["drlProofBytes1048576", "Size of the proof that one of a million devices is not revoked", "bytes"],
   ["enrolOverRoundTrip", "A device's first certificate", "round trips"],
   ["revocationSeconds", "From a revocation to its refusal by an offline verifier, on a local chain", "s"],
-  [
-    "estOverCfssl10Clients4Validators",
-    "Certificates by EST of four validators, beside one server with one key",
-    "times as many",
-  ],
+  ["estOverVault", "Certificates by EST of four validators, beside Vault on three nodes", "times as many"],
   ["mutualTlsHandshakesOverPlain", "Mutual TLS with revocation checks, beside plain TLS", "times as many handshakes"],
   ["registerFleet1M", "Registering a million devices", "gas"],
   ["rotation7", "Handing the keys to the next committee of seven", "gas"],
@@ -80,7 +76,7 @@ export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainR
     return `## ${title}\n\n${table(["figure", "value", "goal", "best published elsewhere", "commit"], cells)}`;
   });
   const unmeasured = OFFCHAIN.filter(({ operation }) => !rows.some((row) => row.operation === operation)).map(
-    (figure) => `\`${figure.operation}\` (goal ${goalText(figure)})`,
+    (figure) => `\`${figure.operation}\`${figure.goal === undefined ? "" : ` (goal ${goalText(figure)})`}`,
   );
   const summary = `${missed.length} of the ${withGoal.length} rows with a goal miss it. The tables below mark each with its reason.`;
   return [

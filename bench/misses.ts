@@ -10,10 +10,10 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     "five signers and the combiner make 24 multiplications and the 30 subgroup checks that RFC 9591 requires, where cfssl signs once",
   ],
   [
-    /^(issued|renewed)OverCfssl/,
-    "a device makes t handshakes and gets t partial signatures, where a client of cfssl makes one and gets one",
+    /^est(Busiest)?OverVault$/,
+    "t validators each judge the request, store two records and sign in two rounds of HTTP; the computed floor for all servers is 1.7",
   ],
-  [/^estOverCfssl/, "t validators each judge the request, store a record and sign, where cfssl only signs"],
+  [/^renewOverVault$/, "a device makes t handshakes, and each member makes a BLS signature and a share of FROST"],
   [
     /^mutualTlsHandshakesOverPlain$/,
     "OpenSSL verifies the revocation list in each handshake: Node alone reaches 0.74 with 1,000 entries and 0.91 without a list; resumed sessions would accept expired certificates",

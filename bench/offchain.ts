@@ -13,7 +13,6 @@ import { custodyRepairSeconds } from "./offchain/custodyRepairSeconds.js";
 import { drlProofBytes1048576 } from "./offchain/drlProofBytes1048576.js";
 import { drlProofBytes131072 } from "./offchain/drlProofBytes131072.js";
 import { enrolOverHandshake, enrolWorkOverHandshake } from "./offchain/enrolOverHandshake.js";
-import { estOverCfssl } from "./offchain/estOverCfssl.js";
 import {
   explorerIndexOverGetLogs,
   explorerWithoutCallsOverGetLogs,
@@ -27,11 +26,11 @@ import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain
 import { idleValidator } from "./offchain/idleValidator.js";
 import { inventoryMegabytes1M } from "./offchain/inventoryMegabytes1M.js";
 import { issuedPerSecondOverBareSign } from "./offchain/issuedPerSecondOverBareSign.js";
-import { issuedOverCfssl } from "./offchain/issuedOverCfssl.js";
 import { mutualTlsHandshakesOverPlain } from "./offchain/mutualTlsHandshakesOverPlain.js";
 import { p256Sign } from "./offchain/p256Sign.js";
 import { p256TwinOverPlain } from "./offchain/p256TwinOverPlain.js";
 import { burstLostOf10000, overloadOverPeak } from "./offchain/overload.js";
+import { overVault } from "./offchain/overVault.js";
 import { provisionedPerSecond } from "./offchain/provisionedPerSecond.js";
 import { rebuildOverRoundTrip } from "./offchain/rebuildOverRoundTrip.js";
 import { recordsAt1M } from "./offchain/recordsAt1M.js";
@@ -76,8 +75,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   x509IssuedPerSecond,
   x509IssuedOverCfssl,
   x509IssuedOverCfsslAllCores,
-  ...issuedOverCfssl,
-  ...estOverCfssl,
+  ...overVault,
   burstLostOf10000,
   overloadOverPeak,
   p256TwinOverPlain,

@@ -1,24 +1,14 @@
 /** The CA server of Debian's golang-cfssl, which signs with one P-256 key on one machine. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { pem } from "../../src/base/encoding/pem.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
-import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 
-/**
- * Runs `work` with a function that requests one certificate; without TLS also from another server, at the port given.
- * @param isTls whether each request opens a TLS connection; otherwise one HTTP connection is kept
- */
-export async function withCfssl<T>(
-  isTls: boolean,
-  work: (ask: (otherPort?: number) => Promise<void>, pid: number) => Promise<T>,
-): Promise<T> {
+/** Runs `work` with a function that requests one certificate over a lasting HTTP connection, also from another port. */
+export async function withCfssl<T>(work: (ask: (otherPort?: number) => Promise<void>) => Promise<T>): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "swarmkeep-cfssl-"));
   let server: ChildProcess | undefined;
   try {
@@ -37,27 +27,15 @@ export async function withCfssl<T>(
     const { csr } = made("genkey", file("subject.json"));
     const [port = 0] = await freePorts(1);
     const keys = ["-ca", file("ca.pem"), "-ca-key", file("ca-key.pem")];
-    const { key, certificate } = await tlsIdentity(await generateTlsKey());
-    const shown = pem("CERTIFICATE", certificate);
-    writeFileSync(file("tls.pem"), shown);
-    writeFileSync(file("tls-key.pem"), key.export({ format: "pem", type: "pkcs8" }), { mode: 0o600 });
-    const tls = isTls ? ["-tls-cert", file("tls.pem"), "-tls-key", file("tls-key.pem")] : [];
-    server = spawn("cfssl", ["serve", "-address", "127.0.0.1", "-port", String(port), ...keys, ...tls], {
+    server = spawn("cfssl", ["serve", "-address", "127.0.0.1", "-port", String(port), ...keys], {
       stdio: "ignore",
     });
     const body = JSON.stringify({ certificate_request: csr, hosts: ["device.example"] });
     const path = "/api/v1/cfssl/sign";
-    const secured = { host: "127.0.0.1", port, path, method: "POST", agent: false, ca: shown };
-    const overTls = (): Promise<string> =>
-      new Promise((resolve, reject) => {
-        const sent = request({ ...secured, checkServerIdentity: () => undefined });
-        sent.once("error", reject).once("response", (response) => text(response).then(resolve, reject));
-        sent.end(body);
-      });
     const plain = async (at: number): Promise<string> =>
       (await fetch(`http://127.0.0.1:${at}${path}`, { method: "POST", body })).text();
     const ask = async (at = port): Promise<void> => {
-      const { success } = JSON.parse(await (isTls ? overTls() : plain(at))) as { success: boolean };
+      const { success } = JSON.parse(await plain(at)) as { success: boolean };
       if (!success) throw new Error("cfssl returned no certificate");
     };
     for (let tries = 0; ; tries++) {
@@ -69,7 +47,7 @@ export async function withCfssl<T>(
         await sleep(100);
       }
     }
-    return await work(ask, server.pid as number);
+    return await work(ask);
   } finally {
     server?.kill();
     rmSync(folder, { recursive: true, force: true });

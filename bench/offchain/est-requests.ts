@@ -1,26 +1,46 @@
 /** Enrolments by EST, each over a TLS connection of its own. */
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { type SecureContext, createSecureContext } from "node:tls";
 
 import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
 import { pem } from "../../src/base/encoding/pem.js";
 import { softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { RemoteError } from "../../src/base/net/error-body.js";
-import { type ProvisionedDevice, provisionDevices } from "./provisioned-devices.js";
+import { provideIssuer, publicFolder } from "../../src/local/local-issuer.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
+import { silent } from "./local-mesh.js";
+import type { ProvisionedDevice } from "./provisioned-devices.js";
+import { scatteredDevices } from "./scattered-devices.js";
 
 export interface EstPort {
   /** The field with its address in a validator's first line. */
   readonly name: "est" | "estP256";
-  /** DER. */
-  readonly root: Uint8Array;
+  /** Trusts the root of its issuer. */
+  readonly secureContext: SecureContext;
+}
+
+const trusting = (root: Uint8Array): SecureContext => createSecureContext({ ca: pem("CERTIFICATE", root) });
+
+export function estPort(local: LocalMesh): EstPort {
+  return { name: "est", secureContext: trusting(local.operator.root.certificate) };
+}
+
+/** Adds the P-256 issuer to a mesh, and returns its port. */
+export async function twinPort(local: LocalMesh): Promise<EstPort> {
+  await provideIssuer(local, silent);
+  const root = new X509Certificate(await readFile(join(publicFolder(local.workspace), "p256-root.pem"))).raw;
+  return { name: "estP256", secureContext: trusting(root) };
 }
 
 /** Returns functions that each get a certificate for another device. */
 export async function estRequests(local: LocalMesh, count: number): Promise<((port: EstPort) => Promise<void>)[]> {
-  return estRequestsOf(local, await provisionDevices(local, count));
+  return estRequestsOf(local, await scatteredDevices(local, count));
 }
 
 /** Returns a loopback address for each client, since validators limit the requests of one. */
@@ -47,10 +67,10 @@ export function estRequestsOf(
         localAddress: addressOf(position),
         timeout: 60_000,
       };
-      const ask = async ({ name, root }: EstPort): Promise<void> => {
+      const ask = async ({ name, ...tls }: EstPort): Promise<void> => {
         const url = `https://${String(validators[position % validators.length]?.ready[name])}/.well-known/est/simpleenroll`;
         const { response, body } = await new Promise<{ response: IncomingMessage; body: string }>((resolve, reject) => {
-          const outgoing = request(url, { ...sent, ca: pem("CERTIFICATE", root) });
+          const outgoing = request(url, { ...sent, ...tls });
           outgoing
             .on("error", (cause) => reject(failed(cause.message)))
             .once("timeout", () => outgoing.destroy(new Error("no response in time")))

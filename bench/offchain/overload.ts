@@ -1,25 +1,19 @@
 /** Devices that all ask four validators for a certificate at once, as after a power cut, and follow Retry-After. */
 import { randomInt } from "node:crypto";
 
-import { createClient } from "../../src/base/net/client.js";
-import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { HttpError } from "../../src/base/net/error-body.js";
 import { type Clock, systemClock } from "../../src/base/runtime/clock.js";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { retry } from "../../src/base/runtime/retry.js";
-import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { WorkQueue } from "../../src/base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
-import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
-import { openDeviceStore } from "../../src/ca/client/device/store.js";
-import type { Transport } from "../../src/ca/client/device/transport.js";
-import { createAgent } from "../../src/device/agent.js";
-import { initDevice, loadChecks } from "../../src/device/open.js";
 import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
 import type { OffchainFigure } from "../figure.js";
-import { addressOf, estRequestsOf } from "./est-requests.js";
+import { installAgent } from "./agents.js";
+import { addressOf, estPort, estRequestsOf } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
-import { type ProvisionedDevice, provisionDevices } from "./provisioned-devices.js";
+import type { ProvisionedDevice } from "./provisioned-devices.js";
+import { scatteredDevices } from "./scattered-devices.js";
 
 type Enrol = () => Promise<unknown>;
 
@@ -69,30 +63,20 @@ function followingRetryAfter(enrol: Enrol, signal: AbortSignal): Promise<unknown
 }
 
 async function estClients(local: LocalMesh, devices: readonly ProvisionedDevice[]): Promise<Enrol[]> {
-  const port = { name: "est", root: local.operator.root.certificate } as const;
+  const port = estPort(local);
   return (await estRequestsOf(local, devices)).map((ask) => () => ask(port));
 }
 
 /** Returns the enrolment of a device by the agent. It runs again after a network error, as a service manager would do. */
 async function agentOf(
-  { workspace }: LocalMesh,
+  local: LocalMesh,
   device: ProvisionedDevice,
   localAddress: string,
   places: WorkQueue,
 ): Promise<(signal: AbortSignal) => Promise<unknown>> {
-  const { privateKey, provisioning } = device;
-  const path = workspace.folder.file(`device-${provisioning.index}`);
-  await initDevice(path, workspace.passphrase, provisioning, { kind: "key", privateKey }, { cost: LIGHT_KDF });
-  const store = await openDeviceStore(path);
-  const keystore = await openSealedKeystore(store.folder, workspace.passphrase);
-  const transport: Transport = (endpoint, trust, credentials) =>
-    createClient({
-      endpoint: Object.assign(parseEndpoint(endpoint), { localAddress }),
-      trust,
-      ...(credentials && { credentials }),
-    });
+  const open = await installAgent(local, device, localAddress);
   const { clock, take, leave } = takingTurns(places);
-  const agent = await createAgent({ store, keystore, transport, clock, checks: await loadChecks() });
+  const agent = await open(clock);
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && error.kind === "network" ? randomInt(10_000, 60_000) : undefined;
   return async (signal) => {
@@ -115,7 +99,7 @@ export const burstLostOf10000: OffchainFigure = {
     withMesh(
       {},
       async (local) => {
-        const devices = await provisionDevices(local, 1 + count);
+        const devices = await scatteredDevices(local, 1 + count);
         const [first, ...byEst] = await estClients(local, devices.slice(0, 1 + count / 2));
         const places = new WorkQueue(agentsAtOnce(count));
         const agents: Awaited<ReturnType<typeof agentOf>>[] = [];
@@ -150,7 +134,7 @@ export const overloadOverPeak: OffchainFigure = {
     withMesh(
       {},
       async (local) => {
-        const clients = await estClients(local, await provisionDevices(local, 2 * count));
+        const clients = await estClients(local, await scatteredDevices(local, 2 * count));
         const signal = AbortSignal.timeout(LONGEST_MILLISECONDS);
         async function perSecond(number: number, atOnce: number): Promise<number> {
           const [begun, ends] = [performance.now(), [] as number[]];

@@ -3,16 +3,11 @@
  * enrol at the P-256 port and at the other one, in alternating rounds. The time that the validators use without requests
  * is subtracted from both, since it would bring the ratio closer to 1.
  */
-import { X509Certificate } from "node:crypto";
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
-
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
-import { provideIssuer, publicFolder } from "../../src/local/local-issuer.js";
 import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
 import type { OffchainFigure } from "../figure.js";
-import { type EstPort, estRequests } from "./est-requests.js";
-import { silent, withMesh } from "./local-mesh.js";
+import { estPort, estRequests, twinPort } from "./est-requests.js";
+import { withMesh } from "./local-mesh.js";
 import { serversTime } from "./processor-time.js";
 
 const VALIDATORS = 4;
@@ -20,12 +15,7 @@ const VALIDATORS = 4;
 const ROUNDS = { number: 4, certificates: 30, clients: 4 } as const;
 
 async function ratio(local: LocalMesh): Promise<number> {
-  await provideIssuer(local, silent);
-  const root = new X509Certificate(await readFile(join(publicFolder(local.workspace), "p256-root.pem"))).raw;
-  const ports: readonly EstPort[] = [
-    { name: "est", root: local.operator.root.certificate },
-    { name: "estP256", root },
-  ];
+  const ports = [estPort(local), await twinPort(local)];
   const requests = await estRequests(local, ports.length * ROUNDS.number * ROUNDS.certificates);
   const timed = await serversTime(local.running.validators.map(({ pid }) => pid));
   const sums = ports.map((port) => ({ port, processor: 0 }));

@@ -47,23 +47,30 @@ export function timeOf(pids: readonly number[]): Measured {
 /** Validators work at each block, a second apart, and at each head. */
 const IDLE_SECONDS = 5;
 
-/** Returns a function that measures the processor time of these processes alone, less that which they use when idle. */
-export async function serversTime(pids: readonly number[]): Promise<Measured> {
-  const now = async (): Promise<number> =>
-    (await Promise.all(pids.map(processorTime))).reduce((sum, time) => sum + time);
-  const during = async (work: () => Promise<unknown>): Promise<{ used: number; took: number }> => {
+/** Returns a function that measures the processor time of each of these processes, less that which it uses when idle. */
+export async function eachServersTime(
+  pids: readonly number[],
+): Promise<(work: () => Promise<unknown>) => Promise<number[]>> {
+  const now = (): Promise<number[]> => Promise.all(pids.map(processorTime));
+  const during = async (work: () => Promise<unknown>): Promise<{ used: number[]; took: number }> => {
     const before = await now();
     const took = await seconds(async () => void (await work()));
-    return { used: (await now()) - before, took };
+    return { used: (await now()).map((time, i) => time - (before[i] as number)), took };
   };
   // The least of three, since a server may still be busy with its start.
-  let idle = Infinity;
+  let idle = pids.map(() => Infinity);
   for (let turn = 0; turn < 3; turn++) {
     const { used, took } = await during(() => sleep(IDLE_SECONDS * 1_000));
-    idle = Math.min(idle, used / took);
+    idle = idle.map((least, i) => Math.min(least, (used[i] as number) / took));
   }
   return async (work) => {
     const { used, took } = await during(work);
-    return used - idle * took;
+    return used.map((time, i) => time - (idle[i] as number) * took);
   };
+}
+
+/** Like `eachServersTime`, for their sum. */
+export async function serversTime(pids: readonly number[]): Promise<Measured> {
+  const timed = await eachServersTime(pids);
+  return async (work) => (await timed(work)).reduce((sum, time) => sum + time);
 }

@@ -1,5 +1,5 @@
 /** Devices of a new fleet with all data that they need to enrol. */
-import { type KeyObject, randomBytes } from "node:crypto";
+import type { KeyObject } from "node:crypto";
 import { join } from "node:path";
 
 import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
@@ -9,7 +9,12 @@ import { DEVICE_SCOPE, FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { grantRegistrar } from "../../src/local/registrar.js";
 import type { BatchFolder } from "../../src/ca/client/registrar/batch-folder.js";
-import { provisionBatch, range, writeProvisioning } from "../../src/ca/client/registrar/factory.js";
+import {
+  type ProvisioningContext,
+  provisionBatch,
+  range,
+  writeProvisioning,
+} from "../../src/ca/client/registrar/factory.js";
 import { nextBase, registerFleet } from "../../src/ca/client/registrar/registrar.js";
 import { type RegistrarFolder, batchesFolder } from "../../src/ca/client/registrar/registrar-folder.js";
 import { withSender } from "../../src/committee/client/ledger.js";
@@ -22,35 +27,27 @@ export interface ProvisionedDevice {
   readonly provisioning: Provisioning;
 }
 
-/** Devices in a word of the revocation list. Validators prove a word once for all of them, which real fleets seldom allow. */
-const WORD = 256;
-
-/** Registers a batch with `count` devices with P-256 keys, each in another word of the revocation list. */
-export async function provisionDevices(local: LocalMesh, count: number): Promise<readonly ProvisionedDevice[]> {
-  return (await provisionFleet(local, count, WORD)).devices;
+/** Returns the values of a mesh that its devices are given. */
+export async function contextOf({ ledger, mesh, validators }: LocalMesh): Promise<ProvisioningContext> {
+  return {
+    mesh,
+    periodSeconds: Number((await ledger.contracts.anchor.parameters()).certificatePeriodSeconds),
+    validators: (await validators()).members.map(({ endpoint }) => endpoint),
+  };
 }
 
-/** Registers devices whose indexes are `distance` apart, and also returns the batch and its registrar. */
+/** Registers consecutive devices with P-256 keys as a registrar does, and also returns the batch and its registrar. */
 export async function provisionFleet(
   local: LocalMesh,
   count: number,
-  distance = 1,
 ): Promise<{ devices: readonly ProvisionedDevice[]; batch: BatchFolder; registrar: RegistrarFolder }> {
-  const { workspace, ledger, mesh } = local;
+  const { workspace, ledger } = local;
   const registrar = await grantRegistrar(local, FLEET_POLICY.scopes, silent);
-  const { members } = await local.validators();
-  const context = {
-    mesh,
-    periodSeconds: Number((await ledger.contracts.anchor.parameters()).certificatePeriodSeconds),
-    validators: members.map(({ endpoint }) => endpoint),
-  };
+  const context = await contextOf(local);
   const keys = range(count).map(() => generateDeviceKey(KEY_TYPE.p256));
-  const positions = range(count).map((i) => i * distance);
-  // Devices between them never enrol.
-  const others = () => range(distance - 1).map(() => ({ type: KEY_TYPE.ed25519, bytes: randomBytes(32) }));
   const provisioned = await provisionBatch(join(batchesFolder(registrar), "clients"), {
     ...context,
-    lots: [{ join: "identity-key", publicKeys: keys.flatMap((key) => [softwareIdentity(key).key, ...others()]) }],
+    lots: [{ join: "identity-key", publicKeys: keys.map((key) => softwareIdentity(key).key) }],
     base: await nextBase(ledger),
     deviceClass: 0,
     scope: DEVICE_SCOPE,
@@ -59,15 +56,15 @@ export async function provisionFleet(
     devicePassphrase: workspace.passphrase,
     sealer: registrar.sealer,
     deviceCost: LIGHT_KDF,
-    deliveries: distance === 1 ? count : 0,
+    deliveries: count,
   });
   const { batch } = await withSender(ledger.endpoint, registrar.wallet, (sender) =>
     registerFleet(ledger, sender, provisioned, { policy: FLEET_POLICY }),
   );
-  await writeProvisioning(batch.file, await batch.records(), batch.facts, context, positions);
+  await writeProvisioning(batch.file, await batch.records(), batch.facts, context, range(count));
   const devices = await Promise.all(
     keys.map(async (privateKey, i) => {
-      const path = batch.file("devices", String(positions[i]), "provisioning.json");
+      const path = batch.file("devices", String(i), "provisioning.json");
       return { privateKey, provisioning: await readProvisioning(path) };
     }),
   );

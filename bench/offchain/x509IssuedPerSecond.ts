@@ -21,7 +21,7 @@ async function overCfssl(clients: number): Promise<number> {
   const threads = Array.from({ length: clients }, () => new Worker(file));
   try {
     const ports = await Promise.all(threads.map(async (thread) => (await once(thread, "message"))[0] as number));
-    return await withCfssl(false, (ask) => {
+    return await withCfssl((ask) => {
       const from = (servers: readonly (number | undefined)[]) => async (): Promise<void> => {
         await Promise.all(
           servers.map(async (port) => {
