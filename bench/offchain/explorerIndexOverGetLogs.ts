@@ -19,7 +19,7 @@ function sourceOf(chain: Chain): Source {
     hashOf: (number) => chain.hashOf(number),
     blocks: (from, to) => chain.blocks(from, to),
     logs: (addresses, from, to) => chain.logs(addresses, from, to),
-    receipts: (hashes) => chain.receipts(hashes),
+    receipts: (hashes, block) => chain.receipts(hashes, block),
   };
 }
 

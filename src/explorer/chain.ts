@@ -5,6 +5,7 @@ import { sendAll } from "../base/ledger/batch.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
 import { LedgerError } from "../base/ledger/errors.js";
 import { LedgerSource, type LedgerLog, hexNumber } from "../base/ledger/source.js";
+import { expectNotPruned } from "../base/ledger/node-history.js";
 
 export interface ChainTransaction {
   readonly hash: string;
@@ -56,6 +57,7 @@ export class Chain {
     const lists = numbers.map((number) => [hexNumber(number), true]);
     const answers = await sendAll(this.endpoint, "eth_getBlockByNumber", lists);
     const end = answers.indexOf(null);
+    if (end >= 0) await expectNotPruned(this.endpoint, from + end, "it returns no such block");
     const blocks = answers.slice(0, end < 0 ? answers.length : end).map((answer, i) => {
       const block = blockOf(answer, this.endpoint.label);
       if (block.number === from + i) return block;
@@ -84,11 +86,15 @@ export class Chain {
   }
 
   /**
-   * Receipts of transactions, in order. @throws LedgerError `behind` if the node does not have one (yet, or any longer)
+   * Receipts of transactions, in order.
+   * @param block the earliest that has one of them
+   * @throws LedgerError `behind` if the node does not have one yet, `history-missing` if it has dropped it
    */
-  async receipts(hashes: readonly string[]): Promise<readonly Receipt[]> {
+  async receipts(hashes: readonly string[], block: number): Promise<readonly Receipt[]> {
     const lists = hashes.map((hash) => [hash]);
     const answers = await sendAll(this.endpoint, "eth_getTransactionReceipt", lists);
+    const absent = hashes[answers.indexOf(null)];
+    if (absent !== undefined) await expectNotPruned(this.endpoint, block, `it returns no receipt for ${absent}`);
     return answers.map((answer, i) => receiptOf(answer, String(hashes[i]), this.endpoint.label));
   }
 }

@@ -18,6 +18,8 @@ import { type RegistrarFolder, openSharedRegistrar } from "../ca/client/registra
 import { type CommandContext, action } from "../cli/shared/command.js";
 import { checkedRpc } from "../cli/shared/options.js";
 import { withRegistrar } from "../cli/shared/sessions.js";
+import { USUAL_RETAINED } from "./retention.js";
+import { parseCount } from "../base/runtime/option-values.js";
 
 interface ExplorerCommandOptions {
   readonly rpc?: string;
@@ -27,6 +29,7 @@ interface ExplorerCommandOptions {
   readonly attestationLog?: string;
   readonly mesh?: string;
   readonly fromBlock?: string;
+  readonly retain: string;
   readonly listen: string;
   readonly inMemory?: boolean;
   readonly labels?: string;
@@ -36,6 +39,8 @@ interface ExplorerCommandOptions {
 }
 
 const ROLE = "explorer";
+/** More than a reorganisation replaces. */
+const LEAST_RETAINED = 1_000;
 export const DEFAULT_LISTEN = "127.0.0.1:8480";
 
 export function register(group: Command): void {
@@ -49,6 +54,7 @@ export function register(group: Command): void {
     .option("--mesh <file>", "the mesh file (mesh.json), instead of --rpc and --anchor")
     .option("--ws <url>", "WebSocket that announces new blocks (default: the address of --rpc as WebSocket)")
     .option("--from-block <number>", "first block to index (default: the mesh file's, else 0)")
+    .option("--retain <count>", "newest idle blocks, heads and checkpoints to keep of each", String(USUAL_RETAINED))
     .option("--listen <host:port>", "address to listen on", DEFAULT_LISTEN)
     .option("--in-memory", "keep the index in memory only")
     .option("--labels <file>", "JSON with your names for validators, tenants and fleets")
@@ -139,6 +145,7 @@ async function serve(
   registrar: RegistrarFolder | undefined,
 ): Promise<void> {
   const { host, port } = parseEndpoint(options.listen);
+  const retained = parseCount(options.retain, "--retain", 1e9, LEAST_RETAINED);
   const labels = options.labels === undefined ? undefined : await readLabels(options.labels);
   const alerts = options.alerts === undefined ? undefined : await readAlerts(options.alerts);
   const metrics = (options.metrics ?? []).map(checkedMetrics);
@@ -157,6 +164,7 @@ async function serve(
       ...target,
       host,
       port,
+      retained,
       onStatus: tell,
       ...(options.ws === undefined ? {} : { webSocket: options.ws }),
       ...(folder === undefined ? {} : { folder }),

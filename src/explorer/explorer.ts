@@ -32,6 +32,8 @@ export interface ExplorerOptions extends CompanionAddresses {
   readonly chainId: bigint;
   /** First block of the index: no event of the mesh may be older. */
   readonly firstBlock?: number;
+  /** Number of newest blocks, heads and checkpoints to keep. */
+  readonly retained?: number | undefined;
   /** Folder of the index; in memory if not given. */
   readonly folder?: Pick<DataFolder, "file">;
   /** Default: loopback. */
@@ -83,6 +85,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     database,
     views,
     firstBlock,
+    retained: options.retained,
     companions: companionsOf(options),
     pollMs,
     onChange(status, events) {

@@ -28,6 +28,7 @@ export interface FollowerOptions {
   readonly database: Database;
   readonly views: readonly ViewServer[];
   readonly firstBlock: number;
+  readonly retained?: number | undefined;
   readonly pollMs: number;
   /** Called after each change of status and each update. */
   onChange(status: IndexStatus, events: readonly IndexedEvent[]): void;
@@ -145,7 +146,7 @@ export class Follower {
 
   async #ready(): Promise<Indexer> {
     if (this.#indexer !== undefined) return this.#indexer;
-    const { endpoint, anchor, database, views, firstBlock } = this.#options;
+    const { endpoint, anchor, database, views, firstBlock, retained } = this.#options;
     const places = await placesOf(anchor, endpoint.provider);
     this.#isMoving = places.next !== undefined;
     const known = await contractsOf(places, endpoint, this.#options.companions);
@@ -160,7 +161,7 @@ export class Follower {
     writeMeta(database, ROOT_KEY, rootKey);
     this.#mesh = meshOf(known, views);
     const { decoder } = this.#mesh;
-    this.#indexer = new Indexer({ chain: this.#chain, database, decoder, views: this.#mesh.views, firstBlock });
+    this.#indexer = new Indexer({ chain: this.#chain, database, decoder, views: this.#mesh.views, firstBlock, retained });
     return this.#indexer;
   }
 

@@ -15,6 +15,7 @@ import { DEPLOYMENT, purposeOf } from "./purposes.js";
 import { forgetAbove, rowNumber } from "./schema.js";
 import type { Value } from "../base/runtime/sqlite.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
+import { USUAL_RETAINED, removeRoutine } from "./retention.js";
 
 export interface IndexerOptions {
   readonly chain: Pick<Chain, "head" | "hashOf" | "blocks" | "logs" | "receipts">;
@@ -23,6 +24,8 @@ export interface IndexerOptions {
   readonly views: readonly ViewServer[];
   /** First block that can have events of the mesh. */
   readonly firstBlock: number;
+  /** Number of newest blocks, heads and checkpoints to keep (`retention.ts`). */
+  readonly retained?: number | undefined;
 }
 
 /** Result of a step. */
@@ -40,12 +43,16 @@ export interface Advance {
 
 /** Maximum number of blocks in a step, if the node accepts as many. */
 const MAXIMUM_RANGE = 512;
+/** Old rows are removed in this many steps, by one of which the index exceeds its limit. */
+const TRIMS = 8;
 const SECONDS_PER_DAY = 86_400;
 
 export class Indexer {
   readonly #options: IndexerOptions;
   readonly #ranges = new BlockRanges(MAXIMUM_RANGE);
   #requested: Requested | undefined;
+  /** The tip at which old rows were last removed. */
+  #trimmedAt = 0;
 
   constructor(options: IndexerOptions) {
     this.#options = options;
@@ -85,7 +92,16 @@ export class Indexer {
     const next = from + linked.length;
     if (linked.length > 0 && linked.length === fetched.blocks.length && next <= head) this.#request(next, head);
     const events = this.#write(linked, fetched);
+    this.#trim(next - 1);
     return { blocks: linked.length, events, newest: linked.at(-1), wentBackTo: undefined, head };
+  }
+
+  #trim(tip: number): void {
+    const { database, views, retained = USUAL_RETAINED } = this.#options;
+    if (Math.abs(tip - this.#trimmedAt) < retained / TRIMS) return;
+    this.#trimmedAt = tip;
+    removeRoutine(database, tip, retained);
+    for (const view of views) view.trim?.(database, this.tip()?.time ?? 0);
   }
 
   /** Blocks from `from` on, which may have been requested in advance. */
@@ -116,9 +132,11 @@ export class Indexer {
     let common = -1;
     while (low <= high) {
       const middle = low + ((high - low) >> 1);
-      const known = database.get<{ hash: string }>("SELECT hash FROM blocks WHERE number = ?", middle)?.hash;
-      if (known !== undefined && (await chain.hashOf(middle)) === known) {
-        common = middle;
+      // Old blocks without activity were removed.
+      const sql = "SELECT number, hash FROM blocks WHERE number <= ? ORDER BY number DESC LIMIT 1";
+      const known = database.get<{ number: number; hash: string }>(sql, middle);
+      if (known !== undefined && (await chain.hashOf(known.number)) === known.hash) {
+        common = known.number;
         low = middle + 1;
       } else high = middle - 1;
     }
@@ -147,7 +165,7 @@ export class Indexer {
       .flatMap(({ transactions }) => transactions)
       .filter(({ hash, to: called }) => called === undefined || withLogs.has(hash) || decoder.contractAt(called))
       .map(({ hash }) => hash);
-    const receipts = await chain.receipts(ours);
+    const receipts = await chain.receipts(ours, from);
     return { blocks, logs, receipts: new Map(receipts.map((receipt, i) => [String(ours[i]), receipt])) };
   }
 

@@ -168,14 +168,14 @@ function rangeOf(database: Database, query: Query, counts: "rows" | "blocks" | u
   return { start: from === undefined ? 0 : placeOf(from), end: to === undefined ? Infinity : placeOf(to) };
 }
 
-/** Number of the first block that is not older than `time`; by bisection, since times grow with the numbers. */
+/** Number of the first block that is not older than `time`; by bisection, since times grow with the numbers. A removed block counts as the next. */
 export function blockSince(database: Database, time: number): number {
   const end = (which: "min" | "max"): number | null | undefined =>
     database.get<{ number: number | null }>(`SELECT ${which}(number) AS number FROM blocks`)?.number;
   let [low, high] = [end("min") ?? 0, (end("max") ?? -1) + 1];
   while (low < high) {
     const middle = low + ((high - low) >> 1);
-    const block = database.get<{ time: number }>("SELECT time FROM blocks WHERE number = ?", middle);
+    const block = database.get<{ time: number }>("SELECT time FROM blocks WHERE number >= ? ORDER BY number LIMIT 1", middle);
     if ((block?.time ?? 0) < time) low = middle + 1;
     else high = middle;
   }

@@ -99,6 +99,8 @@ export interface ViewServer {
   noteSenders?(database: Database, newest: ReadonlyMap<string, number>): void;
   /** Removes data from blocks above `block`. */
   forgetAbove?(database: Database, block: number): void;
+  /** Removes old data that grows with time alone. @param time of the newest block */
+  trim?(database: Database, time: number): void;
   readonly routes: readonly ViewRoute[];
   /** Results for a search text. */
   search?(context: ViewContext, text: string): readonly Found[];

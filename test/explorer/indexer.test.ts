@@ -15,7 +15,7 @@ const T = 1_700_000_000;
 
 describe("an index", () => {
   /** All rows by table, of an index that finds at most `step` new blocks at a time. */
-  async function indexed(mesh: StagedMesh, step: number): Promise<Map<string, unknown[]>> {
+  async function indexed(mesh: StagedMesh, step: number, retained?: number): Promise<Map<string, unknown[]>> {
     const database = await Database.open(":memory:");
     try {
       const views = await loadViews();
@@ -24,7 +24,7 @@ describe("an index", () => {
       const end = await mesh.chain.head();
       let head = 0;
       const chain = { ...mesh.chain, head: async () => head };
-      const indexer = new Indexer({ chain, database, decoder: new Decoder(ADDRESSES), views, firstBlock: 1 });
+      const indexer = new Indexer({ chain, database, decoder: new Decoder(ADDRESSES), views, firstBlock: 1, retained });
       while (head < end) {
         head = Math.min(end, head + step);
         while ((await indexer.advance()).blocks > 0);
@@ -52,6 +52,20 @@ describe("an index", () => {
     const built = await indexed(mesh, 10_000);
     expect(followed.get("events")).to.have.length.above(50);
     for (const [table, rows] of followed) expect(built.get(table), table).to.deep.equal(rows);
+  });
+
+  it("keeps only the newest heads and idle blocks, and everything else", async () => {
+    const rowsWith = async (heads: number): Promise<Map<string, unknown[]>> => {
+      const mesh = new StagedMesh().found(T).handOver(T + 10).certify(T + 21).registerFleets(T + 22, 1, 300);
+      mesh.revoke(T + 25, [3]).heads(T + 30, T + 30 + heads * 10);
+      for (let i = 0; i < heads; i++) mesh.at(mesh.time + 1);
+      return indexed(mesh, 10_000, 8);
+    };
+    const [young, old] = [await rowsWith(40), await rowsWith(160)];
+    const names = (old.get("events") as { name: string }[]).map(({ name }) => name);
+    expect(names.filter((name) => name === "HeadPosted")).to.have.length(8);
+    expect(names).to.include.members(["GenesisAccepted", "OfficeTaken", "BatchAppended", "Revoked"]);
+    for (const [table, rows] of young) expect(old.get(table), table).to.have.length(rows.length);
   });
 
   it("waits if its newest block is on the chain, and the node's next one does not follow it", async () => {

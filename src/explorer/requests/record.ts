@@ -27,6 +27,7 @@ export interface RecordOptions {
 const DEFAULT_EVERY = 30_000;
 const MAXIMUM_BYTES = 4 << 20;
 const HOUR = 3_600;
+const KEPT_SECONDS = 5 * 366 * 24 * HOUR;
 const TABLES = `
 CREATE TABLE IF NOT EXISTS hours (
   time INTEGER PRIMARY KEY, answers REAL NOT NULL, seconds REAL NOT NULL, timed REAL NOT NULL
@@ -121,6 +122,7 @@ export class RequestRecord {
         added.seconds,
         added.timed,
       );
+      database.run("DELETE FROM hours WHERE time < ?", this.#options.now() - KEPT_SECONDS);
     });
   }
 }

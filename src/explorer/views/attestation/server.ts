@@ -16,8 +16,7 @@ import {
   TABLES,
   applyToAttestation,
   forgetAttestationAbove,
-  nextUnread,
-} from "./table.js";
+  nextUnread, trimRecords } from "./table.js";
 import {
   type AttestationTotals,
   type BatchLine,
@@ -115,6 +114,7 @@ export const view: ViewServer = {
   present: (addresses) => "attestations" in addresses,
   apply: applyToAttestation,
   forgetAbove: forgetAttestationAbove,
+  trim: trimRecords,
   routes: [
     {
       path: "/attestation",

@@ -34,6 +34,8 @@ CREATE INDEX IF NOT EXISTS attestationRecordsFailed ON attestationRecords (id) W
 CREATE INDEX IF NOT EXISTS attestationRecordsByPolicy ON attestationRecords (policy, device, expires) WHERE isNewest = 1 AND reason = 0;
 `;
 
+const RECORD_SECONDS = 90 * 86_400;
+
 export interface RecordRow {
   readonly id: number;
   readonly device: number;
@@ -124,6 +126,11 @@ export function forgetAttestationAbove(database: Database, block: number): void 
   database.run("UPDATE appraisalPolicies SET until = NULL WHERE until > ?", block);
 }
 
+/** Removes records that have been replaced by newer ones of their device, and expired long ago. */
+export function trimRecords(database: Database, time: number): void {
+  database.run("DELETE FROM attestationRecords WHERE isNewest = 0 AND expires < ?", time - RECORD_SECONDS);
+}
+
 /** The oldest batch above `number` whose records are not in the index. */
 export function nextUnread(database: Database, number: number): BatchRow | undefined {
   const sql = "SELECT * FROM attestationBatches WHERE isRead = 0 AND number > ? ORDER BY number LIMIT 1";
@@ -163,7 +170,8 @@ function compareRecords(database: Database, device: number): void {
   let before: RecordRow | undefined;
   for (const [i, row] of rows.entries()) {
     const isSame = (one: RecordRow): boolean => (one.reason === 0) === (row.reason === 0) && one.expires >= row.issued;
-    const since = before !== undefined && isSame(before) ? before.since : row.issued;
+    // The oldest record keeps a time that records before it have set: they were removed.
+    const since = before === undefined ? row.since || row.issued : isSame(before) ? before.since : row.issued;
     const isNewest = i === rows.length - 1 ? 1 : 0;
     if (since !== row.since || isNewest !== row.isNewest) {
       database.run("UPDATE attestationRecords SET since = ?, isNewest = ? WHERE id = ?", since, isNewest, row.id);

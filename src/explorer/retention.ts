@@ -1,0 +1,45 @@
+/**
+ * Limits the index. Blocks without activity, heads and checkpoints grow with time alone and are nearly all of its rows,
+ * so only the newest are kept. SQLite uses the freed pages again.
+ */
+import type { Database } from "./database.js";
+import { readMeta, rowNumber, writeMeta } from "./schema.js";
+
+/** Number of newest blocks, heads and checkpoints that are kept: two years of a head every ten minutes. */
+export const USUAL_RETAINED = 100_000;
+/** Name of the block below which heads and checkpoints were removed. */
+const REMOVED_BELOW = "removedBelow";
+const ROUTINE = [
+  ["HeadPosted", "postHead"],
+  ["CheckpointPosted", "postCheckpoint"],
+] as const;
+
+/** @param tip number of the newest block */
+export function removeRoutine(database: Database, tip: number, retained: number): void {
+  database.transaction(() => {
+    for (const [name, method] of ROUTINE) {
+      const sql = "SELECT block FROM events WHERE name = ? ORDER BY id DESC LIMIT 1 OFFSET ?";
+      const block = database.get<{ block: number }>(sql, name, retained - 1)?.block;
+      if (block !== undefined) removePostings(database, name, method, block);
+    }
+    database.run("DELETE FROM blocks WHERE number <= ? AND ours = 0 AND events = 0", tip - retained);
+  });
+}
+
+/** Removes the events with a name before a block, and the transactions with a method, also failed ones. */
+function removePostings(database: Database, name: string, method: string, before: number): void {
+  const from = Number(readMeta(database, `${REMOVED_BELOW} ${name}`) ?? 0);
+  const ids = [rowNumber(from, 0, "transaction"), rowNumber(before, 0, "transaction")] as const;
+  for (const [table, condition, value, counter] of [
+    ["events", "name = ?", name, "events"],
+    ["transactions", "method = ?", method, "ours"],
+  ] as const) {
+    const rows = `FROM ${table} WHERE id >= ? AND id < ? AND ${condition}`;
+    for (const { id, block } of database.all<{ id: number; block: number }>(`SELECT id, block ${rows}`, ...ids, value)) {
+      database.run(`UPDATE blocks SET ${counter} = ${counter} - 1 WHERE number = ?`, block);
+      database.run("DELETE FROM mentions WHERE block = ? AND id = ?", block, id);
+    }
+    database.run(`DELETE ${rows}`, ...ids, value);
+  }
+  writeMeta(database, `${REMOVED_BELOW} ${name}`, String(before));
+}
