@@ -161,7 +161,14 @@ export class Follower {
     writeMeta(database, ROOT_KEY, rootKey);
     this.#mesh = meshOf(known, views);
     const { decoder } = this.#mesh;
-    this.#indexer = new Indexer({ chain: this.#chain, database, decoder, views: this.#mesh.views, firstBlock, retained });
+    this.#indexer = new Indexer({
+      chain: this.#chain,
+      database,
+      decoder,
+      views: this.#mesh.views,
+      firstBlock,
+      retained,
+    });
     return this.#indexer;
   }
 

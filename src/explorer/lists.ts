@@ -175,7 +175,10 @@ export function blockSince(database: Database, time: number): number {
   let [low, high] = [end("min") ?? 0, (end("max") ?? -1) + 1];
   while (low < high) {
     const middle = low + ((high - low) >> 1);
-    const block = database.get<{ time: number }>("SELECT time FROM blocks WHERE number >= ? ORDER BY number LIMIT 1", middle);
+    const block = database.get<{ time: number }>(
+      "SELECT time FROM blocks WHERE number >= ? ORDER BY number LIMIT 1",
+      middle,
+    );
     if ((block?.time ?? 0) < time) low = middle + 1;
     else high = middle;
   }

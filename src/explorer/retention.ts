@@ -35,7 +35,11 @@ function removePostings(database: Database, name: string, method: string, before
     ["transactions", "method = ?", method, "ours"],
   ] as const) {
     const rows = `FROM ${table} WHERE id >= ? AND id < ? AND ${condition}`;
-    for (const { id, block } of database.all<{ id: number; block: number }>(`SELECT id, block ${rows}`, ...ids, value)) {
+    for (const { id, block } of database.all<{ id: number; block: number }>(
+      `SELECT id, block ${rows}`,
+      ...ids,
+      value,
+    )) {
       database.run(`UPDATE blocks SET ${counter} = ${counter} - 1 WHERE number = ?`, block);
       database.run("DELETE FROM mentions WHERE block = ? AND id = ?", block, id);
     }

@@ -56,7 +56,11 @@ describe("an index", () => {
 
   it("keeps only the newest heads and idle blocks, and everything else", async () => {
     const rowsWith = async (heads: number): Promise<Map<string, unknown[]>> => {
-      const mesh = new StagedMesh().found(T).handOver(T + 10).certify(T + 21).registerFleets(T + 22, 1, 300);
+      const mesh = new StagedMesh()
+        .found(T)
+        .handOver(T + 10)
+        .certify(T + 21)
+        .registerFleets(T + 22, 1, 300);
       mesh.revoke(T + 25, [3]).heads(T + 30, T + 30 + heads * 10);
       for (let i = 0; i < heads; i++) mesh.at(mesh.time + 1);
       return indexed(mesh, 10_000, 8);

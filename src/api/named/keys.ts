@@ -63,3 +63,5 @@ export type { HeldSubkey } from "../../custody/core/subkeys.js";
 export type { CompleteRecord } from "../../custody/core/succession.js";
 export type { Observation, Outcome, Trust, TrustInputs } from "../../custody/core/trust.js";
 export type { WeighedCustodian, WeightInputs } from "../../custody/core/weights.js";
+export type { CopyHolders, DirectoryCopies } from "../../custody/client/directory-copies.js";
+export type { DirectoryCopy } from "../../custody/core/directory-copy.js";

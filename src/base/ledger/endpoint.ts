@@ -247,7 +247,7 @@ export class Endpoint {
     const isOld = async (): Promise<boolean> =>
       block !== undefined && block < Number(await this.#call("eth_blockNumber", [])) - LAG_BLOCKS;
     if (reported === "perhaps" ? await isOld() : reported) {
-      throw historyMissing(this, block, `it refused ${method} with "${said}"`, refusal);
+      throw historyMissing(this, block, `it refused ${method} with "${said}"`, { cause: refusal });
     }
   }
 

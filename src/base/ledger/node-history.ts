@@ -67,9 +67,15 @@ function showsLogs(header: Header | null | undefined): boolean {
  * Tells data that a node has dropped from data that it has not received yet.
  * @throws LedgerError `history-missing` if the block is far below the node's head
  */
-export async function expectNotPruned(endpoint: Endpoint, block: number, evidence: string): Promise<void> {
+export async function expectNotPruned(
+  endpoint: Endpoint,
+  block: number,
+  evidence: string,
+  advice?: string,
+): Promise<void> {
   const head = Number(await endpoint.send("eth_blockNumber"));
-  if (block < head - LAG_BLOCKS) throw historyMissing(endpoint, block, `${evidence}, and is at block ${head}`);
+  if (block < head - LAG_BLOCKS)
+    throw historyMissing(endpoint, block, `${evidence}, and is at block ${head}`, { advice });
 }
 
 export interface NodeHistory {

@@ -33,11 +33,11 @@ export function historyMissing(
   { label }: { readonly label: string },
   block: number | undefined,
   evidence: string,
-  cause?: unknown,
+  { cause, advice }: { readonly cause?: unknown; readonly advice?: string | undefined } = {},
 ): LedgerError {
   const part = block === undefined ? "old history" : `the history of block ${block}`;
   const message = `the ledger endpoint ${label} lacks ${part}: ${evidence}`;
-  return new LedgerError("history-missing", message, { endpoint: label, block }, cause);
+  return new LedgerError("history-missing", message, { endpoint: label, block }, cause, advice);
 }
 
 export function isHistoryMissing(error: unknown): error is LedgerError {

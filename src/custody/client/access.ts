@@ -6,6 +6,7 @@ import { DirectoryClient } from "./directory-client.js";
 import { storeSuccessors } from "./following.js";
 import { openKeys } from "./key-folder.js";
 import { TrustBook } from "./trust-book.js";
+import { DirectoryCopies } from "./directory-copies.js";
 
 export interface OpenAccess extends KeyAccess {
   /** Ends connections at once, and resolves when everything is saved. */
@@ -23,7 +24,12 @@ export async function openAccess(path: string, passphrase: string): Promise<Open
     return trust.save();
   };
   if (ledger === undefined) return { ...connected({ folder, custodians }), close };
-  const directory = new DirectoryClient({ ...ledger, identity, folder: directories });
+  const directory = new DirectoryClient({
+    ...ledger,
+    identity,
+    folder: directories,
+    copies: copiesAt({ folder, custodians }),
+  });
   return {
     ...connected({ folder, custodians, directory }),
     close() {
@@ -31,6 +37,14 @@ export async function openAccess(path: string, passphrase: string): Promise<Open
       return close();
     },
   };
+}
+
+/** Returns the copies of directories at the custodians of a folder's keys. */
+export function copiesAt({ folder, custodians }: Pick<KeyAccess, "folder" | "custodians">): DirectoryCopies {
+  return new DirectoryCopies({
+    plans: async () => (await folder.all()).flatMap(({ record }) => record?.plan ?? []),
+    exchange: (target, copy) => custodians.exchangeCopy(target, copy),
+  });
 }
 
 /** Has the folder compare records with the ledger, and take later ones from custodians. */

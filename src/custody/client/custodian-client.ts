@@ -51,6 +51,7 @@ import { Operations } from "./operations.js";
 import { Ordering } from "./ordering.js";
 import { PART_MILLISECONDS } from "./share-rounds.js";
 import type { TrustBook } from "./trust-book.js";
+import { COPY_BYTES, type DirectoryCopy, decodeDirectoryCopy, encodeDirectoryCopy } from "../core/directory-copy.js";
 
 /** Dealing takes seconds of work where custodians hold many shares. */
 const RUN_MILLISECONDS = 60_000;
@@ -231,6 +232,12 @@ export class CustodianClient {
       if (more.length < SUBKEYS_PAGE) break;
     }
     return held;
+  }
+
+  /** Stores a copy of a customer's directory, or fetches it. */
+  async exchangeCopy(target: Target, copy: DirectoryCopy): Promise<DirectoryCopy> {
+    const request = { body: encodeDirectoryCopy(copy), maximumAnswerBytes: COPY_BYTES, timeoutMilliseconds: 3_000 };
+    return decodeDirectoryCopy(await this.#connections.post(target, CUSTODY_PATH.copy, request));
   }
 
   /** The log of a key at one custodian, unverified. */

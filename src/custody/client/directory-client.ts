@@ -33,6 +33,7 @@ import { askPatiently, gatherSwarmSignature, openValidators } from "../../commit
 import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { withDigest } from "./listed-records.js";
+import type { DirectoryCopies } from "./directory-copies.js";
 
 export interface DirectoryOptions {
   readonly mesh: DirectoryMesh;
@@ -46,6 +47,8 @@ export interface DirectoryOptions {
   readonly patience?: number;
   /** Versions that one call of `list` may put on the ledger. Default: 64. */
   readonly maximumUpdates?: number;
+  /** Custodians that keep a copy of the directory. */
+  readonly copies?: DirectoryCopies;
   /** Has the swarm sign an encoded update. */
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
@@ -74,11 +77,13 @@ export class DirectoryClient {
   readonly #options: DirectoryOptions;
   readonly #signBySwarm: NonNullable<DirectoryOptions["signBySwarm"]>;
   #waitsUntil: number | undefined;
+  /** The version of the directory that custodians have got last. */
+  #copied: number | undefined;
 
   constructor(options: DirectoryOptions) {
     const { mesh } = options;
     this.#options = options;
-    this.reader = new DirectoryReader(mesh, options.folder);
+    this.reader = new DirectoryReader(mesh, options.folder, options.copies);
     this.#signBySwarm = options.signBySwarm ?? ((...request) => signBySwarm(mesh, ...request));
   }
 
@@ -91,11 +96,14 @@ export class DirectoryClient {
   async list(complete: CompleteRecord, earlier: EarlierVersions = {}): Promise<boolean> {
     // Before it is sent: the next version is compared with it, whether this process survives or not.
     await this.reader.records.keep(complete.record);
+    this.#options.copies?.note(complete.record.plan);
     const { maximumUpdates = MAXIMUM_UPDATES } = this.#options;
     for (let updates = 0; updates < maximumUpdates; updates++) {
       const listed = await this.#change((state) => this.#listNext(state, complete, earlier));
       if (listed === undefined) return false;
-      if (listed === complete) return true;
+      if (listed !== complete) continue;
+      await this.#storeCopies();
+      return true;
     }
     throw new SwarmkeepError(
       `version ${complete.record.plan.version} of the key is still not listed after ${maximumUpdates} updates`,
@@ -171,6 +179,17 @@ export class DirectoryClient {
         encodeAnchorUpdate({ ...signed, version, epoch, anchors }),
       );
     });
+    await this.#storeCopies();
+  }
+
+  /** A failure leaves older copies, which serve as long as nodes have the events after them. */
+  async #storeCopies(): Promise<void> {
+    const { copies, identity } = this.#options;
+    if (copies === undefined) return;
+    const state = await this.reader.newest(identity.pin).catch(() => undefined);
+    if (state === undefined || state.version === this.#copied) return;
+    await copies.store(identity.pin, [...state.entries.values()]);
+    this.#copied = state.version;
   }
 
   /** The swarm's epoch. */

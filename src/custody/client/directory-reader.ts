@@ -30,6 +30,10 @@ import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/a
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { ListedRecords, basesOf, withDigest } from "./listed-records.js";
+import { type DirectoryHead, type Update, updatesAfter } from "./directory-updates.js";
+import type { DirectoryCopies } from "./directory-copies.js";
+import { isHistoryMissing } from "../../base/ledger/pruning.js";
+import { expectNotPruned } from "../../base/ledger/node-history.js";
 
 /** The records of one customer at one update. */
 export interface DirectoryState {
@@ -40,13 +44,6 @@ export interface DirectoryState {
 }
 
 export type DirectoryEntry = KeyEntry & Partial<ListedEntry>;
-
-/** One update of a directory. */
-interface Update {
-  readonly records: Uint8Array;
-  readonly block: number;
-  readonly transaction: string;
-}
 
 /** `current`: the directory has this record. `other`: it has another version of the key. `unlisted`: it has none. */
 export type Listing = "current" | "other" | "unlisted";
@@ -82,11 +79,16 @@ export class DirectoryReader {
   readonly #kept = new Map<string, string>();
   readonly #mesh: DirectoryMesh;
   readonly #folder: string;
+  readonly #copies: Pick<DirectoryCopies, "note" | "fetch"> | undefined;
   readonly #endpoints: readonly Endpoint[];
   readonly #known = new Map<string, { readonly state: DirectoryState; readonly at: number }>();
 
-  /** @param folder for what was read */
-  constructor(mesh: DirectoryMesh, folder: string) {
+  /**
+   * @param folder for what was read
+   * @param copies replace events that the node has dropped
+   */
+  constructor(mesh: DirectoryMesh, folder: string, copies?: Pick<DirectoryCopies, "note" | "fetch">) {
+    this.#copies = copies;
     this.records = new ListedRecords(join(folder, "records"));
     this.#mesh = mesh;
     this.#folder = folder;
@@ -107,6 +109,7 @@ export class DirectoryReader {
   /** Returns the directory's entry for the key of a record. @throws LedgerError as `listingOf` */
   async entryOf(record: KeyRecord): Promise<DirectoryEntry | undefined> {
     const { customer, keyId } = record.plan;
+    this.#copies?.note(record.plan);
     const state = await this.#recent(customer, FRESH_MILLISECONDS);
     // The record may be newer than what was read.
     const newest = listingIn(state, record) === "current" ? state : await this.#recent(customer, 0);
@@ -204,14 +207,7 @@ export class DirectoryReader {
   async newest(customer: Uint8Array): Promise<DirectoryState> {
     const name = toHex0x(customer);
     const before = this.#known.get(name)?.state ?? (await this.#stored(name));
-    const hasVersions = [...before.entries.values()].every(({ version }) => version !== undefined);
-    const state = (hasVersions ? await this.#update(name, before) : undefined) ?? (await this.#update(name, NOTHING));
-    if (state === undefined) {
-      throw new LedgerError(
-        "bad-answer",
-        `the events of the directory ${this.#mesh.keyDirectory} do not have its root`,
-      );
-    }
+    const state = await this.#update(customer, before);
     if (state !== before) await this.#store(name, state);
     this.#known.set(name, { state, at: performance.now() });
     return state;
@@ -244,7 +240,7 @@ export class DirectoryReader {
       return await this.newest(customer);
     } catch (error) {
       const before = known?.state ?? (await this.#stored(name));
-      if (before === NOTHING || !isPassing(error)) throw error;
+      if (before === NOTHING || !(isPassing(error) || isHistoryMissing(error))) throw error;
       this.#known.set(name, { state: before, at: performance.now() });
       return before;
     }
@@ -276,53 +272,89 @@ export class DirectoryReader {
     throw new LedgerError("endpoints-disagree", `the endpoints disagree on the directory at block ${block}`, { block });
   }
 
-  /** Applies the updates after `before`; undefined if they do not lead to the root on the ledger. */
-  async #update(customer: string, before: DirectoryState): Promise<DirectoryState | undefined> {
-    const { endpoint, directory } = await this.#read(customer);
+  /**
+   * Applies the newest updates to the first state with which they lead to the root on the ledger: the known one, none,
+   * or a custodian's copy.
+   * @throws LedgerError `history-missing`, `bad-answer`
+   */
+  async #update(customer: Uint8Array, before: DirectoryState): Promise<DirectoryState> {
+    const name = toHex0x(customer);
+    const { endpoint, directory } = await this.#read(name);
     const version = Number(directory.version);
-    const updates: Uint8Array[] = [];
-    for await (const { records } of this.#updates(endpoint, customer, directory, before.version)) updates.push(records);
-    if (updates.length < version - before.version) return undefined;
-    // Several updates in one block can reach back before the known state: applying them again changes nothing.
-    const entries = new Map(before.entries);
-    for (const records of updates.toReversed()) {
-      for (const entry of decodeShortEntries(records)) entries.set(toHex0x(entry.keyId), entry);
+    let updates: Update[] = [];
+    const read = async (after: number): Promise<void> => {
+      updates = [];
+      for await (const update of this.#updates(endpoint, name, directory, after)) updates.push(update);
+    };
+    const appliedTo = async (base: Iterable<DirectoryEntry>): Promise<DirectoryState | undefined> => {
+      const later = updates.toReversed().flatMap(({ records }) => decodeShortEntries(records));
+      const entries = new Map([...base, ...later].map((entry) => [toHex0x(entry.keyId), entry]));
+      if (!hasRoot(entries, directory.rootPrefix)) return undefined;
+      await this.#keepAnchors(updates, entries);
+      return { version, entries };
+    };
+    const known = [...before.entries.values()];
+    if (before !== NOTHING && known.every((entry) => entry.version !== undefined)) {
+      await read(before.version);
+      const state = await appliedTo(known);
+      if (state !== undefined) return version === before.version && updates.length === 0 ? before : state;
     }
-    if (!hasRoot(entries, directory.rootPrefix)) return undefined;
-    return version === before.version ? before : { version, entries };
+    await read(0);
+    let state = await appliedTo([]);
+    if (state === undefined && updates.length < version) {
+      state = await appliedTo(known);
+      const copies = state === undefined ? await this.#copies?.fetch(customer) : undefined;
+      for (const copy of copies ?? []) state ??= await appliedTo(copy);
+    }
+    return state ?? this.#refuse(endpoint, directory, updates.at(-1), "its root");
   }
 
-  /** The updates after the number `after`, the newest first. Ends early if the endpoint does not have an event. */
-  async *#updates(
-    endpoint: Endpoint,
-    customer: string,
-    { version, blockNumber }: { readonly version: bigint; readonly blockNumber: bigint },
-    after: number,
-  ): AsyncGenerator<Update> {
-    const contract = this.#contract(endpoint);
-    for (let [block, missing] = [Number(blockNumber), Number(version)]; missing > after;) {
-      const events = await contract.queryFilter(contract.filters.RecordsChanged(customer), block, block);
-      const wanted = events.filter(({ args }) => Number(args.version) <= missing).toReversed();
-      for (const { args, transactionHash } of wanted)
-        yield { records: fromHex0x(args.records), block, transaction: transactionHash };
-      if (wanted.length === 0) return;
-      missing -= wanted.length;
-      block = Number(wanted.at(-1)?.args.previousBlock);
+  /** @param oldest of the updates that the node returned */
+  async #refuse(endpoint: Endpoint, newest: DirectoryHead, oldest: Update | undefined, what: string): Promise<never> {
+    const missing = oldest === undefined ? Number(newest.version) : oldest.version - 1;
+    const block = oldest?.previousBlock ?? Number(newest.blockNumber);
+    const advice =
+      "Run `swarmkeep keys rotate` on the client that owns the keys, which stores the directory at their custodians, or name a node that has this block in `rpc` of the mesh file.";
+    if (missing > 0)
+      await expectNotPruned(endpoint, block, `it does not return update ${missing} of the key directory`, advice);
+    throw new LedgerError("bad-answer", `the events of the directory ${this.#mesh.keyDirectory} do not have ${what}`);
+  }
+
+  /** Keeps the anchors in force, since audits need them after the node has dropped their events. */
+  async #keepAnchors(updates: readonly Update[], entries: DirectoryState["entries"]): Promise<void> {
+    for (const { records } of updates) {
+      for (const { id, digest } of decodeAnchors(records)) {
+        const listed = entries.get(toHex0x(id));
+        if (listed !== undefined && equalBytes(listed.digest, digest))
+          await this.records.keepAnchor(id, digest, records);
+      }
     }
+  }
+
+  #updates(endpoint: Endpoint, customer: string, newest: DirectoryHead, after: number): AsyncGenerator<Update> {
+    return updatesAfter(this.#contract(endpoint), customer, newest, { after, first: this.#mesh.deployedBlock });
   }
 
   /** Positions of a key's logs that the directory has; undefined if it has none. @throws LedgerError */
   async anchorOf({ plan }: KeyRecord): Promise<AnchoredPositions | undefined> {
     const id = anchorId(plan.keyId);
+    this.#copies?.note(plan);
     const listed = (await this.newest(plan.customer)).entries.get(toHex0x(id));
     if (listed === undefined) return undefined;
+    const anchorIn = (records: Uint8Array | undefined): AnchoredPositions | undefined =>
+      records && decodeAnchors(records).find(({ digest }) => equalBytes(digest, listed.digest));
+    const kept = anchorIn(await this.records.shortOf(id, listed.digest));
+    if (kept !== undefined) return kept;
     const customer = toHex0x(plan.customer);
     const { endpoint, directory } = await this.#read(customer);
-    for await (const { records } of this.#updates(endpoint, customer, directory, 0)) {
-      const found = decodeAnchors(records).find(({ digest }) => equalBytes(digest, listed.digest));
-      if (found !== undefined) return found;
+    let update: Update | undefined;
+    for await (update of this.#updates(endpoint, customer, directory, 0)) {
+      const found = anchorIn(update.records);
+      if (found === undefined) continue;
+      await this.records.keepAnchor(id, listed.digest, update.records);
+      return found;
     }
-    throw new LedgerError("bad-answer", `the events of the directory ${this.#mesh.keyDirectory} do not have an anchor`);
+    return this.#refuse(endpoint, directory, update, "an anchor");
   }
 
   #file(customer: string): string {

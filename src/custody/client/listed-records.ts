@@ -4,7 +4,7 @@
  *
  * ```
  * <key>/<digest>.cbor   a record
- * <key>/<digest>.short  the records of the update that listed it, if the client never had the record
+ * <key>/<digest>.short  the records of the update that listed it, if the client never had the record, or those of an anchor
  * ```
  */
 import { readdir, rm } from "node:fs/promises";
@@ -60,6 +60,13 @@ export class ListedRecords {
 
   keepShort(keyId: Uint8Array, digest: Uint8Array, records: Uint8Array): Promise<void> {
     return this.#write(keyId, bytesToHex(digest) + SHORT, records);
+  }
+
+  /** Keeps the update with the newest anchor of a key, and removes the one before. */
+  async keepAnchor(id: Uint8Array, digest: Uint8Array, records: Uint8Array): Promise<void> {
+    await this.keepShort(id, digest, records);
+    const others = (await this.#names(id)).filter((name) => name !== bytesToHex(digest) + SHORT);
+    for (const name of others) await rm(this.#file(id, name), { force: true });
   }
 
   async #write(keyId: Uint8Array, name: string, content: Uint8Array): Promise<void> {

@@ -21,6 +21,8 @@ export const CUSTODY_PATH = {
   approve: "/v1/custody/approve",
   audit: "/v1/custody/audit",
   subkeys: "/v1/custody/subkeys",
+  /** Copies of directories (`directory-copy.ts`). */
+  copy: "/v1/custody/copy",
   /** Requests in the name of others (`order.ts`). */
   granted: "/v1/custody/granted",
   coordinate: "/v1/custody/coordinate",

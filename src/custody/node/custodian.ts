@@ -71,6 +71,7 @@ import { Orders, type OrdersOptions } from "./orders.js";
 import { type KnownRun, isGivenUp } from "./run-files.js";
 import { ShareOperations } from "./share-operations.js";
 import { type ShareVault, readKey } from "./share-vault.js";
+import type { HeldDirectories } from "./held-directories.js";
 
 export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly vault: ShareVault;
@@ -99,6 +100,7 @@ export class Custodian {
   readonly beacons: Beacons;
   readonly orders: Orders;
   readonly subkeys: HeldSubkeys;
+  readonly directories: HeldDirectories;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
   /** When logs of keys that are gone are looked for again. */
@@ -110,6 +112,7 @@ export class Custodian {
     this.operations = new ShareOperations({ ...options, signer: this.#signer });
     this.beacons = new Beacons({ ...options, signer: this.#signer });
     this.subkeys = new HeldSubkeys(options.vault);
+    this.directories = options.vault.directories;
     this.orders = new Orders({ ...options, operations: this.operations });
   }
 
@@ -387,6 +390,7 @@ export class Custodian {
     if (this.nowSeconds() >= this.#nextCleaning) {
       this.#nextCleaning = this.nowSeconds() + CLEANING_SECONDS;
       await vault.audit.eraseRetired(await vault.keys());
+      await vault.directories.eraseUnneeded();
     }
     return due;
   }

@@ -15,6 +15,7 @@ import type { CallerOptions } from "../../committee/node/published.js";
 import { type Identify, grantingAccount, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
+import { COPY_BYTES } from "../core/directory-copy.js";
 
 type Answer = OperationHandler["answer"];
 
@@ -27,6 +28,7 @@ const BODY_BYTES: Readonly<Record<string, number>> = {
   [CUSTODY_PATH.ecdsa]: ECDSA_BODY_BYTES,
   [CUSTODY_PATH.report]: REPORT_BYTES,
   [CUSTODY_PATH.record]: RECORD_REQUEST_BYTES,
+  [CUSTODY_PATH.copy]: COPY_BYTES,
   [CUSTODY_PATH.granted]: ENVELOPE_BYTES,
   [CUSTODY_PATH.ordered]: ENVELOPE_BYTES,
   [CUSTODY_PATH.coordinate]: ENVELOPE_BYTES,
@@ -77,6 +79,7 @@ function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
     [CUSTODY_PATH.beacon, (body, user) => custodian.beacons.answer(body, user)],
     [CUSTODY_PATH.status, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
     [CUSTODY_PATH.subkeys, async (body, user) => encodeSubkeys(await custodian.subkeys.list(body, user))],
+    [CUSTODY_PATH.copy, (body, user) => custodian.directories.answer(body, user)],
     [CUSTODY_PATH.change, async (body, user) => encodeCbor(await custodian.change(body, user))],
     [CUSTODY_PATH.approve, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
     [CUSTODY_PATH.audit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],

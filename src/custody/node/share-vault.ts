@@ -7,6 +7,7 @@
  * use/<key>.cbor           operations of the day, by share, where the policy limits them
  * audit/<key>/             what was done with the key (`audit-logs.ts`)
  * approvals/<key>.sealed   operations that users have asked for and approved, where the policy requires it
+ * directories/<pin>.cbor   a copy of a customer's directory (`held-directories.ts`)
  * ```
  *
  * Secrets are sealed, and files are overwritten when they are replaced or removed.
@@ -35,6 +36,7 @@ import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutWithheld } fr
 import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
 import { CUSTODY_FOLDER } from "./settings.js";
+import { HeldDirectories } from "./held-directories.js";
 
 /** A complete version of a key, without the shares. */
 export interface HeldVersion extends CompleteRecord {
@@ -75,7 +77,7 @@ const readUses = tuple({
   uses: list(tuple({ seat: uint(MAXIMUM_COMMITTEE), count: uint() }), 0, MAXIMUM_COMMITTEE),
 });
 const SEALED = ".sealed";
-const FOLDERS = ["keys", "runs", "use", "audit", "approvals"] as const;
+const FOLDERS = ["keys", "runs", "use", "audit", "approvals", "directories"] as const;
 
 /** Reads a key outside its turn. A read that meets a write or an erasure sees overwritten content, and is repeated after it. */
 export async function readKey(vault: Pick<ShareVault, "key" | "inTurn">, id: string): Promise<KeptKey | undefined> {
@@ -97,6 +99,7 @@ export class ShareVault {
   readonly runs: RunFiles;
   readonly audit: AuditLogs;
   readonly approvals: OperationApprovals;
+  readonly directories: HeldDirectories;
   readonly #turns = new KeyedQueues();
 
   /** @param parent of its folders */
@@ -106,6 +109,8 @@ export class ShareVault {
     this.runs = new RunFiles(inside("runs"), sealer);
     this.audit = new AuditLogs(inside("audit"));
     this.approvals = new OperationApprovals(inside("approvals"), sealer);
+    const customers = (): Set<string> => new Set([...this.#known.values()].map(({ customer }) => customer));
+    this.directories = new HeldDirectories(inside("directories"), customers);
     this.#sealer = sealer;
   }
 

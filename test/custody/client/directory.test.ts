@@ -3,7 +3,7 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { Wallet, getBytes } from "ethers";
+import { Wallet, getBytes, hexlify } from "ethers";
 import { network } from "hardhat";
 
 import type { Target } from "../../../src/custody/core/mandate.js";
@@ -42,6 +42,9 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { asRecovery, recoveryFile } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
+import { copiesAt } from "../../../src/custody/client/access.js";
+import type { DirectoryCopies } from "../../../src/custody/client/directory-copies.js";
+import { omitBefore, refuseBefore } from "../../base/ledger/support/pruning.js";
 
 describe("the ledger's directory of custody keys", () => {
   let path: string;
@@ -49,6 +52,8 @@ describe("the ledger's directory of custody keys", () => {
   let proxy: Proxy;
   let mesh: DirectoryMesh;
   let mine: () => Promise<unknown>;
+  /** Makes all blocks so far old, and returns the number of a later one. */
+  let mineOld: () => Promise<number>;
   let takeSnapshot: () => Promise<{ restore(): Promise<void> }>;
   let client: Awaited<ReturnType<typeof keysClient>>;
   let access: KeyAccess & { readonly directory: DirectoryClient };
@@ -70,6 +75,10 @@ describe("the ledger's directory of custody keys", () => {
     const deployed = await withDirectory(await network.create());
     const { ethers, networkHelpers, provider } = deployed.mesh.on;
     mine = () => networkHelpers.mine(3);
+    mineOld = async () => {
+      await networkHelpers.mine(100);
+      return ethers.provider.getBlockNumber();
+    };
     takeSnapshot = () => networkHelpers.takeSnapshot();
     served = await serve(provider);
     proxy = await new Proxy(served.url).start();
@@ -303,6 +312,47 @@ describe("the ledger's directory of custody keys", () => {
     } finally {
       directory.close();
       next.close();
+    }
+  });
+
+  it("is read in a few requests, and from a custodian's copy if the node has dropped its events", async () => {
+    const { identity, directories } = client.folder;
+    const copies = copiesAt(client);
+    const owner = new DirectoryClient({
+      mesh,
+      identity,
+      privateKey,
+      folder: directories,
+      patience: 0,
+      signBySwarm,
+      copies,
+    });
+    const readers: DirectoryReader[] = [];
+    const read = async (from?: DirectoryCopies): Promise<string[]> => {
+      const reader = new DirectoryReader(mesh, join(path, `copy-${readers.length}`), from);
+      readers.push(reader);
+      const { entries } = await reader.newest(identity.pin);
+      return [...entries].map(([id, { digest }]) => id + hexlify(digest)).sort();
+    };
+    try {
+      await createKey({ ...client, directory: owner }, "copied", newKey(servers, 3, identity.pin));
+      const first = await mineOld();
+      // The copies lack this key, whose event the node still has.
+      await createKey(access, "later", newKey(servers, 3, identity.pin));
+      proxy.calls.length = 0;
+      const all = await read();
+      expect(proxy.calls.filter(({ method }) => method === "eth_getLogs")).to.have.length.below(5);
+      for (const prune of [refuseBefore, omitBefore]) {
+        prune(proxy, first);
+        expect(await read(copies), prune.name).to.deep.equal(all);
+        expect(await codeOf(read()), prune.name).to.equal("history-missing");
+      }
+      const { pin, endpoint } = newKey(servers, 3, identity.pin).custodians[0] as Target;
+      const foreign = client.custodians.exchangeCopy({ pin, endpoint }, { customer: pin, entries: [] });
+      expect(await codeOf(foreign)).to.equal("directory-customer");
+    } finally {
+      omitBefore(proxy, 0);
+      for (const one of [owner, ...readers]) one.close();
     }
   });
 

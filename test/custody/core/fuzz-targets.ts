@@ -123,6 +123,7 @@ import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { sharedKeys } from "./shared-key-fixture.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { custodians, planOf, recordKeys } from "./custodians.js";
+import { decodeDirectoryCopy, encodeDirectoryCopy } from "../../../src/custody/core/directory-copy.js";
 
 const shares = [1, 1, 1, 1];
 const all = custodians(shares);
@@ -460,6 +461,12 @@ export const custodyTargets: readonly FuzzTarget[] = [
     [encodeOrderResult([{ seat: 2, part: digest }])],
     decodeOrderResult,
     encodeOrderResult,
+  ),
+  fuzzTarget(
+    "decodeDirectoryCopy",
+    [null, [{ keyId: plan.keyId, digest }]].map((entries) => encodeDirectoryCopy({ customer: digest, entries })),
+    decodeDirectoryCopy,
+    encodeDirectoryCopy,
   ),
   fuzzTarget("decodeStatusRequest", [encodeStatusRequest(plan.keyId)], decodeStatusRequest, encodeStatusRequest),
   fuzzTarget(

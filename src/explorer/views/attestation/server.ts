@@ -16,7 +16,9 @@ import {
   TABLES,
   applyToAttestation,
   forgetAttestationAbove,
-  nextUnread, trimRecords } from "./table.js";
+  nextUnread,
+  trimRecords,
+} from "./table.js";
 import {
   type AttestationTotals,
   type BatchLine,
