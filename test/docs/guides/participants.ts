@@ -1,0 +1,95 @@
+/** Four organisations that follow the guides: a terminal and a home folder for each, and one working folder for the files that they pass around. */
+import { copyFile, readFile, writeFile } from "node:fs/promises";
+import { delimiter, join } from "node:path";
+
+import { Endpoint } from "../../../src/base/ledger/endpoint.js";
+import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../../src/base/ledger/local-node.js";
+import { freePorts } from "../../../src/base/net/free-ports.js";
+import { shellWord } from "../../../src/base/statements/shell.js";
+import { fundFromNode } from "../../../src/committee/client/dev-account.js";
+import { scratchFolder } from "../../base/runtime/scratch.js";
+import { CHAIN } from "../../e2e/harness.js";
+import { forgetPid, watchPid } from "../../e2e/processes.js";
+import { program } from "../../e2e/program.js";
+import { finalisePromptly } from "../../e2e/prompt-finality.js";
+import { PASSPHRASE } from "../../e2e/waiting.js";
+import { type ByHand, follow } from "./follow.js";
+import { stepsOf } from "./steps.js";
+import { Terminal } from "./terminal.js";
+
+/** Each command would spend a second on the passphrase. The tests of these commands cover the real cost. */
+const FAST = Object.fromEntries(
+  ["mesh init", "validator init", "fleet init"].map((words) => [words, `${words} --fast-keystore`]),
+);
+
+export interface Participant {
+  readonly terminal: Terminal;
+  /** Returns a path below `~/.swarmkeep`. */
+  file(...names: string[]): string;
+}
+
+export interface Participants {
+  /** Also the registrar and the device. */
+  readonly founder: Participant;
+  readonly validators: readonly (Participant & { readonly endpoint: string })[];
+  /** Copies a file into the working folder. */
+  pass(path: string, name: string): Promise<void>;
+  /** Sets a variable in the founder's terminal. */
+  set(name: string, value: string): Promise<unknown>;
+  fund(account: string): Promise<void>;
+  follow(page: string, byHand?: ByHand): Promise<unknown>;
+  close(): Promise<void>;
+}
+
+export async function accountOf(participant: Participant, role: string): Promise<string> {
+  const { address } = JSON.parse(await readFile(participant.file(role, "account.json"), "utf8")) as { address: string };
+  return `0x${address.replace(/^0x/, "")}`;
+}
+
+/** Starts an empty chain, and opens the terminals with the variables that the guide for founding names. */
+export async function openParticipants(): Promise<Participants> {
+  const [work, programs] = [await scratchFolder(), await scratchFolder()];
+  const words = [process.execPath, program()].map(shellWord).join(" ");
+  await writeFile(join(programs, "swarmkeep"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
+  const [port = 0, ...ports] = await freePorts(5);
+  const node: LocalNode = await startLocalNode({ ...CHAIN, port, stateFile: join(programs, "chain.json") });
+  watchPid(node.pid);
+  const stopFinalising = await finalisePromptly(node);
+
+  async function participant(variables: Record<string, string>): Promise<Participant> {
+    const HOME = await scratchFolder();
+    const PATH = [programs, process.env["PATH"]].join(delimiter);
+    const terminal = new Terminal(work, { HOME, PATH, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...variables });
+    return { terminal, file: (...names) => join(HOME, ".swarmkeep", ...names) };
+  }
+  const founder = await participant({ CHAIN: "local", RPC: node.url, CHAIN_ID: String(LOCAL_CHAIN_ID) });
+  const validators = await Promise.all(
+    ports.map(async (one, i) => {
+      const endpoint = `127.0.0.1:${one}`;
+      return {
+        ...(await participant({ OPERATOR: `Operator ${i + 1}`, LISTEN: endpoint, ENDPOINT: endpoint })),
+        endpoint,
+      };
+    }),
+  );
+  const readers = { own: founder.terminal, validators: validators.map(({ terminal }) => terminal), replaced: FAST };
+  return {
+    founder,
+    validators,
+    pass: (path, name) => copyFile(path, join(work, name)),
+    set: (name, value) => founder.terminal.type(`${name}=${shellWord(value)}`),
+    async fund(account) {
+      const endpoint = new Endpoint({ url: node.url, chainId: LOCAL_CHAIN_ID });
+      await fundFromNode(endpoint, [account], 100n * 10n ** 18n).finally(() => endpoint.close());
+    },
+    follow: (page, byHand) => follow(stepsOf(page), readers, byHand),
+    async close() {
+      await Promise.all(
+        [founder, ...validators].map(({ terminal }) => terminal.stopJobs().finally(() => terminal.close())),
+      );
+      stopFinalising();
+      await node.stop();
+      forgetPid(node.pid);
+    },
+  };
+}
