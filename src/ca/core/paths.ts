@@ -6,6 +6,8 @@ export const CA_PATH = {
   issue: "/v1/issue",
   revoke: "/v1/revoke",
   revocations: "/v1/revocations",
+  /** Between members (`lost-revocations.ts`). */
+  lostRevocations: "/v1/revocations/lost",
   candidacy: "/v1/candidacy",
   preSharedKeys: "/v1/psk",
   enrolmentCodes: "/v1/codes",

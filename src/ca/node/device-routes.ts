@@ -132,7 +132,8 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
       bodyBytes: MAXIMUM_ACME_REQUEST + 32,
       handle: (exchange) => {
         limited(exchange);
-        return { body: encodePartialAnswer(coSignRevocation(revoking, exchange.body, exchange.peer.channelBinding)) };
+        const sign = () => coSignRevocation(revoking, exchange.body, exchange.peer.channelBinding);
+        return { body: encodePartialAnswer(signingStatus.despiteLoss(sign)) };
       },
     },
     {

@@ -27,17 +27,38 @@ export class SigningStatus {
   /** Term of the committee on the ledger; the projection may be a step ahead. */
   office: Office | undefined;
   signer: Signer | undefined;
-  /** Why this validator may not sign at present; undefined if it may. */
-  silence: string | undefined = "the ledger has not been read yet";
+  /** Which revocations the chain has lost (`lost-revocations.ts`); undefined if it lacks none. */
+  loss: () => string | undefined = () => undefined;
   /** Why another instance may be the active signer (`instance-lease.ts`); undefined if this one is. */
   doubts: () => string | undefined = () => "it has not checked yet whether another process runs for this validator";
   /** Whether another process is known to have signed for this validator while the committee was in office. */
   isDisputed = false;
   /** Which process to stop if two run from copies of one data folder (`instance-lease.ts`). */
   copyWarning: string | undefined;
+  #silence: string | undefined = "the ledger has not been read yet";
+  #ignoresLoss = false;
 
   constructor(projection: Projection) {
     this.projection = projection;
+  }
+
+  /** Why this validator may not sign at present; undefined if it may. */
+  get silence(): string | undefined {
+    return this.#silence ?? (this.#ignoresLoss ? undefined : this.loss());
+  }
+
+  set silence(reason: string | undefined) {
+    this.#silence = reason;
+  }
+
+  /** Lets the synchronous part of `work` sign although the chain has lost revocations: only for repeating them. */
+  despiteLoss<T>(work: () => T): T {
+    this.#ignoresLoss = true;
+    try {
+      return work();
+    } finally {
+      this.#ignoresLoss = false;
+    }
   }
 
   /** @throws SwarmkeepError `not-in-office`, `ledger-away` or `place-in-doubt` */
