@@ -34,7 +34,7 @@ export async function withMesh<T>(
   more: LocalMeshOptions = {},
 ): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
-  const options = { role: "local-mesh", persist: true, fresh: true, validators };
+  const options = { role: "local-mesh", persist: false, fresh: true, validators };
   const workspace = await openWorkspace(join(folder, "mesh"), options);
   const running: Running = { node: undefined, validators: [], closers: [], stop: new AbortController() };
   try {

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { OWNED_ENVIRONMENT, type OwnerMessage } from "../base/runtime/owner.js";
+import { rotateLog } from "./log-rotation.js";
 
 export interface DaemonOptions {
   readonly name: string;
@@ -77,7 +78,12 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
   });
   const killAtExit = (): void => void child.kill("SIGKILL");
   process.once("exit", killAtExit);
-  void ended.then(() => process.off("exit", killAtExit));
+  const exited = new AbortController();
+  void rotateLog(logFile, exited.signal);
+  void ended.then(() => {
+    process.off("exit", killAtExit);
+    exited.abort();
+  });
 
   const stop = async (): Promise<void> => {
     stopping = true;

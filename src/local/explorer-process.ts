@@ -10,11 +10,15 @@ import type { Workspace } from "./workspace.js";
 /** Its port, unless another program uses it. */
 const PREFERRED_PORT = 8480;
 
-/** Starts the explorer for the operator's mesh, and waits until it shows the newest block. */
+/**
+ * Starts the explorer for the operator's mesh, and waits until it shows the newest block.
+ * @param registrarData folder of the registrar whose inventory it shows
+ */
 export async function startExplorerProcess(
   workspace: Workspace,
   running: Running,
   progress: Progress,
+  registrarData?: string,
 ): Promise<ExplorerProcess> {
   const { folder } = workspace;
   return progress.step("explorer", async () => {
@@ -23,6 +27,9 @@ export async function startExplorerProcess(
     // Validators of a mesh that an earlier version created have no side port.
     const sides = running.validators.flatMap(({ ready }) => ready["side"] ?? []);
     if (sides.length > 0) words.push("--metrics", ...sides.map((side) => `http://${String(side)}/metrics`));
+    if (registrarData !== undefined) {
+      words.push("--registrar-data", registrarData, "--passphrase-file", workspace.passphraseFile);
+    }
     const daemon = await startDaemon({
       name: "the explorer",
       words: [...words, "--data", folder.file("explorer")],

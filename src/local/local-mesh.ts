@@ -34,8 +34,10 @@ import { documentHolders } from "../ca/client/issuer/document-holders.js";
 import { PATH, decodeStatus } from "../committee/core/api.js";
 import type { AcmeSettings } from "../ca/node/acme/settings.js";
 import type { Progress } from "../cli/shared/progress.js";
+import { startKeptChain } from "./chain/kept-chain.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
 import { startGethNode } from "./geth/geth-node.js";
+import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
 import { initialiseAll, validatorFolder, validatorsElsewhere } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import type { Workspace } from "./workspace.js";
@@ -43,6 +45,8 @@ import type { Workspace } from "./workspace.js";
 const ETHER = 10n ** 18n;
 /** Parameters with a committee term that is short enough to show two handovers. */
 export const ROTATING: Partial<MeshParameters> = { epochSeconds: 20, probationHeads: 1 };
+/** Time for a person to repeat holds that the chain has lost. */
+const HOLD_SECONDS = 3_600;
 const PHASES = ["waiting", "collecting receiving keys", "dealing", "complaining", "acknowledging", "done"] as const;
 
 /** Running parts, so that they can be stopped in order in any case. */
@@ -122,13 +126,22 @@ export interface LocalMeshOptions {
   readonly acme?: AcmeSettings;
   /** DNS name of this machine, for the certificates of the validators and the URLs of ACME. */
   readonly name?: string;
+  /** Whether the validators may continue on a chain that has lost final blocks. */
+  readonly acceptsLostBlocks?: boolean;
 }
 
 export async function bringUp(
   workspace: Workspace,
   running: Running,
   progress: Progress,
-  { parameters, afterStart = async () => undefined, customers, acme, name }: LocalMeshOptions = {},
+  {
+    parameters,
+    afterStart = async () => undefined,
+    customers,
+    acme,
+    name,
+    acceptsLostBlocks = false,
+  }: LocalMeshOptions = {},
 ): Promise<LocalMesh> {
   const { folder } = workspace;
   await makeFolder(folder.file("logs"));
@@ -168,8 +181,17 @@ export async function bringUp(
   const ledger = await openMeshLedger(mesh);
   running.closers.push(() => ledger.close());
 
+  const folders = [...members.keys()].map((number) => validatorFolder(workspace, number));
+  await expectFinalBlocks(ledger.endpoint, [...folders, gatewayFolder(workspace)], acceptsLostBlocks);
   await startAll(workspace, running, ledger, members, progress);
   await together(afterStart(), generateKeys(running, ledger, progress));
+  if (workspace.continues) {
+    await awaitLostRevocations(
+      running.validators,
+      (what, check) => until(running, what, HOLD_SECONDS, check),
+      progress,
+    );
+  }
   const clients = new Map<bigint, Promise<Validators>>();
   const validators = async (): Promise<Validators> => {
     const epoch = await ledger.contracts.groupKeys.epoch();
@@ -188,11 +210,7 @@ export async function bringUp(
 
 function startChain({ folder, chainPort: port, persist, node }: Workspace): Promise<LocalNode> {
   if (node === "geth") return startGethNode({ folder: folder.file("geth"), port });
-  return startLocalNode({
-    port,
-    eager: true,
-    ...(persist ? { kind: "anvil", stateFile: folder.file("chain.json") } : {}),
-  });
+  return persist ? startKeptChain({ folder: folder.path, port }) : startLocalNode({ port, eager: true });
 }
 
 async function found(

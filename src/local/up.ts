@@ -2,9 +2,10 @@
 import { type Command, Option } from "commander";
 
 import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
-import { parseCount, checkedScope } from "../base/runtime/option-values.js";
+import { parseCount, checkedScope, parseDuration } from "../base/runtime/option-values.js";
 import { shellWord } from "../base/statements/shell.js";
 import { type CommandContext, action } from "../cli/shared/command.js";
 import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../cli/shared/contexts.js";
@@ -20,7 +21,7 @@ import { expectGeth } from "./geth/geth-program.js";
 import { keepIssuer, provideIssuer, publicFolder } from "./local-issuer.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { provideContext } from "./local-context.js";
-import { type LocalMesh, bringUp, together } from "./local-mesh.js";
+import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames } from "./own-names.js";
 import { programWords } from "./program-words.js";
@@ -36,6 +37,9 @@ const MAXIMUM_SCOPES = 8;
 const LOWEST_PORT = 1_024;
 const HIGHEST_PORT = 65_000;
 
+/** Seconds between two rotations. */
+const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
+
 const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
 type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
 
@@ -48,6 +52,8 @@ interface UpOptions {
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
   readonly node?: ChainProgram;
+  readonly rotate?: string;
+  readonly acceptLostBlocks?: boolean;
   readonly fresh?: boolean;
 }
 
@@ -57,6 +63,7 @@ interface GivenSettings {
   readonly port: number | undefined;
   readonly scopes: readonly string[] | undefined;
   readonly node: ChainProgram | undefined;
+  readonly epochSeconds: number | undefined;
 }
 
 export function register(group: Command): void {
@@ -89,6 +96,8 @@ export function register(group: Command): void {
         "program of the chain: the embedded anvil (default), or an installed geth",
       ).choices(CHAIN_PROGRAMS),
     )
+    .option("--rotate <time>", "time between two resharings of the group keys, such as 1d (default: never)")
+    .option("--accept-lost-blocks", "continue on a chain that has lost final blocks, and repeat the lost revocations")
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
     .action(action(up));
 }
@@ -108,6 +117,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     port: given.port,
     scopes: given.scopes ?? DEFAULTS.scopes,
     node: given.node === "geth" ? given.node : undefined,
+    epochSeconds: given.epochSeconds,
   });
   await expectAsKept(workspace, given);
   const { folder, validatorPorts, continues, setAside, scopes = DEFAULTS.scopes } = workspace;
@@ -125,21 +135,30 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     async begin(running) {
       if (domains.length > 0) await expectAllHere(workspace);
       const customer = await localCustomer(workspace);
+      // The steps of a start need one committee, and an epoch may have ended while the mesh was stopped.
+      holdEpoch(running, true);
+      const registrarData = folder.file("registrar");
+      const hasRegistrar = await hasDataFolder(registrarData);
+      const explore = () => startExplorerProcess(workspace, running, progress, registrarData);
       const local = await bringUp(workspace, running, progress, {
+        parameters: { epochSeconds: workspace.epochSeconds ?? 0 },
+        acceptsLostBlocks: options.acceptLostBlocks === true,
         customers: [customer.pin],
         acme: acmeSettings,
         name: LOCALHOST,
         afterStart: () =>
-          together(
-            startExplorerProcess(workspace, running, progress),
-            startCustodian(workspace, running, customer, progress),
-          ),
+          together(hasRegistrar ? explore() : undefined, startCustodian(workspace, running, customer, progress)),
       });
       if (local.elsewhere.length > 0) {
+        if (!hasRegistrar) await startExplorerProcess(workspace, running, progress);
         await closeAll(running);
         return local;
       }
-      const [registrar] = await together(grantRegistrar(local, scopes, progress), provideIssuer(local, progress));
+      const granted = grantRegistrar(local, scopes, progress);
+      const [registrar] = await together(
+        granted,
+        together(hasRegistrar ? undefined : granted.then(explore), provideIssuer(local, progress)),
+      );
       const names = await provideOwnNames(local, registrar.address, domains, progress);
       if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
       next = await firstDeviceSteps(local, registrar, scopes);
@@ -155,6 +174,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       return local;
     },
     begun(local) {
+      holdEpoch(local.running, false);
       if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
       void keepIssuer(local, progress);
@@ -173,6 +193,7 @@ function reportReady(
   const rpc = mesh.rpc[0];
   const meshFile = workspace.folder.file("operator", "mesh.json");
   const explorer = running.explorer?.url;
+  const inventory = String(running.explorer?.ready["inventoryUrl"]);
   const validators = running.validators.map(({ ready }) => String(ready["listening"]));
   const est = running.validators.map(({ ready }) => String(ready["est"]));
   const estP256 = running.validators.map(({ ready }) => String(ready["estP256"]));
@@ -186,6 +207,7 @@ function reportReady(
       rpc,
       chainId: LOCAL_CHAIN_ID,
       explorer,
+      inventory,
       meshFile,
       roots: publicFolder(workspace),
       passphraseFile: workspace.passphraseFile,
@@ -201,6 +223,7 @@ function reportReady(
     [
       "",
       `explorer     ${explorer}`,
+      `inventory    ${inventory} (keep this address private)`,
       `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
       `mesh file    ${meshFile}`,
       `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
@@ -265,7 +288,7 @@ function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: 
   return settings;
 }
 
-function givenSettings({ validators, port, scope, node }: UpOptions): GivenSettings {
+function givenSettings({ validators, port, scope, node, rotate }: UpOptions): GivenSettings {
   const count = validators && parseCount(validators, "--validators", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
   if (scope !== undefined && scope.length > MAXIMUM_SCOPES) {
     throw new SwarmkeepError(`--scope accepts up to ${MAXIMUM_SCOPES} scopes, not ${scope.length}`, {
@@ -279,6 +302,7 @@ function givenSettings({ validators, port, scope, node }: UpOptions): GivenSetti
     port: port === undefined ? undefined : parseCount(port, "--port", HIGHEST_PORT, LOWEST_PORT),
     scopes: scope?.map(checkedScope),
     node,
+    epochSeconds: rotate === undefined ? undefined : parseDuration(rotate, "--rotate", EPOCH),
   };
 }
 
@@ -289,6 +313,11 @@ async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: Gi
     ["--port", chainPort, given.port],
     ["--scope", kept.scopes?.join(" "), given.scopes?.join(" ")],
     ["--node", kept.node ?? "anvil", given.node],
+    [
+      "--rotate",
+      kept.epochSeconds === undefined ? "never" : `${kept.epochSeconds}s`,
+      given.epochSeconds && `${given.epochSeconds}s`,
+    ],
   ] as const;
   const differing = settings.find(([, found, wanted]) => wanted !== undefined && wanted !== found);
   if (differing === undefined) return;

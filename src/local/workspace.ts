@@ -26,6 +26,8 @@ export interface Workspace {
   readonly scopes?: readonly string[] | undefined;
   /** Set if an installed program runs the chain, instead of the embedded one. */
   readonly node?: "geth" | undefined;
+  /** Seconds between two resharings of the group keys, if they were chosen. */
+  readonly epochSeconds?: number | undefined;
   /** Protects only this mesh, since it is stored beside the encrypted files. */
   readonly passphrase: string;
   readonly passphraseFile: string;
@@ -33,7 +35,10 @@ export interface Workspace {
   readonly setAside: string | undefined;
 }
 
-type State = Pick<Workspace, "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node">;
+type State = Pick<
+  Workspace,
+  "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node" | "epochSeconds"
+>;
 
 export interface WorkspaceOptions {
   /** Role of the data folder, so that one command does not move aside the data of another. */
@@ -46,6 +51,7 @@ export interface WorkspaceOptions {
   readonly port?: number | undefined;
   readonly scopes?: readonly string[] | undefined;
   readonly node?: Workspace["node"];
+  readonly epochSeconds?: number | undefined;
 }
 
 /** Opens the folder, or moves an earlier one aside and creates a new one. */
@@ -79,8 +85,8 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
     setAside = await folder.setAside();
     folder = await openDataFolder(path, role);
   }
-  const { persist, scopes, node } = options;
-  const next: State = { persist, chainPort, gatewayPort, validatorPorts, scopes, node };
+  const { persist, scopes, node, epochSeconds } = options;
+  const next: State = { persist, chainPort, gatewayPort, validatorPorts, scopes, node, epochSeconds };
   const passphrase = await passphraseOf(folder);
   await writeAtomically(folder.file(STATE_FILE), `${JSON.stringify(next)}\n`);
   return { folder, ...next, continues: false, setAside, ...passphrase };
@@ -113,13 +119,19 @@ function parseState(content: Uint8Array | undefined, path: string): State | unde
   if (content === undefined) return undefined;
   try {
     const state = JSON.parse(Buffer.from(content).toString("utf8")) as State;
-    const { persist, chainPort, gatewayPort, validatorPorts, scopes, node } = state;
+    const { persist, chainPort, gatewayPort, validatorPorts, scopes, node, epochSeconds } = state;
     const ports: readonly unknown[] = [chainPort, gatewayPort, ...validatorPorts];
     const areScopes =
       scopes === undefined || (Array.isArray(scopes) && scopes.every((scope) => isScope(String(scope))));
     const isNode = node === undefined || node === "geth";
-    if (typeof persist === "boolean" && areScopes && isNode && ports.every((port) => Number.isInteger(port))) {
-      return { persist, chainPort, gatewayPort, validatorPorts, scopes, node };
+    if (
+      typeof persist === "boolean" &&
+      areScopes &&
+      isNode &&
+      Number.isInteger(epochSeconds ?? 0) &&
+      ports.every((port) => Number.isInteger(port))
+    ) {
+      return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, epochSeconds };
     }
     throw new TypeError("a field is missing");
   } catch (cause) {

@@ -1,20 +1,20 @@
 /** The data folder of an earlier release, which separate processes use. */
-import { copyFile, readFile } from "node:fs/promises";
+import { cp, readFile } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../src/base/ledger/local-node.js";
+import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/base/ledger/local-node.js";
 import { areFree } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { openMeshLedger } from "../../src/committee/client/ledger.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { startKeptChain } from "../../src/local/chain/kept-chain.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
-import { CHAIN } from "./harness.js";
-import { type Ended, command, daemon, forgetPid, succeed, watchPid } from "./processes.js";
+import { type Ended, command, daemon, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 /** Archives beside the project (2 MB each) with data folders of the releases, and each folder's name in its archive. */
@@ -105,12 +105,7 @@ export class StoredMesh {
 
   /** Runs only the chain and the validators, until `stop`. */
   async run(): Promise<void> {
-    this.#node = await startLocalNode({
-      ...CHAIN,
-      port: this.#ports.chainPort,
-      stateFile: this.file("chain.json"),
-    });
-    watchPid(this.#node.pid);
+    this.#node = await startKeptChain({ folder: this.folder, port: this.#ports.chainPort });
     this.#daemons = this.validators.map((name) =>
       daemon(
         this.#words(`validators/${name}`, ["validator", "run", "--mesh", this.file("operator", "mesh.json")]),
@@ -140,17 +135,17 @@ export class StoredMesh {
   async stop(): Promise<void> {
     for (const { child } of this.#daemons) child.kill("SIGTERM");
     await Promise.all(this.#daemons.splice(0).map(({ ended }) => ended));
-    const node = this.#node;
+    await this.#node?.stop();
     this.#node = undefined;
-    await node?.stop();
-    if (node !== undefined) forgetPid(node.pid);
   }
 
   /** Returns the contracts' state, from a copy of the stored chain. */
   async state(): Promise<Record<string, unknown>> {
-    const stateFile = join(await scratchFolder(), "chain.json");
-    await copyFile(this.file("chain.json"), stateFile);
-    const node = await startLocalNode({ kind: "anvil", stateFile });
+    const folder = await scratchFolder();
+    for (const name of ["chain.json", "chain"].filter((one) => existsSync(this.file(one)))) {
+      await cp(this.file(name), join(folder, name), { recursive: true });
+    }
+    const node = await startKeptChain({ folder, port: 0 });
     const mesh = await readMeshFile(this.file("operator", "mesh.json"));
     const ledger = await openMeshLedger({ ...mesh, chainId: LOCAL_CHAIN_ID, rpc: [node.url] });
     try {

@@ -1,7 +1,7 @@
 /** Scenario: a user starts a mesh, runs the printed commands, and continues with the same mesh the next day. */
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFile, writeFile } from "node:fs/promises";
+import { cp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -10,7 +10,7 @@ import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { type Command, command, pasted, processesOf } from "./processes.js";
+import { type Command, command, pasted, processesOf, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 /** Environment of a command that a shell starts, without npm. */
@@ -38,6 +38,44 @@ async function up(words: readonly string[]): Promise<Command & { readonly printe
   return { ...one, printed: lines.join("\n") };
 }
 
+/** Kills the command and all its children at once. */
+async function killAll({ child, ended }: Command, folder: string): Promise<void> {
+  child.kill("SIGSTOP");
+  const children = await readFile(`/proc/${child.pid}/task/${child.pid}/children`, "utf8");
+  // An anvil that was being replaced may have ended.
+  spawnSync("sh", ["-c", `kill -9 ${children}`]);
+  child.kill("SIGKILL");
+  await ended;
+  await eventually("nothing of it runs any more", async () => (processesOf(folder).length === 0 ? true : undefined));
+}
+
+/** Revokes the device that `enrol` enrols; then all processes are killed twice, and the chain is replaced by an older copy. */
+async function loseNoRevocation(folder: string, enrol: string): Promise<void> {
+  const [chain, older] = [join(folder, "chain"), join(await scratchFolder(), "chain")];
+  await cp(chain, older, { recursive: true });
+  const passphrase = (await readFile(join(folder, "passphrase"), "utf8")).trim();
+  const run = (role: string, ...words: string[]): Promise<string> =>
+    succeed([...words, "--data", join(folder, role)], { SWARMKEEP_PASSPHRASE: passphrase });
+  const refusal = (): Promise<string> => pasted(`${enrol.replace("enroll", "renew")} 2>&1 || true`);
+  const start = async (...words: string[]): ReturnType<typeof up> => up(["--data", folder, ...words]);
+
+  const revoking = await start();
+  await run("registrar", "revoke", "--device", "0", "--yes");
+  await killAll(revoking, folder);
+  const again = await start();
+  expect(await refusal()).to.contain("(revoked)");
+  expect(again.printed).not.to.contain("lost blocks");
+  await killAll(again, folder);
+
+  await rm(chain, { recursive: true });
+  await cp(older, chain, { recursive: true });
+  const refused = await command(["up", "--data", folder]).ended;
+  expect(refused.stderr).to.contain("(reorganised)").and.to.contain("--accept-lost-blocks");
+  const mended = await start("--accept-lost-blocks");
+  expect(mended.printed).to.match(/✓ lost blocks +revoked again: devices 0\b/);
+  expect(await refusal()).to.contain("(revoked)");
+}
+
 describe("swarmkeep up", () => {
   after(async () => {
     // Processes of a failed test may still run.
@@ -51,7 +89,7 @@ describe("swarmkeep up", () => {
   it("runs a mesh whose printed commands certify a device and create a key, stops at ^C, continues the same mesh, and leaves no process when it is killed", async () => {
     const folder = join(await scratchFolder(), "our mesh");
     const [port = 0] = await freePorts(6);
-    const first = await up(["--data", folder, "--validators", "4", "--port", String(port)]);
+    const first = await up(["--data", folder, "--validators", "4", "--port", String(port), "--rotate", "1d"]);
     expect(first.printed).to.contain(`http://127.0.0.1:${port},`);
     const explorer = /^explorer +(http:\S+)$/m.exec(first.printed)?.[1];
     // The explorer reads the chain and the validators at intervals, and may still show the time of the founding.
@@ -93,6 +131,8 @@ describe("swarmkeep up", () => {
     const [firstKey = ""] = /^ {2}export .*\n.*$/m.exec(first.printed) ?? [];
     expect(firstKey).to.match(/ keys create deploy --kind ed25519 --threshold 3 --custodians 5$/);
     expect(JSON.parse(await pasted(`${firstKey} --json`))).to.include({ name: "deploy", threshold: 3, shares: 5 });
+    const [, key] = /^inventory +http:\S+#key=(\S+)/m.exec(first.printed) ?? [];
+    expect(key, "the explorer has the registrar's inventory").to.be.a("string");
     first.child.kill("SIGINT");
     expect(await first.ended).to.include({ code: 0, stderr: "" });
     const mesh = await readFile(join(folder, "operator", "mesh.json"), "utf8");
@@ -132,6 +172,10 @@ describe("swarmkeep up", () => {
     // The folder is no longer locked.
     const other = await command(["up", "--data", folder, "--validators", "5"]).ended;
     expect(other.stderr).to.contain("(mesh-differs)").and.to.contain("--validators 4, not 5");
+    const hourly = await command(["up", "--data", folder, "--rotate", "1h"]).ended;
+    expect(hourly.stderr).to.contain("(mesh-differs)").and.to.contain("--rotate 86400s, not 3600s");
+
+    await loseNoRevocation(folder, enrol);
   });
 
   it("reports a port in use before it creates anything", async () => {

@@ -24,8 +24,14 @@ export interface LocalNodeOptions {
   readonly kind?: LocalNodeKind;
   /** Default 0: any free port. */
   readonly port?: number;
-  /** anvil only: file that keeps the chain across restarts. */
+  /** anvil only: file that keeps the chain across orderly restarts. It is rewritten in place, so a crash can damage it. */
   readonly stateFile?: string;
+  /** anvil only: a file like `stateFile` that is only read. */
+  readonly loadFile?: string;
+  /** anvil only: timestamp of the genesis block, in seconds since 1970; default now. */
+  readonly genesisTime?: number;
+  /** anvil only: blocks only on request, with transactions in the order of their arrival, so that they can be repeated. */
+  readonly driven?: boolean;
   /** anvil only: seconds between two saves of the whole chain to `stateFile`, default 2. It is also saved at `stop`. */
   readonly saveSeconds?: number;
   /** Number of funded accounts, default 20. Hardhat always has 20. */
@@ -51,6 +57,7 @@ export interface LocalNode {
 
 /** Number of past block states that anvil keeps: its default for a block a second. */
 const KEPT_STATES = 1_500;
+const KEPT_STATES_IF_DRIVEN = 256;
 const READY = /(?:Listening on|JSON-RPC server at (?:http:\/\/)?)\s*(?:127\.0\.0\.1):(\d+)/;
 
 /** Folder of `hardhat.config.ts`, which an installed package does not have. */
@@ -88,13 +95,13 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
     ended,
     // A block mined while a long state is being written would be missing in it; clients of the finalised chain would
     // find another block in its place after the restart, and stop.
-    stop: () => stop(kind === "anvil" ? () => configure(port, "evm_setIntervalMining", 0) : undefined),
+    stop: () => stop(options.stateFile !== undefined ? () => configure(port, "evm_setIntervalMining", 0) : undefined),
   };
 }
 
-function explain(line: string, { stateFile, port }: LocalNodeOptions): string | undefined {
+function explain(line: string, { stateFile, loadFile, port }: LocalNodeOptions): string | undefined {
   if (/failed to parse json file/i.test(line))
-    return `cannot read the chain's state in ${stateFile}: the file is damaged`;
+    return `cannot read the chain's state in ${stateFile ?? loadFile}: the file is damaged`;
   const isTaken = /address (is )?already in use|EADDRINUSE/i.test(line);
   return isTaken ? `cannot listen: port ${port} is used by another program` : undefined;
 }
@@ -114,15 +121,18 @@ function argumentsOf(kind: LocalNodeKind, options: LocalNodeOptions): string[] {
   if (kind === "hardhat") return ["node", "--network", "node", "--hostname", "127.0.0.1", "--port", port];
   const { blockSeconds = 1, eager = false, finalityLag = 2 } = options;
   const fixed = ["--host", "127.0.0.1", "--hardfork", "osaka"];
-  if (blockSeconds > 0) fixed.push("--block-time", String(blockSeconds));
+  if (options.driven) fixed.push("--no-mining", "--order", "fifo");
+  else if (blockSeconds > 0) fixed.push("--block-time", String(blockSeconds));
   if (eager) fixed.push("--mixed-mining");
   // anvil treats the block two epochs back as finalised.
   fixed.push("--slots-in-an-epoch", String(finalityLag / 2));
   // In memory only: on disk, whole states of thousands of blocks would leave gigabytes in the user's home folder if the
   // node is killed.
-  fixed.push("--prune-history", String(KEPT_STATES));
+  fixed.push("--prune-history", String(options.driven ? KEPT_STATES_IF_DRIVEN : KEPT_STATES));
   const list = [...fixed, "--port", port, "--chain-id", String(LOCAL_CHAIN_ID), "--mnemonic", LOCAL_MNEMONIC];
   list.push("--accounts", String(options.accounts ?? 20));
+  if (options.genesisTime !== undefined) list.push("--timestamp", String(options.genesisTime));
+  if (options.loadFile !== undefined) list.push("--load-state", options.loadFile);
   if (options.stateFile !== undefined) {
     // Without the states of past blocks, which would multiply the size of each save by a hundred. Requests for the
     // finalised block right after a restart have to wait for two new blocks.

@@ -1,5 +1,8 @@
 /** Types of the package `ws` that are used here; the package contains none. */
 declare module "ws" {
+  import type { IncomingMessage } from "node:http";
+  import type { Duplex } from "node:stream";
+
   interface Options {
     /** Size limit of messages; the connection closes if one is larger. */
     readonly maxPayload?: number;
@@ -9,6 +12,8 @@ declare module "ws" {
   export class WebSocket {
     static readonly OPEN: number;
     readonly readyState: number;
+    /** Bytes that were not sent yet. */
+    readonly bufferedAmount: number;
     constructor(url: string, options?: Options);
     addEventListener(type: "message", listener: (event: { readonly data: unknown }) => void): void;
     addEventListener(type: "open" | "close" | "error", listener: () => void): void;
@@ -17,5 +22,15 @@ declare module "ws" {
     close(): void;
     /** Closes it immediately. */
     terminate(): void;
+  }
+
+  export class WebSocketServer {
+    constructor(options: Options & { readonly noServer: true });
+    handleUpgrade(
+      request: IncomingMessage,
+      connection: Duplex,
+      head: Buffer,
+      opened: (socket: WebSocket) => void,
+    ): void;
   }
 }

@@ -5,6 +5,7 @@
 export const EXAMPLES: readonly string[] = [
   "start --once",
   "up",
+  "up --rotate 1d",
   "up --validators 7 --scope grp:plant --acme",
   "explorer run --mesh mesh.json",
 

@@ -35,7 +35,10 @@ const REQUEST_BYTES = 32_768;
 /** Devices of each kind that are named in a refusal, and in the log and in health. */
 const NAMED = { briefly: 8, fully: 10_000 } as const;
 
-const readRequest = tuple({ entries: list(tuple({ word: uint(), mask: bytes(32) }), 1, MAXIMUM_WORDS), expiry: uint() });
+const readRequest = tuple({
+  entries: list(tuple({ word: uint(), mask: bytes(32) }), 1, MAXIMUM_WORDS),
+  expiry: uint(),
+});
 
 /** Indexes of the devices that the chain lacked at any time since this validator started. */
 export interface LossReport {
@@ -127,7 +130,8 @@ class Repeater {
       const { signer, projection, finalised } = signingStatus.inOffice();
       const lost = new Map(this.#lacking().words.map(({ word, revoked }) => [word, revoked]));
       for (const { word, mask } of entries) {
-        const unseen = BigInt(toHex0x(mask)) & ~(lost.get(word) ?? 0n) & ~projection.bitmap.at(word, finalised.number).revoked;
+        const unseen =
+          BigInt(toHex0x(mask)) & ~(lost.get(word) ?? 0n) & ~projection.bitmap.at(word, finalised.number).revoked;
         if (unseen === 0n) continue;
         const [device] = devicesOf([{ word, revoked: unseen, held: 0n }], "revoked", 1);
         const advice = "Have its registrar revoke it again.";

@@ -147,7 +147,9 @@ export class SeenRevocations {
   #placeOf({ word, root, base }: SeenWord): number | undefined {
     const isIt = (batch: Batch | undefined): boolean => batch?.manifestRoot === root;
     const inPlace = this.#ledger.batchOf(BigInt(base));
-    const batch = isIt(inPlace) ? inPlace : [...this.#ledger.fleets.values()].flatMap(({ batches }) => batches).find(isIt);
+    const batch = isIt(inPlace)
+      ? inPlace
+      : [...this.#ledger.fleets.values()].flatMap(({ batches }) => batches).find(isIt);
     const place = batch && word + (Number(batch.base) - base) / WORD_BITS;
     return place !== undefined && this.#ledger.batchOf(BigInt(place * WORD_BITS)) === batch ? place : undefined;
   }

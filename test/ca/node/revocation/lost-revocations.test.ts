@@ -84,7 +84,12 @@ class Branch {
       status.committee = { blsKey: keys.bls } as Committee;
       status.signer = { seat, partial } as unknown as Signer;
       const host = {
-        ...{ projection, context, signingStatus: status, bls: blstBls, log: silentLogger, nowSeconds: () => NOW },
+        projection,
+        context,
+        signingStatus: status,
+        bls: blstBls,
+        log: silentLogger,
+        nowSeconds: () => NOW,
         folder: { file: (name: string) => join(folder, name) },
         withCaller: (routes: readonly CalledRoute[]) => routes,
         source: { knownBlock: async (number: number) => this.#block(number) },

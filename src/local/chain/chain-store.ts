@@ -1,0 +1,200 @@
+/**
+ * The database of a kept chain: recent blocks, older ones that have a lasting effect, the headers of all, and one saved state
+ * from which the later blocks are executed again. A block is readable only after it is on disk.
+ */
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
+import { SqliteStore } from "../../base/runtime/sqlite-store.js";
+import type { KeptBlock, RpcBlock, SavedState } from "./blocks.js";
+import { packHeaders, unpackHeaders } from "./packed-headers.js";
+
+/** Headers in a row of `headers`: reading one of them hashes all. */
+export const SEGMENT = 64;
+const CACHED = { blocks: 64, segments: 64 } as const;
+
+/**
+ * Topics of `HeadPosted` and `CheckpointPosted`. Each replaces the previous one, and an idle mesh posts both every ten seconds:
+ * kept for good, they would take over 1 GB a month.
+ */
+export const SUPERSEDED_TOPICS: readonly string[] = [
+  "0x05d6eebcac4a34f3a7b1a7757ef2ba2cb0b5137e886ae5a6f1c2fd88cf8aff41",
+  "0x65c33015328a778246ad589cf65e7cd99285bfe5b3f665340e272ca1e7b13a3c",
+];
+
+const SCHEMA = `
+  CREATE TABLE IF NOT EXISTS blocks (number INTEGER PRIMARY KEY, hash BLOB NOT NULL, content BLOB NOT NULL);
+  CREATE INDEX IF NOT EXISTS blocksByHash ON blocks (hash);
+  CREATE TABLE IF NOT EXISTS transactions (hash BLOB PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS events (number INTEGER, address TEXT, topic TEXT, PRIMARY KEY (number, address, topic)) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS headers (segment INTEGER PRIMARY KEY, content BLOB NOT NULL);
+  CREATE TABLE IF NOT EXISTS state (only INTEGER PRIMARY KEY, number INTEGER NOT NULL, accounts BLOB NOT NULL)`;
+
+export class ChainStore {
+  readonly #store: SqliteStore;
+  readonly #blocks = new BoundedMap<number, KeptBlock>(CACHED.blocks);
+  readonly #segments = new BoundedMap<number, readonly RpcBlock[]>(CACHED.segments);
+  #newest: number;
+
+  private constructor(store: SqliteStore) {
+    this.#store = store;
+    this.#newest = this.#number("SELECT max(number) AS number FROM blocks") ?? -1;
+  }
+
+  /** @throws the errors of `SqliteStore.open` */
+  static async open(path: string): Promise<ChainStore> {
+    return new ChainStore(await SqliteStore.open(path, SCHEMA));
+  }
+
+  /** Number of the newest block on disk; -1 if there is none. */
+  get newest(): number {
+    return this.#newest;
+  }
+
+  /** Number of the block of the saved state; undefined until the chain is complete. */
+  get savedAt(): number | undefined {
+    return this.#number("SELECT number FROM state");
+  }
+
+  /** Returns a block; an old one without a lasting effect has no transactions. */
+  block(number: number): KeptBlock | undefined {
+    if (number > this.#newest) return undefined;
+    const whole = this.#blocks.get(number) ?? this.#whole(number);
+    if (whole !== undefined) return whole;
+    const block = this.#segment(Math.floor(number / SEGMENT))?.[number % SEGMENT];
+    return block && { block, receipts: [], signed: [] };
+  }
+
+  /** Finds only blocks that are kept whole. */
+  blockWithHash(hash: string): KeptBlock | undefined {
+    return this.block(this.#number("SELECT number FROM blocks WHERE hash = ?", fromHex0x(hash)) ?? Infinity);
+  }
+
+  blockWithTransaction(hash: string): KeptBlock | undefined {
+    return this.block(this.#number("SELECT number FROM transactions WHERE hash = ?", fromHex0x(hash)) ?? Infinity);
+  }
+
+  /** Returns the numbers of the blocks with a log of one of the addresses and first topics; an empty list matches all. */
+  blocksWithLogs(from: number, to: number, addresses: readonly string[], topics: readonly string[]): number[] {
+    const rows = this.#store
+      .statement(
+        `SELECT DISTINCT number FROM events WHERE number BETWEEN ?1 AND ?2
+          AND (?3 = '' OR instr(?3, address)) AND (?4 = '' OR instr(?4, topic)) ORDER BY number`,
+      )
+      .all(from, Math.min(to, this.#newest), addresses.join(), topics.join());
+    return rows.map((row) => (row as { number: number }).number);
+  }
+
+  /** Adds the next blocks, and resolves when they are on disk. @param state saved in the same transaction */
+  async append(blocks: readonly KeptBlock[], state?: SavedState): Promise<void> {
+    await this.#store.write(() => {
+      for (const kept of blocks) this.#insert(kept);
+      if (state !== undefined)
+        this.#run("INSERT OR REPLACE INTO state VALUES (1, ?, ?)", state.number, packed(state.accounts));
+    });
+    for (const kept of blocks) {
+      this.#newest = Number(kept.block.number);
+      this.#blocks.set(this.#newest, kept);
+    }
+  }
+
+  state(): SavedState {
+    const row = this.#store.statement("SELECT number, accounts FROM state").get();
+    const { number, accounts } = row as { number: number; accounts: Uint8Array };
+    return { number, accounts: unpacked(accounts) };
+  }
+
+  save(state: SavedState): Promise<void> {
+    return this.append([], state);
+  }
+
+  /** Removes the blocks of a chain that was never completed by a saved state. */
+  async clear(): Promise<void> {
+    const tables = ["blocks", "transactions", "events", "headers"];
+    await this.#store.write(() => tables.forEach((table) => this.#run(`DELETE FROM ${table}`)));
+    this.#newest = -1;
+  }
+
+  /**
+   * Packs the headers of the next segment, and removes its blocks without a lasting effect.
+   * @returns false if that segment does not end below block `end`
+   */
+  async thin(end: number): Promise<boolean> {
+    const segment = (this.#number("SELECT max(segment) AS number FROM headers") ?? -1) + 1;
+    if ((segment + 1) * SEGMENT > end) return false;
+    const blocks = Array.from({ length: SEGMENT }, (_, i) => this.#whole(segment * SEGMENT + i) as KeptBlock);
+    const headers = packHeaders(blocks.map(({ block }) => block));
+    await this.#store.write(() => {
+      this.#run("INSERT INTO headers VALUES (?, ?)", segment, headers);
+      for (const kept of blocks) if (!this.#isLasting(kept)) this.#remove(kept);
+    });
+    return true;
+  }
+
+  close(): Promise<void> {
+    return this.#store.close();
+  }
+
+  #isLasting({ block, receipts }: KeptBlock): boolean {
+    const later = "SELECT number FROM events WHERE number > ? AND address = ? AND topic = ? LIMIT 1";
+    return receipts.some(({ status, logs }) => {
+      if (logs.length === 0) return Number(status) !== 0;
+      return logs.some(
+        ({ address, topics: [topic = ""] }) =>
+          !SUPERSEDED_TOPICS.includes(topic) || this.#number(later, Number(block.number), address, topic) === undefined,
+      );
+    });
+  }
+
+  #insert(kept: KeptBlock): void {
+    const number = Number(kept.block.number);
+    this.#run("INSERT INTO blocks VALUES (?, ?, ?)", number, fromHex0x(kept.block.hash), packed(kept));
+    for (const { hash } of kept.block.transactions) {
+      this.#run("INSERT OR REPLACE INTO transactions VALUES (?, ?)", fromHex0x(hash), number);
+    }
+    for (const { address, topics } of kept.receipts.flatMap(({ logs }) => logs)) {
+      this.#run("INSERT OR IGNORE INTO events VALUES (?, ?, ?)", number, address, topics[0] ?? "");
+    }
+  }
+
+  #remove({ block }: KeptBlock): void {
+    this.#run("DELETE FROM blocks WHERE number = ?", Number(block.number));
+    this.#run("DELETE FROM events WHERE number = ?", Number(block.number));
+    for (const { hash } of block.transactions) this.#run("DELETE FROM transactions WHERE hash = ?", fromHex0x(hash));
+  }
+
+  #whole(number: number): KeptBlock | undefined {
+    const content = this.#content("SELECT content FROM blocks WHERE number = ?", number);
+    return content && unpacked<KeptBlock>(content);
+  }
+
+  #segment(segment: number): readonly RpcBlock[] | undefined {
+    const known = this.#segments.get(segment);
+    if (known !== undefined) return known;
+    const content = this.#content("SELECT content FROM headers WHERE segment = ?", segment);
+    const blocks = content && unpackHeaders(content);
+    if (blocks !== undefined) this.#segments.set(segment, blocks);
+    return blocks;
+  }
+
+  #content(sql: string, key: number): Uint8Array | undefined {
+    return (this.#store.statement(sql).get(key) as { content: Uint8Array } | undefined)?.content;
+  }
+
+  #number(sql: string, ...values: (string | number | Uint8Array)[]): number | undefined {
+    return (this.#store.statement(sql).get(...values) as { number: number | null } | undefined)?.number ?? undefined;
+  }
+
+  #run(sql: string, ...values: (string | number | Uint8Array)[]): void {
+    this.#store.statement(sql).run(...values);
+  }
+}
+
+function packed(value: unknown): Uint8Array {
+  return deflateRawSync(JSON.stringify(value));
+}
+
+function unpacked<T>(content: Uint8Array): T {
+  return JSON.parse(inflateRawSync(content).toString()) as T;
+}

@@ -1,0 +1,158 @@
+/** JSON-RPC of a kept chain: history comes from the store, state from the engine. */
+import { isJsonObject } from "../../base/statements/json.js";
+import { type KeptBlock, type RpcLog, quantity } from "./blocks.js";
+import type { ChainStore } from "./chain-store.js";
+import type { Outcome } from "./engine.js";
+import { FINALITY_LAG, type Producer } from "./producer.js";
+
+/** Error codes of JSON-RPC 2.0 and EIP-1474. */
+export const RPC_ERROR = {
+  parse: -32_700,
+  request: -32_600,
+  method: -32_601,
+  params: -32_602,
+  internal: -32_603,
+  limit: -32_005,
+} as const;
+/** Blocks with matching logs in one answer. */
+const MAXIMUM_LOG_BLOCKS = 10_000;
+
+/** Wei for a unit of gas. At anvil's 1 gwei, heads would use up the validators' funds within months. */
+const TIP = 1_000;
+
+const SUBMITS = /^eth_send(Raw)?Transaction$/;
+const ALTERS = /^(anvil|hardhat)_set(Balance|Code|Nonce|StorageAt)$/;
+/** Others, such as those that rewind the chain or send without a signature, would leave blocks that cannot be repeated. */
+const READS = /^(eth_(?!send|subscribe|unsubscribe)|net_|web3_|ots_|debug_|trace_|txpool_|anvil_(dumpState|nodeInfo)$)/;
+
+export class RpcError extends Error {
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export interface LogFilter {
+  /** Empty lists match all. */
+  readonly addresses: readonly string[];
+  readonly topics: readonly (readonly string[])[];
+}
+
+/** @throws RpcError */
+export async function answer(
+  store: ChainStore,
+  producer: Producer,
+  method: string,
+  params: readonly unknown[],
+): Promise<Outcome> {
+  const result = fromHistory(store, method, params);
+  if (result !== undefined) return { result };
+  if (method === "eth_maxPriorityFeePerGas") return { result: quantity(TIP) };
+  if (SUBMITS.test(method)) return producer.submit(method, params);
+  if (ALTERS.test(method)) return producer.alter(method, params);
+  if (READS.test(method)) return producer.read(method, params);
+  if (method === "evm_mine" && params.length === 0) return producer.mine().then(() => ({ result: "0x0" }));
+  throw new RpcError(RPC_ERROR.method, `a chain that is kept does not offer ${method.slice(0, 64)}`);
+}
+
+/** Returns undefined for other methods. */
+function fromHistory(store: ChainStore, method: string, [first, second]: readonly unknown[]): unknown {
+  const named = (): KeptBlock | undefined =>
+    isHash(first) ? store.blockWithHash(first.toLowerCase()) : store.block(numberOf(store, first));
+  switch (method) {
+    case "eth_blockNumber":
+      return quantity(store.newest);
+    case "eth_getBlockByHash":
+    case "eth_getBlockByNumber": {
+      const block = named()?.block;
+      if (block === undefined) return null;
+      return second === true ? block : { ...block, transactions: block.transactions.map(({ hash }) => hash) };
+    }
+    case "eth_getBlockTransactionCountByHash":
+    case "eth_getBlockTransactionCountByNumber": {
+      const count = named()?.receipts.length;
+      return count === undefined ? null : quantity(count);
+    }
+    case "eth_getBlockReceipts":
+      return named()?.receipts ?? null;
+    case "eth_getTransactionByHash":
+    case "eth_getTransactionReceipt": {
+      if (!isHash(first)) throw invalid("a hash", first);
+      const kept = store.blockWithTransaction(first.toLowerCase());
+      const index = kept?.block.transactions.findIndex(({ hash }) => hash === first.toLowerCase()) ?? -1;
+      // The engine has the transactions that wait.
+      return method === "eth_getTransactionByHash" ? kept?.block.transactions[index] : (kept?.receipts[index] ?? null);
+    }
+    case "eth_getLogs":
+      return logsOf(store, first);
+    default:
+      return undefined;
+  }
+}
+
+function logsOf(store: ChainStore, given: unknown): readonly RpcLog[] {
+  const filter = logFilter(given);
+  const { fromBlock, toBlock, blockHash } = given as Record<string, unknown>;
+  if (blockHash !== undefined && blockHash !== null) {
+    const kept = isHash(blockHash) ? store.blockWithHash(blockHash.toLowerCase()) : undefined;
+    if (kept === undefined) throw invalid("the hash of a kept block", blockHash);
+    return matchingLogs(kept, filter);
+  }
+  const [from, to] = [numberOf(store, fromBlock ?? "latest"), numberOf(store, toBlock ?? "latest")];
+  const numbers = store.blocksWithLogs(from, to, filter.addresses, filter.topics[0] ?? []);
+  if (numbers.length > MAXIMUM_LOG_BLOCKS) {
+    throw new RpcError(
+      RPC_ERROR.limit,
+      `more than ${MAXIMUM_LOG_BLOCKS} blocks have such logs; request a shorter range`,
+    );
+  }
+  return numbers.flatMap((number) => matchingLogs(store.block(number) as KeptBlock, filter));
+}
+
+/** @throws RpcError */
+export function logFilter(given: unknown): LogFilter {
+  if (!isJsonObject(given)) throw invalid("a filter", given);
+  const topics = given["topics"] ?? [];
+  if (!Array.isArray(topics) || topics.length > 4) throw invalid("up to four topics", topics);
+  return { addresses: hexList(given["address"], 20), topics: topics.map((choice: unknown) => hexList(choice, 32)) };
+}
+
+export function matchingLogs({ receipts }: KeptBlock, { addresses, topics }: LogFilter): readonly RpcLog[] {
+  const admits = (choice: readonly string[], value = ""): boolean => choice.length === 0 || choice.includes(value);
+  return receipts
+    .flatMap(({ logs }) => logs)
+    .filter((log) => admits(addresses, log.address) && topics.every((choice, i) => admits(choice, log.topics[i])));
+}
+
+function hexList(given: unknown, bytes: number): string[] {
+  return [given ?? []].flat().map((value: unknown) => {
+    if (isHex(value, bytes)) return value.toLowerCase();
+    throw invalid(`${bytes} bytes`, value);
+  });
+}
+
+function numberOf({ newest }: ChainStore, tag: unknown): number {
+  if (tag === "latest" || tag === "pending") return newest;
+  if (tag === "safe") return newest - FINALITY_LAG / 2;
+  if (tag === "finalized") return newest - FINALITY_LAG;
+  if (tag === "earliest") return 0;
+  if (typeof tag === "string" && /^0x[0-9a-f]{1,13}$/i.test(tag)) return Number(tag);
+  throw invalid("a block's number or tag", tag);
+}
+
+function isHash(value: unknown): value is string {
+  return isHex(value, 32);
+}
+
+function isHex(value: unknown, bytes: number): value is string {
+  return typeof value === "string" && value.length === 2 + 2 * bytes && /^0x[0-9a-fA-F]*$/.test(value);
+}
+
+function invalid(expected: string, found: unknown): RpcError {
+  return new RpcError(
+    RPC_ERROR.params,
+    `expected ${expected}, not ${(JSON.stringify(found) ?? "nothing").slice(0, 80)}`,
+  );
+}

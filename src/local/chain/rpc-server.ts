@@ -1,0 +1,153 @@
+/** The port of a kept chain on loopback: JSON-RPC over HTTP and WebSocket, with subscriptions to heads and logs. */
+import type { IncomingMessage, ServerResponse } from "node:http";
+
+import { type WebSocket, WebSocketServer } from "ws";
+
+import { type HttpLimits, plainServer } from "../../base/net/http-listener.js";
+import { isJsonObject } from "../../base/statements/json.js";
+import { type KeptBlock, quantity } from "./blocks.js";
+import type { Outcome } from "./engine.js";
+import { type LogFilter, RPC_ERROR, RpcError, logFilter, matchingLogs } from "./methods.js";
+
+const LIMITS: HttpLimits = {
+  connections: 2_048,
+  connectionsPerAddress: 2_048,
+  headerBytes: 16_384,
+  headerMilliseconds: 120_000,
+  requestMilliseconds: 120_000,
+};
+const MAXIMUM = { requestBytes: 4 << 20, batch: 10_000, subscriptions: 256, unsentBytes: 64 << 20 } as const;
+/** Longer than clients keep an idle connection, so that no request meets a closing one. */
+const KEEP_ALIVE_MILLISECONDS = 600_000;
+/** As anvil's, for explorers and wallets in a browser. */
+const HEADERS = {
+  "content-type": "application/json",
+  "access-control-allow-origin": "*",
+  "access-control-allow-headers": "content-type",
+} as const;
+
+type Handler = (method: string, params: readonly unknown[]) => Promise<Outcome>;
+/** By id; undefined stands for heads. */
+type Subscriptions = Map<string, LogFilter | undefined>;
+
+export interface RpcServer {
+  readonly port: number;
+  announce(block: KeptBlock): void;
+  close(): Promise<void>;
+}
+
+/** @throws SwarmkeepError `port-in-use` */
+export async function startRpcServer(port: number, handle: Handler): Promise<RpcServer> {
+  const http = plainServer(LIMITS, (request, response) => serve(request, response, handle));
+  http.server.keepAliveTimeout = KEEP_ALIVE_MILLISECONDS;
+  const sockets = new Map<WebSocket, Subscriptions>();
+  const upgrades = new WebSocketServer({ noServer: true, maxPayload: MAXIMUM.requestBytes });
+  http.server.on("upgrade", (request, connection, head) =>
+    upgrades.handleUpgrade(request, connection, head, (socket) => {
+      const subscriptions: Subscriptions = new Map();
+      const handleHere = withSubscriptions(subscriptions, handle);
+      sockets.set(socket, subscriptions);
+      socket.addEventListener("close", () => sockets.delete(socket));
+      socket.addEventListener("error", () => socket.terminate());
+      socket.addEventListener("message", ({ data }) => {
+        void respond(String(data), handleHere).then((text) => send(socket, text));
+      });
+    }),
+  );
+  const listener = await http.listen("127.0.0.1", port);
+  return {
+    port: listener.port,
+    announce(kept) {
+      const header = { ...kept.block, transactions: undefined };
+      for (const [socket, subscriptions] of sockets) {
+        for (const [subscription, filter] of subscriptions) {
+          for (const result of filter === undefined ? [header] : matchingLogs(kept, filter)) {
+            send(
+              socket,
+              JSON.stringify({ jsonrpc: "2.0", method: "eth_subscription", params: { subscription, result } }),
+            );
+          }
+        }
+      }
+    },
+    close() {
+      for (const socket of sockets.keys()) socket.terminate();
+      return listener.close();
+    },
+  };
+}
+
+function send(socket: WebSocket, text: string): void {
+  if (socket.bufferedAmount > MAXIMUM.unsentBytes) socket.terminate();
+  else socket.send(text);
+}
+
+function serve(request: IncomingMessage, response: ServerResponse, handle: Handler): void {
+  if (request.method !== "POST")
+    return void response.writeHead(request.method === "OPTIONS" ? 204 : 405, HEADERS).end();
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  request.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes <= MAXIMUM.requestBytes) chunks.push(chunk);
+  });
+  request.on("end", () => {
+    if (bytes > MAXIMUM.requestBytes) {
+      const refusal = failure(null, RPC_ERROR.limit, `a request may have ${MAXIMUM.requestBytes} bytes, not ${bytes}`);
+      return void response.writeHead(413, HEADERS).end(JSON.stringify(refusal));
+    }
+    void respond(Buffer.concat(chunks).toString(), handle).then((text) =>
+      response.writeHead(200, { ...HEADERS, "content-length": Buffer.byteLength(text) }).end(text),
+    );
+  });
+}
+
+function withSubscriptions(subscriptions: Subscriptions, handle: Handler): Handler {
+  let last = 0;
+  return async (method, params) => {
+    const [first, second] = params;
+    if (method === "eth_unsubscribe") return { result: subscriptions.delete(String(first)) };
+    if (method !== "eth_subscribe") return handle(method, params);
+    if (first !== "newHeads" && first !== "logs") throw new RpcError(RPC_ERROR.params, "expected newHeads or logs");
+    if (subscriptions.size >= MAXIMUM.subscriptions) {
+      throw new RpcError(RPC_ERROR.limit, `a connection may have ${MAXIMUM.subscriptions} subscriptions`);
+    }
+    subscriptions.set(quantity(++last), first === "logs" ? logFilter(second ?? {}) : undefined);
+    return { result: quantity(last) };
+  };
+}
+
+/** Answers a request or a batch; never rejects. */
+async function respond(text: string, handle: Handler): Promise<string> {
+  let message: unknown;
+  try {
+    message = JSON.parse(text);
+  } catch {
+    return JSON.stringify(failure(null, RPC_ERROR.parse, "the request is not JSON"));
+  }
+  try {
+    if (!Array.isArray(message)) return JSON.stringify(await respondTo(message, handle));
+    if (message.length > MAXIMUM.batch) throw new RangeError(`a batch may have ${MAXIMUM.batch} requests`);
+    return JSON.stringify(await Promise.all(message.map((one: unknown) => respondTo(one, handle))));
+  } catch (error) {
+    // Also an answer that exceeds the length of a string.
+    return JSON.stringify(failure(null, RPC_ERROR.limit, (error as Error).message));
+  }
+}
+
+async function respondTo(request: unknown, handle: Handler): Promise<unknown> {
+  const { id = null, method, params } = isJsonObject(request) ? request : ({} as Record<string, unknown>);
+  const list = params ?? [];
+  if (typeof method !== "string" || !Array.isArray(list)) {
+    return failure(id, RPC_ERROR.request, "a request needs a method and a list of parameters");
+  }
+  try {
+    return { jsonrpc: "2.0", id, ...(await handle(method, list)) };
+  } catch (error) {
+    return failure(id, error instanceof RpcError ? error.code : RPC_ERROR.internal, (error as Error).message);
+  }
+}
+
+function failure(id: unknown, code: number, message: string): unknown {
+  return { jsonrpc: "2.0", id, error: { code, message } };
+}
