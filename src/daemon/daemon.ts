@@ -24,6 +24,7 @@ import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { type Metrics, createMetrics } from "../base/runtime/metrics.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { type Parts, assemble } from "./assembly.js";
+import { FundsWatch } from "../committee/node/chain/funds-watch.js";
 import { HistoryMark } from "../committee/node/chain/history-mark.js";
 import { LedgerWatch } from "../committee/node/chain/ledger-watch.js";
 import { openEndpoints, openFollowedMesh } from "../committee/node/chain/mesh-source.js";
@@ -121,6 +122,8 @@ class Validator implements RunningValidator {
     const mark = new HistoryMark(folder.file("finalised.json"));
     const { signal } = this.#stop;
     const metrics = createMetrics();
+    const postEvery = settings.postEvery ?? 1;
+    const funds = new FundsWatch({ endpoint, account: this.account, projection, postEvery, metrics, clock, log });
     const parts = await assemble({
       host: { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd },
       keys,
@@ -157,7 +160,7 @@ class Validator implements RunningValidator {
       memberOf: (peer) => validatorAt(calling, peer),
       credentials: parts.own.credentials,
       files,
-      health: () => ({ ...this.#health(heads), ...parts.issuer.health() }),
+      health: () => ({ ...this.#health(heads), ...funds.health(), ...parts.issuer.health() }),
       expectOffice: () => this.#signingStatus.inOffice(),
       attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
       metrics,
@@ -181,7 +184,7 @@ class Validator implements RunningValidator {
     this.#entry = new EntryWatch(registered);
     this.#reach = parts.reach;
     const move = new MoveWatch({ ...registered, provider: endpoint.provider });
-    const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move }, metrics);
+    const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move, funds }, metrics);
     const follower = new StateFollower({
       source,
       places,
@@ -234,7 +237,7 @@ class Validator implements RunningValidator {
     parts: Parts,
     source: LedgerSource,
     mark: HistoryMark,
-    { entry, move }: { readonly entry: EntryWatch; readonly move: MoveWatch },
+    { entry, move, funds }: { readonly entry: EntryWatch; readonly move: MoveWatch; readonly funds: FundsWatch },
     metrics: Metrics,
   ): (finalised: FinalisedBlock) => Promise<void> {
     const { modules, reach } = parts;
@@ -253,6 +256,7 @@ class Validator implements RunningValidator {
       finalisedBlock.set(finalised.number);
       await this.#compareClock(source);
       entry.advance();
+      void funds.advance();
       reach.advance(this.#signingStatus.silence === undefined && this.#signingStatus.doubts() === undefined);
       move.advance(finalised);
       clockAhead.set(this.#watch.clockAhead ?? 0);

@@ -26,6 +26,7 @@ import { SwarmkeepError } from "../base/statements/errors.js";
 import { parseJsonObject, withNumbers } from "../base/statements/json.js";
 import { isScope } from "../base/statements/scope.js";
 import { decodeText } from "../base/statements/text.js";
+import type { PostEvery } from "../committee/client/mesh/running-costs.js";
 import type { ValidatorKeys } from "../committee/node/validator-keys.js";
 import type { EntrySettings } from "../committee/node/office/membership.js";
 
@@ -47,8 +48,8 @@ export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeS
   readonly shardQuotaBytes?: number;
   /** Node in a private IPFS network for its shards; none by default. */
   readonly ipfs?: IpfsSettings;
-  /** Interval at which scheduled heads are posted to the ledger; 0 for none, 1 (default) for all. */
-  readonly postEvery?: number;
+  /** Interval at which scheduled heads are posted to the ledger; 1 by default, and `auto` for a new validator. */
+  readonly postEvery?: PostEvery;
   /** Maximum fee of its transactions in gwei for each unit of gas; 500 by default. */
   readonly maximumFeeGwei?: number;
 }
@@ -219,7 +220,7 @@ export function checkSettings(settings: ValidatorSettings): void {
   const numbers = [
     [port, 65_535],
     [sidePort, 65_535],
-    [postEvery, 1_000_000],
+    [postEvery === "auto" ? undefined : postEvery, 1_000_000],
     [shardQuotaBytes, Number.MAX_SAFE_INTEGER],
   ] as const;
   const isFee = maximumFeeGwei === undefined || (isNumber(maximumFeeGwei, 1_000_000) && maximumFeeGwei > 0);
@@ -229,7 +230,7 @@ export function checkSettings(settings: ValidatorSettings): void {
       kind: "usage",
       code: "settings-damaged",
       advice:
-        "Ports are at most 65535; postEvery is 0 or a number of heads; the stake is in wei; the maximum fee is in gwei and at least 1.",
+        "Ports are at most 65535; postEvery is auto, 0 or a number of heads; the stake is in wei; the maximum fee is in gwei and at least 1.",
       details: { listen, sidePort, postEvery, stakeWei, maximumFeeGwei },
     });
   }

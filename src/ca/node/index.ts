@@ -1,6 +1,7 @@
 /** The CA in a validator: certificates by the own protocol, EST and ACME, and revocations. */
 import { FROST_KIND } from "../../committee/core/member-messages.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { type PostEvery, postingOn } from "../../committee/client/mesh/running-costs.js";
 import { AcmeService } from "./acme/service.js";
 import { AcmeRecords } from "./acme/records/index.js";
 import type { AcmeSettings } from "./acme/settings.js";
@@ -24,7 +25,7 @@ import type { IssuingHost } from "./issuing/issuing.js";
 
 export interface CaParts {
   readonly stores: Stores;
-  readonly settings: AcmeSettings & { readonly postEvery?: number };
+  readonly settings: AcmeSettings & { readonly postEvery?: PostEvery };
   /** This validator's own certificate, which the module renews. */
   readonly own: MemberCertificates;
   readonly inheritance: Inheritance;
@@ -100,7 +101,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     revoked,
     signal,
     topics,
-    postEvery: settings.postEvery ?? 1,
+    postEvery: postingOn(host.mesh.chainId, settings.postEvery ?? 1),
   });
   return {
     est,

@@ -3,6 +3,7 @@
  * revocation list; other validators fetch them.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
+import type { PostEvery } from "../../committee/client/mesh/running-costs.js";
 import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
 import {
   type CalledRoute,
@@ -31,7 +32,7 @@ export interface CaTermOptions {
   /** Messages that a member signs on others' request, in addition to the objects that are due at ticks. */
   readonly topics: FrostTopics;
   /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
-  readonly postEvery: number;
+  readonly postEvery: PostEvery;
 }
 
 export interface CaTerm {

@@ -16,13 +16,14 @@ import {
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { blockTime } from "../../../base/ledger/block-time.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { INTERFACES, contractsAt } from "../../../base/ledger/contracts.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { signatureStruct } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { type DueHead, TickClock, type TickParameters, headTimes } from "../../../base/ledger/ticks.js";
+import { POSTING_TURN, type PostEvery } from "../../../committee/client/mesh/running-costs.js";
 import { VOTE_KIND } from "../../../committee/core/member-messages.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import type { Clock } from "../../../base/runtime/clock.js";
@@ -42,13 +43,12 @@ import {
 } from "../../../committee/node/published.js";
 import { type HeadStore, ListTree } from "./head-store.js";
 import { FrostObjects, type FrostObjectsOptions } from "./frost-objects.js";
+import { isDailyCheckpoint, isHeadNeeded } from "./posting.js";
 import { RevocationFiles } from "./revocation-files.js";
 import type { X509Files } from "./x509-files.js";
 
 /** Minimum milliseconds between the turns of two members. */
-const TURN_MILLISECONDS = 3_000;
-/** Blocks until a transaction is included and visible to members. */
-const TURN_BLOCKS = 2;
+const TURN_MILLISECONDS = 1_000 * POSTING_TURN.seconds;
 
 export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "learned"> {
   readonly context: MeshContext;
@@ -67,8 +67,7 @@ export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | 
   readonly checks: SignatureChecks;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
-  readonly postEvery: number;
+  readonly postEvery: PostEvery;
   /** Timestamp of the genesis block, the zero of all ticks. */
   readonly start: number;
 }
@@ -150,11 +149,13 @@ export class HeadMaker {
 
   async #make(due: DueHead, blockHash: string, signal: AbortSignal): Promise<void> {
     const { projection, postEvery } = this.#options;
-    const posted = goesToLedger(due, projection, this.#ticks.parameters, postEvery);
+    const { parameters } = this.#ticks;
+    const posted = goesToLedger(due, projection, parameters, postEvery === "auto" ? 0 : postEvery);
+    const isCheckpointPosted = postEvery === "auto" ? isDailyCheckpoint(due.number, parameters) : posted;
     await Promise.all([
       this.#makeHead(due, posted, signal),
       this.#makeList(due.number, due.blockNumber, signal),
-      due.scheduled ? this.#makeCheckpoint(due, blockHash, posted, signal) : undefined,
+      due.scheduled ? this.#makeCheckpoint(due, blockHash, isCheckpointPosted, signal) : undefined,
     ]);
   }
 
@@ -168,7 +169,24 @@ export class HeadMaker {
       { head: head.number, words: head.words, block: head.blockNumber, scheduled: due.scheduled },
       "head signed",
     );
-    await Promise.all([this.frost.sign(head, signal), posted ? this.#postHead(head, bls, signal) : undefined]);
+    const post = async (): Promise<void> => {
+      if (posted || (await this.#isNeeded(head))) await this.#postHead(head, bls, signal);
+    };
+    await Promise.all([this.frost.sign(head, signal), post()]);
+  }
+
+  /** An endpoint that fails or lies can only make this member post a head more, or leave one to the others. */
+  async #isNeeded(head: DrlHead): Promise<boolean> {
+    const { postEvery, context, source, projection, committee, clock, start } = this.#options;
+    const [parameters, endpoint] = [projection.genesis?.parameters, source.endpoints[0]];
+    if (postEvery !== "auto" || parameters === undefined || endpoint === undefined) return false;
+    const age = clock.now() / 1_000 - head.issued;
+    const found = await contractsAt(context.addresses, endpoint.provider)
+      .revocations.latestHead()
+      .catch(() => undefined);
+    if (found === undefined) return true;
+    const posted = { root: fromHex0x(found.root), words: Number(found.words), expires: Number(found.expires) };
+    return isHeadNeeded(head, posted, { chainId: context.chainId, seats: committee.quorum.n, parameters, start }, age);
   }
 
   #head(number: number, blockNumber: number): DrlHead {
@@ -267,7 +285,7 @@ export class HeadMaker {
  * transaction is pending pays for one that the contract refuses.
  */
 export function postingTurn(seconds: number, blocks: number): number {
-  return blocks > 0 ? Math.max(TURN_MILLISECONDS, (TURN_BLOCKS * 1_000 * seconds) / blocks) : TURN_MILLISECONDS;
+  return blocks > 0 ? Math.max(TURN_MILLISECONDS, (POSTING_TURN.blocks * 1_000 * seconds) / blocks) : TURN_MILLISECONDS;
 }
 
 /**

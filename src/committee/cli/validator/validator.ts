@@ -111,7 +111,10 @@ export function register(group: Command): void {
       .option("--no-announce", "stop answering multicast DNS, as by default")
       .option("--side-port <port>", "loopback port of /health and /metrics")
       .option("--crl-listen <host:port>", "address for certificate revocation lists over plain HTTP")
-      .option("--post-every <number>", "post every n-th scheduled revocation head to the ledger; 0 for none")
+      .option(
+        "--post-every <number>",
+        "post every n-th scheduled revocation head to the ledger, or 0 for none; a new validator has auto: at a change, and before the posted one expires",
+      )
       .option("--max-fee <gwei>", "highest price per gas for its transactions (default: 500)")
       .addOption(customerOption()),
   )
@@ -200,7 +203,9 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
   const scope = options.scope ?? before?.scope ?? missing("--scope <scope>");
   const { announce } = options;
   const sidePort = number(options.sidePort);
-  const postEvery = number(options.postEvery);
+  // Settings without the field are older than `auto`, and keep posting every head.
+  const isAuto = options.postEvery === undefined ? before === undefined : options.postEvery === "auto";
+  const postEvery = isAuto ? "auto" : number(options.postEvery);
   const maximumFeeGwei = number(options.maxFee);
   return {
     ...before,
