@@ -59,6 +59,12 @@ const OTHER_LIMIT = /results|range|blocks|logs|response|batch|\bsize\b/i;
 const TOO_MANY_REQUESTS =
   /too many requests|rate.?limit|request rate|(requests?|calls|units) per (second|minute|day)|\d\/second/i;
 
+/**
+ * geth's answer for the receipt of a pending or unknown transaction until it has indexed its old blocks, which takes
+ * hours after it has synchronised. Receipts of new blocks are found meanwhile.
+ */
+const STILL_INDEXING = "transaction indexing is in progress";
+
 /** Removes user, password, path and query of an address, which may contain an access key. */
 function labelOf(url: string): string {
   const { protocol, host } = new URL(url);
@@ -355,6 +361,7 @@ export class Endpoint {
       const words = typeof message === "string" ? message : error;
       const said = typeof words === "string" ? words.slice(0, 300) : "no reason given";
       if (isRateLimit(code, said)) throw this.#rateLimited();
+      if (method === "eth_getTransactionReceipt" && said === STILL_INDEXING) return null;
       throw new LedgerError("rpc", `the ledger endpoint ${this.label} refused ${method}: ${said}`, {
         method,
         code,

@@ -225,6 +225,19 @@ describe("ledger endpoint", () => {
     });
   }
 
+  it("has no receipt yet, instead of an error, while geth builds its index of transactions", async () => {
+    const error = { code: -32000, message: "transaction indexing is in progress" };
+    const endpoint = endpointOf(proxy.url);
+    try {
+      await endpoint.send("eth_blockNumber");
+      proxy.plain = { status: 200, body: JSON.stringify({ jsonrpc: "2.0", id: 1, error }) };
+      expect(await endpoint.send("eth_getTransactionReceipt", [`0x${"11".repeat(32)}`])).to.equal(null);
+      expect((await failure(endpoint.send("eth_getLogs", [{}]))).code).to.equal("rpc");
+    } finally {
+      endpoint.close();
+    }
+  });
+
   it("reports a missing response as a timeout", async () => {
     proxy.silent = true;
     expect((await refusal(50)).code).to.equal("timeout");
