@@ -29,7 +29,10 @@ async function reasonOf({ endpoint }: ViewContext, hash: string): Promise<string
     return "it succeeds when repeated on the previous block, so an earlier transaction in the same block made it fail";
   } catch (error) {
     if (!(error instanceof LedgerError) || error.code !== "rpc") throw error;
-    return revertError(error.details["data"] as string | undefined, "carry out the call").message;
+    const { data, message } = error.details as { readonly data?: string; readonly message?: string };
+    // Such as a state that the node no longer has, which for geth is after 128 blocks.
+    if (data === undefined && !/revert/i.test(String(message))) return `the node cannot repeat it: ${message}`;
+    return revertError(data, "carry out the call").message;
   }
 }
 

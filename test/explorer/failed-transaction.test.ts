@@ -1,0 +1,29 @@
+import { expect } from "chai";
+import { AbiCoder, ZeroHash } from "ethers";
+
+import { LedgerError } from "../../src/base/ledger/errors.js";
+import { view } from "../../src/explorer/views/transactions/server.js";
+
+/** Returns the explorer's reason if the node refuses to repeat the call with these details. */
+async function reasonAfter(details: { readonly message: string; readonly data?: string }): Promise<unknown> {
+  const send = async (method: string): Promise<unknown> => {
+    if (method === "eth_call") throw new LedgerError("rpc", details.message, details);
+    return { blockNumber: "0x9" };
+  };
+  const route = view.routes.find(({ path }) => path.endsWith("/reason"));
+  const answer = await route?.answer({ endpoint: { send } } as never, { hex: () => ZeroHash } as never);
+  return (answer as { reason: string }).reason;
+}
+
+describe("the reason of a failed transaction", () => {
+  it("is that of the contract", async () => {
+    const data = `0x08c379a0${AbiCoder.defaultAbiCoder().encode(["string"], ["too late"]).slice(2)}`;
+    expect(await reasonAfter({ message: "execution reverted", data })).to.match(/: too late$/);
+    expect(await reasonAfter({ message: "execution reverted" })).to.match(/: no reason given$/);
+  });
+
+  it("is unknown if the node has dropped the state of its block", async () => {
+    const message = `historical state ${ZeroHash.slice(2)} is not available`;
+    expect(await reasonAfter({ message })).to.equal(`the node cannot repeat it: ${message}`);
+  });
+});
