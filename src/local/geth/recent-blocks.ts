@@ -63,8 +63,9 @@ export class RecentBlocks {
       const marks = (from === 0 ? BEGINS : 0) | (to >= bytes.length ? ENDS : 0);
       await this.#journal.append(Buffer.concat([Uint8Array.of(marks), bytes.subarray(from, to)]));
     }
-    this.#beginnings.splice(0, Math.max(0, this.#beginnings.length - this.#kept));
-    await this.#journal.prune(this.#beginnings[0] ?? 0);
+    if (this.#beginnings.length <= this.#kept) return;
+    this.#beginnings.splice(0, this.#beginnings.length - this.#kept);
+    await this.#journal.prune(this.#beginnings[0] as number);
   }
 
   close(): Promise<void> {
