@@ -10,8 +10,11 @@ import { X509_OID } from "../src/base/statements/x509.js";
 import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
 import { quorumOf } from "../src/base/statements/quorum.js";
 import { DST, TAG } from "../src/base/statements/tags.js";
+import { scratchFolder } from "./base/runtime/scratch.js";
 import { commandsPage } from "./docs/commands-page.js";
 import { errorsPage } from "./docs/errors-page.js";
+import { libraryPages } from "./docs/reference/library-pages.js";
+import { settingsPage } from "./docs/reference/settings-files.js";
 import { run } from "./tools.js";
 
 const project = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -150,14 +153,19 @@ describe("generated pages (UPDATE_DOCS=1 updates them)", () => {
   const made: Readonly<Record<string, () => Promise<string> | string>> = {
     "docs/commands.md": commandsPage,
     "docs/errors.md": () => errorsPage(join(project, "src")),
+    "docs/reference/settings.md": settingsPage,
+  };
+  const compare = (page: string, text: string): void => {
+    if (process.env["UPDATE_DOCS"] !== undefined) writeFileSync(join(project, page), text);
+    expect(read(page), page).to.equal(text);
   };
   for (const [page, make] of Object.entries(made)) {
-    it(page, async () => {
-      const text = await make();
-      if (process.env["UPDATE_DOCS"] !== undefined) writeFileSync(join(project, page), text);
-      expect(read(page)).to.equal(text);
-    });
+    it(page, async () => compare(page, await make()));
   }
+
+  it("docs/reference/library.md and its pages", async () => {
+    for (const [name, text] of libraryPages(project, await scratchFolder())) compare(`docs/reference/${name}`, text);
+  });
 });
 
 describe("README.md", () => {

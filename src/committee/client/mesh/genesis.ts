@@ -154,7 +154,7 @@ function fieldsOf(text: string, path: string, code: string): JsonFields {
     new SwarmkeepError(`${path}: ${problem}`, {
       kind: "usage",
       code,
-      advice: "Correct this field in a text editor; docs/protocol/times.md explains all fields.",
+      advice: "Correct this field in a text editor; docs/reference/settings.md explains all fields.",
       details: { path, field },
     });
   return new JsonFields(

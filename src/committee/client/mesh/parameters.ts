@@ -156,7 +156,7 @@ function bad(path: string, parameter: string, problem: string, line = ""): Swarm
   return new SwarmkeepError(`${path}: ${line}${parameter} ${problem}`, {
     kind: "usage",
     code: "bad-parameters",
-    advice: "docs/protocol/times.md explains each parameter.",
+    advice: "docs/reference/settings.md explains each parameter.",
     details: { path, parameter },
   });
 }

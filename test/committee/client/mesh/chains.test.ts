@@ -39,10 +39,6 @@ describe("parameters by chain", () => {
         [pace.finalitySeconds, phaseSeconds, headLifetimeSeconds].map(String),
       );
     }
-    for (const [name, value] of Object.entries(CHAIN_PARAMETERS[DEFAULT_CHAIN])) {
-      if (name === "minimumStake") continue;
-      expect(rows.findLast((cells) => cells[1] === name)?.[2], name).to.equal(String(value));
-    }
   });
 
   it("identify a chain by its number", () => {
