@@ -6,7 +6,7 @@ import { EXAMPLES } from "./examples.js";
 /** Headings in the help of large groups, with their commands. The others follow under `OTHERS`. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   mesh: {
-    "Found a mesh:": ["init", "deploy", "certify", "status"],
+    "Found a mesh:": ["init", "found", "next", "status", "deploy", "certify"],
     "Propose to the validators:": [
       "grant",
       "admit",

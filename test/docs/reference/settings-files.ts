@@ -210,6 +210,7 @@ const ALERTS = {
   "head-overdue": "the next revocation head is overdue",
   "validator-silent": "a validator is down or silent",
   "stake-low": "a stake is below the limit, by default the minimum stake",
+  "funds-low": "a validator's account is running out of funds for gas",
   "cost-above": "the day's transactions cost more than a limit, of which one is required",
   "index-behind": "the node is unavailable, or the index is too many blocks behind, by default 20",
 } satisfies Record<RuleName, string>;

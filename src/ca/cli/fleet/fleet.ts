@@ -24,7 +24,6 @@ import {
   type TokenOptions,
   fastKeystore,
   keystoreCost,
-  missing,
   tokenPlace,
   withTokenOptions,
 } from "../../../cli/shared/options.js";
@@ -146,6 +145,14 @@ interface InitOptions extends KeystoreOptions, TokenOptions, CustodyOptions {
   readonly lifetime: string;
 }
 
+function incomplete(): never {
+  throw new SwarmkeepError("a registrar needs either --mesh, or both --scope and --indexes", {
+    kind: "usage",
+    code: "missing-mandatory-option-value",
+    advice: "Give --mesh if the mesh exists. Before its founding, the other two request a grant in its genesis.",
+  });
+}
+
 async function keptAccount(options: InitOptions, custody: Custody, label: string) {
   const place = tokenPlace(options, `swarmkeep registrar ${label}`);
   const { account } = custodyPlaces(options);
@@ -155,8 +162,8 @@ async function keptAccount(options: InitOptions, custody: Custody, label: string
 
 /** Creates a registrar before its mesh, and its request for a grant in the genesis. */
 async function initBeforeMesh(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
-  const scopes = (options.scope ?? missing("--scope <scope...>")).map(checkedScope);
-  const indexes = parseCount(options.indexes ?? missing("--indexes <number>"), "--indexes", MAXIMUM_INDEXES, 1);
+  const scopes = (options.scope ?? incomplete()).map(checkedScope);
+  const indexes = parseCount(options.indexes ?? incomplete(), "--indexes", MAXIMUM_INDEXES, 1);
   if (scopes.length > MAXIMUM_SCOPES || options.mesh !== context.globals.named?.mesh) {
     throw new SwarmkeepError(
       `--scope takes up to ${MAXIMUM_SCOPES} scopes, and only for a mesh that is not founded yet`,
@@ -181,7 +188,7 @@ async function initBeforeMesh(context: CommandContext, options: InitOptions, cus
 
 async function init(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
   if ((options.scope ?? options.indexes) !== undefined) return initBeforeMesh(context, options, custody);
-  const mesh = await readMeshFile(options.mesh ?? missing("--mesh <file>"));
+  const mesh = await readMeshFile(options.mesh ?? incomplete());
   const folder = context.dataFolder("registrar");
   const kept = await keptAccount(options, custody, bytesToHex(mesh.meshId).slice(0, 16));
   const registrar = await createRegistrarFolder(folder, await context.passphrase(), mesh, keystoreCost(options), kept);

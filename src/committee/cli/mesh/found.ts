@@ -16,7 +16,7 @@ import { awaitFirstKeys, expectFounders } from "../../client/mesh/first-keys.js"
 import { describeGenesis, payFounders, readFounders } from "../../client/mesh/founders.js";
 import { foundMesh } from "../../client/mesh/founding.js";
 import { parseMember, parseRegistrar } from "../../client/mesh/genesis.js";
-import { agrees, confirmHolders, keyHolders } from "../../client/mesh/key-holders.js";
+import { type Terminal, agrees, confirmHolders, keyHolders } from "../../client/mesh/key-holders.js";
 import { costOfDay, gasPriceOf } from "../../client/mesh/running-costs.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
@@ -71,7 +71,7 @@ export function registerFounding(group: Command): void {
   )
     .option(...CRL_URL)
     .option("--wait <time>", "how long to wait for the validators before the command exits", "24h")
-    .option("--yes", "do not ask for confirmation of the genesis and of the committee")
+    .option("--yes", "do not ask before the root CA signs the genesis and the keys; required without a terminal")
     .action(action(found));
   withDeployOptions(
     group
@@ -111,6 +111,19 @@ async function found(context: CommandContext, options: FoundOptions): Promise<vo
   context.print({ ...value, ...certified.value }, [...certified.lines, fingerprint].join("\n"));
 }
 
+/** A terminal whose absence is no consent, unlike that of `mesh certify`, which scripts rely on. */
+function strictTerminal(): Terminal {
+  const refuse = async (): Promise<never> => {
+    throw new SwarmkeepError("the root CA has not signed: there is no terminal to confirm it", {
+      kind: "refused",
+      code: "not-confirmed",
+      advice: "Check the validators, and run the command at a terminal or with --yes.",
+    });
+  };
+  const { write, ask = refuse } = ownTerminal();
+  return { write, ask };
+}
+
 /** @param asks whether a terminal has to confirm the genesis */
 async function deploy(context: CommandContext, options: DeployOptions, asks: boolean) {
   const chainId = BigInt(parseCount(options.chainId, "--chain-id"));
@@ -129,7 +142,7 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
   const registrars = await Promise.all(
     (options.initialGrant ?? []).map(async (path) => parseRegistrar(await read(path), path)),
   );
-  const terminal = ownTerminal();
+  const terminal = strictTerminal();
   const isJson = context.globals.json === true;
   return withOperator(context, async (operator) => {
     const { mesh, addresses } = await foundMesh(operator, {
@@ -142,7 +155,7 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
       fund,
       onWait: (what) => void (isJson || terminal.write(`${what}\n`)),
       async confirm(plan) {
-        if (!isJson || (asks && terminal.ask !== undefined)) terminal.write(describeGenesis(plan, fund));
+        if (!isJson || (asks && ownTerminal().ask !== undefined)) terminal.write(describeGenesis(plan, fund));
         if (!asks || (await agrees(terminal, "Found this mesh?"))) return;
         throw new SwarmkeepError("the genesis was not confirmed: nothing was signed", {
           kind: "refused",
@@ -188,7 +201,7 @@ function certify(context: CommandContext, { crlUrl, again, yes = false }: Certif
           async confirm() {
             const holders = await keyHolders(ledger, members);
             if (isFounding) expectFounders(holders, members);
-            await confirmHolders(holders, ownTerminal(), yes);
+            await confirmHolders(holders, isFounding ? strictTerminal() : ownTerminal(), yes);
           },
         }),
       ),

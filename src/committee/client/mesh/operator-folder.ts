@@ -176,7 +176,7 @@ async function opened(
       throw new SwarmkeepError(`${folder.path} contains no mesh yet`, {
         kind: "usage",
         code: "no-mesh-file",
-        advice: "Run `swarmkeep mesh deploy` first.",
+        advice: "Run `swarmkeep mesh found` first.",
         details: { path: folder.path },
       });
     },

@@ -2,15 +2,15 @@
 import { copyFile, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { id } from "ethers";
 
 import { expectFounders } from "../../../../src/committee/client/mesh/first-keys.js";
-import { foundMesh } from "../../../../src/committee/client/mesh/founding.js";
 import { parseMember } from "../../../../src/committee/client/mesh/genesis.js";
 import { describeHolders } from "../../../../src/committee/client/mesh/key-holders.js";
 import { openOperatorFolder } from "../../../../src/committee/client/mesh/operator-folder.js";
-import { CHAIN_ID, type TestChain, startChain } from "../../../base/ledger/support/chain.js";
+import { type TestChain, startChain } from "../../../base/ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { type Outcome, PASSPHRASE, expectSentence } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
@@ -47,10 +47,10 @@ describe("mesh found and mesh next", () => {
   const initValidator = (i: number, name: string): Promise<void> =>
     init(`v${i}`, "validator", "init", "--operator", name, "--listen", `127.0.0.1:${1 + i}`, "--scope", "grp:a");
 
-  function found(folder: string, members = [0, 1, 2, 3]): Promise<Outcome> {
+  function found(folder: string, members = [0, 1, 2, 3], consent = ["--yes"]): Promise<Outcome> {
     const ledger = ["--rpc", chain.url, "--chain-id", "31337", "--own-node", "--wait", "1s", "--fund", "0.5ETH"];
     const grant = ["--initial-grant", join(top, "registrar", "initial-grant.json")];
-    return run(folder, "mesh", "found", ...ledger, ...grant, "--yes", "--member", ...members.map(memberFile));
+    return run(folder, "mesh", "found", ...ledger, ...grant, ...consent, "--member", ...members.map(memberFile));
   }
 
   /** Without a passphrase. */
@@ -137,18 +137,30 @@ describe("mesh found and mesh next", () => {
     expect(outcome.stderr).to.include("--fund needs 6.5 ETH more");
   });
 
-  it("deploys and signs nothing if the genesis is not confirmed", async () => {
-    await setBalance("other", 5n * ETHER);
-    const members = await Promise.all(
-      NAMES.map(async (_, i) => parseMember(await readFile(memberFile(i), "utf8"), "")),
-    );
-    const operator = await openOperatorFolder(join(top, "other"), PASSPHRASE);
-    const options = { rpc: [chain.url], chainId: CHAIN_ID, ownNode: true, members, registrars: [] };
-    const refusal = await foundMesh(operator, { ...options, confirm: () => Promise.reject(new Error("no")) })
-      .catch(String)
-      .finally(() => operator.close());
-    expect([refusal, await balance("other")]).to.deep.equal(["Error: no", 5n * ETHER]);
+  it("shows the genesis, but deploys and signs nothing without a confirmation", async () => {
+    await setBalance("other", 50n * ETHER);
+    const { stdin } = process;
+    const { isTTY } = stdin;
+    stdin.isTTY = false;
+    const { stderr } = await found("other", undefined, []).finally(() => (stdin.isTTY = isTTY));
+    expect(stderr).to.match(/operator "ACME Ltd"[^]*\(not-confirmed\)/);
+    expect(await balance("other")).to.equal(50n * ETHER);
     expect(await readdir(join(top, "other"))).not.to.include("genesis.json");
+  });
+
+  it("continues with the signature of a root whose key is elsewhere", async () => {
+    await init("offline", "mesh", "init", "--local", "--seats", "4", "--external-root", join(top, "other", "root.pem"));
+    await setBalance("offline", 50n * ETHER);
+    expect((await found("offline")).stderr).to.include("(root-signature-needed)");
+    const request = join(top, "offline", "to-sign", "genesis");
+    expect(await next("offline")).to.include(`-out ${request}.sig ${request}.bin`);
+    const owner = await openOperatorFolder(join(top, "other"), PASSPHRASE);
+    const signature = await owner.root.sign("genesis", await readFile(`${request}.bin`)).finally(() => owner.close());
+    await writeFile(`${request}.sig`, p256.Signature.fromBytes(signature).toBytes("der"));
+    expect((await found("offline")).stderr).to.include("(founding-waits)");
+    expect(await next("offline"))
+      .to.include("[x] contracts and genesis")
+      .and.not.include("openssl");
   });
 });
 
