@@ -17,11 +17,14 @@ import type { Database } from "./database.js";
 import { Decoder, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
 import { ROOT_KEY, readRootKey } from "./root-key.js";
-import { CORE_TABLES, INDEX_FORMAT, readMeta, writeMeta } from "./schema.js";
+import { CORE_TABLES, INDEX_FORMAT, readMeta, writeMeta, eventsFrom } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
+import { isHistoryMissing } from "../base/ledger/pruning.js";
+import { type DatedSnapshot, type SnapshotOptions, newestSnapshot } from "../committee/client/mesh/mesh-snapshot.js";
+import { startOf } from "./snapshot-start.js";
 
-export interface FollowerOptions {
+export interface FollowerOptions extends Pick<SnapshotOptions, "servers"> {
   readonly endpoint: Endpoint;
   readonly anchor: string;
   readonly companions?: CompanionAddresses;
@@ -110,7 +113,7 @@ export class Follower {
     signal.addEventListener("abort", () => heads.close());
     while (!signal.aborted) {
       try {
-        const more = await this.#step();
+        const more = await this.#step().catch((error: unknown) => this.#startAfter(error));
         if (!more) await heads.wait(signal);
       } catch (error) {
         if (signal.aborted) return;
@@ -142,6 +145,25 @@ export class Follower {
     if (this.#isMoving || events.some(({ name }) => MOVING.has(name))) this.#forgetMesh();
     if (blocks > 0 || phase !== this.#status.phase) this.#set({ phase, block, blockTime, head }, events);
     return blocks > 0;
+  }
+
+  /** Begins again with the swarm's snapshot if the node lacks the next blocks. @throws the error unless that helps */
+  async #startAfter(error: unknown): Promise<true> {
+    const [indexer, mesh] = [this.#indexer, this.#mesh];
+    if (!isHistoryMissing(error) || indexer === undefined || mesh === undefined) throw error;
+    const { endpoint, anchor, database, servers } = this.#options;
+    const places = await placesOf(anchor, endpoint.provider);
+    let snapshot: DatedSnapshot;
+    try {
+      snapshot = await newestSnapshot({ endpoint, places, servers, signal: this.#stop.signal });
+    } catch (cause) {
+      throw new LedgerError(error.code, `${error.message}; ${(cause as Error).message}`, error.details, cause);
+    }
+    // An index is replaced only by a later state.
+    if (snapshot.block.number <= (indexer.tip()?.number ?? (eventsFrom(database) ?? 0) - 1)) throw error;
+    await indexer.startAt(startOf(snapshot, mesh.addresses));
+    this.#set({ phase: "indexing", block: snapshot.block.number, blockTime: snapshot.time }, []);
+    return true;
   }
 
   async #ready(): Promise<Indexer> {
@@ -194,9 +216,10 @@ export class Follower {
   }
 
   #set(change: Partial<IndexStatus>, events: readonly IndexedEvent[]): void {
-    const { problem: _, ...rest } = this.#status;
+    const { problem: _, eventsFrom: __, ...rest } = this.#status;
+    const from = eventsFrom(this.#options.database);
     const before = this.#status;
-    this.#status = { ...rest, ...change };
+    this.#status = { ...rest, ...(from !== undefined && { eventsFrom: from }), ...change };
     const same = events.length === 0 && JSON.stringify(before) === JSON.stringify(this.#status);
     if (!same) this.#options.onChange(this.#status, events);
   }

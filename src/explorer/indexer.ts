@@ -12,7 +12,7 @@ import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";
 import type { Decoder, Mention } from "./decoding.js";
 import { DEPLOYMENT, purposeOf } from "./purposes.js";
-import { forgetAbove, rowNumber } from "./schema.js";
+import { forgetAbove, rowNumber, EVENTS_FROM, eventsFrom, writeMeta } from "./schema.js";
 import type { Value } from "../base/runtime/sqlite.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
 import { USUAL_RETAINED, removeRoutine } from "./retention.js";
@@ -26,6 +26,13 @@ export interface IndexerOptions {
   readonly firstBlock: number;
   /** Number of newest blocks, heads and checkpoints to keep (`retention.ts`). */
   readonly retained?: number | undefined;
+}
+
+/** The state at the end of a block, as logs that lead to it. */
+export interface IndexStart {
+  readonly block: number;
+  readonly logs: readonly LedgerLog[];
+  timeOf(block: number): number;
 }
 
 /** Result of a step. */
@@ -63,19 +70,37 @@ export class Indexer {
     return this.#options.database.get("SELECT number, hash, time FROM blocks ORDER BY number DESC LIMIT 1");
   }
 
+  /** Replaces the index by a state: it continues with the block after it. */
+  async startAt({ block, logs, timeOf }: IndexStart): Promise<void> {
+    const { database, views } = this.#options;
+    await loadWasmKeccak();
+    const rows: CoreRows = { blocks: [], transactions: [], events: [], mentions: [], senders: new Map() };
+    const events = logs.flatMap((log) => {
+      return this.#addEvent(rows, { number: log.blockNumber, time: timeOf(log.blockNumber) }, log);
+    });
+    this.#requested = undefined;
+    database.transaction(() => {
+      this.#forgetAbove(-1);
+      database.insert("INTO events", rows.events);
+      database.insert("OR IGNORE INTO mentions", rows.mentions);
+      for (const event of events) for (const view of views) view.apply?.(database, event);
+      writeMeta(database, EVENTS_FROM, String(block + 1));
+    });
+  }
+
   /**
    * Indexes the next blocks, at most some hundred; `blocks` is 0 if there are none. The following ones are requested
    * before these are written, so that node and index work at the same time.
    * @throws LedgerError connection errors, after which the index is unchanged
    */
   async advance(): Promise<Advance> {
-    const { chain, firstBlock } = this.#options;
+    const { chain, database, firstBlock } = this.#options;
     // For the spelling of addresses, and for draws.
     await loadWasmKeccak();
     const head = await chain.head();
     const tip = this.tip();
     const nothing = { blocks: 0, events: [], newest: undefined, head };
-    const from = tip === undefined ? firstBlock : tip.number + 1;
+    const from = tip === undefined ? (eventsFrom(database) ?? firstBlock) : tip.number + 1;
     if (tip !== undefined && (head < tip.number || (head < from && (await chain.hashOf(tip.number)) !== tip.hash))) {
       return { ...nothing, wentBackTo: await this.#goBack() };
     }
@@ -124,7 +149,7 @@ export class Indexer {
 
   /** Returns the index to the last block in common with the chain. -1 if there is none; the index is then empty. */
   async #goBack(): Promise<number> {
-    const { database, chain, views } = this.#options;
+    const { database, chain } = this.#options;
     const bounds = database.get<{ low: number | null; high: number | null }>(
       "SELECT min(number) AS low, max(number) AS high FROM blocks",
     );
@@ -140,11 +165,14 @@ export class Indexer {
         low = middle + 1;
       } else high = middle - 1;
     }
-    database.transaction(() => {
-      forgetAbove(database, common);
-      for (const view of views) view.forgetAbove?.(database, common);
-    });
+    database.transaction(() => this.#forgetAbove(common));
     return common;
+  }
+
+  #forgetAbove(block: number): void {
+    const { database, views } = this.#options;
+    forgetAbove(database, block);
+    for (const view of views) view.forgetAbove?.(database, block);
   }
 
   /**
@@ -249,7 +277,7 @@ export class Indexer {
     addMentions(rows, [...parties, ...call.mentions], id, "transaction", block.number);
   }
 
-  #addEvent(rows: CoreRows, { number: block, time }: ChainBlock, log: LedgerLog): IndexedEvent[] {
+  #addEvent(rows: CoreRows, { number: block, time }: Pick<ChainBlock, "number" | "time">, log: LedgerLog): IndexedEvent[] {
     const { decoder } = this.#options;
     const { contract, name: known, args, mentions } = decoder.log(log);
     if (contract === undefined) return [];

@@ -5,7 +5,7 @@
 import type { Database } from "./database.js";
 
 /** Increased when tables change: an index in another format is rebuilt from the chain. */
-export const INDEX_FORMAT = 13;
+export const INDEX_FORMAT = 14;
 
 /**
  * Rows are numbered in the order of the chain: block * 2^20 + twice the position in the block, plus one for events, so
@@ -70,6 +70,16 @@ export function forgetAbove(database: Database, block: number): void {
   database.run("DELETE FROM mentions WHERE block > ?", block);
   const first = rowNumber(block + 1, 0, "transaction");
   for (const table of ["transactions", "events"]) database.run(`DELETE FROM ${table} WHERE id >= ?`, first);
+  if (block < 0) database.run("DELETE FROM meta WHERE name = ? OR name LIKE 'removedBelow %'", EVENTS_FROM);
+}
+
+/** Name of the first block after the snapshot with which an index begins. */
+export const EVENTS_FROM = "eventsFrom";
+
+/** Returns the first block whose events are in the index, if it begins with a snapshot. */
+export function eventsFrom(database: Database): number | undefined {
+  const block = readMeta(database, EVENTS_FROM);
+  return block === undefined ? undefined : Number(block);
 }
 
 export function readMeta(database: Database, name: string): string | undefined {

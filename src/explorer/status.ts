@@ -21,6 +21,8 @@ export interface IndexStatus {
   /** The newest indexed block; -1 for none. */
   readonly block: number;
   readonly blockTime: number;
+  /** The first block whose events it has, if the node lacked earlier ones: their result is from the swarm's snapshot. */
+  readonly eventsFrom?: number;
   /** The newest block reported by the node. */
   readonly head: number;
   /** Number of reorganisations and resets since the start. */

@@ -66,3 +66,8 @@ export function firstClause(words: string): string {
 export function capital(text: string): string {
   return /^[a-z]+:\/\//.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }
+
+/** Whether a fact is from the snapshot with which the index begins, and not from a transaction. */
+export function isOfSnapshot({ hash }: { readonly hash: string }): boolean {
+  return /^0x0{64}$/.test(hash);
+}

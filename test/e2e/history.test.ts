@@ -8,16 +8,20 @@ import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
-import { blockTime, withSender } from "../../src/committee/client/ledger.js";
+import { blockTime, withSender, withLedger } from "../../src/committee/client/ledger.js";
 import { Proxy } from "../base/ledger/support/proxy.js";
 import { refuseBefore } from "../base/ledger/support/pruning.js";
 import { codeOf } from "../errors.js";
 import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { ON_DEMAND, rotateUntil } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
-import { succeed } from "./processes.js";
+import { succeed, command } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
+import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
+import { newestCrossCertificate } from "../../src/committee/client/mesh/certification.js";
+import { startExplorer } from "../../src/explorer/explorer.js";
+import type { Overview } from "../../src/explorer/views/overview/view.js";
 
 describe("a mesh whose nodes drop history", function () {
   this.timeout(1_200_000);
@@ -83,6 +87,28 @@ describe("a mesh whose nodes drop history", function () {
     const { agent } = await openFrom(fleet, position);
     await agent.enrol({ attempts: 30 }).finally(() => agent.close());
   }
+
+  it("answers commands and fills an explorer from the swarm's snapshot", async () => {
+    const { account } = mesh.validator(1).place;
+    const show = (file: string) => succeed(["validator", "history", `--account=${account}`, `--mesh=${file}`, "--json"]);
+    expect(JSON.parse(await show(pruned.meshFile))).to.include({ account, state: "active", fromEpoch: "1" });
+    const verified = await command(["beacon", "verify", `--mesh=${pruned.meshFile}`, "--json"]).ended;
+    expect(verified.stdout + verified.stderr).to.contain("history-missing").and.contain(proxy.url);
+
+    const file = await readMeshFile(pruned.meshFile);
+    const certificate = await withLedger(file, newestCrossCertificate);
+    expect(certificate?.encoded).to.deep.equal((await newestCrossCertificate(mesh.ledger))?.encoded).and.exist;
+    const { anchor, chainId, deployedBlock: firstBlock } = file;
+    const explorer = await startExplorer({ rpc: proxy.url, anchor, chainId, firstBlock, port: 0 });
+    try {
+      await eventually("the explorer is up to date", async () => explorer.status().phase === "live" || undefined);
+      expect(explorer.status().eventsFrom).to.be.above(firstBlock);
+      const { office } = (await (await fetch(`${explorer.url}/api/overview`)).json()) as Overview;
+      expect(office?.seats.map((seat) => seat.account.toLowerCase())).to.include(account.toLowerCase());
+    } finally {
+      await explorer.close();
+    }
+  });
 
   it("restarts validators from their files: they have their shares, and know of a hold in a dropped block", async () => {
     // No quorum is without one of them.

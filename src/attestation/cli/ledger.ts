@@ -4,8 +4,8 @@ import type { Command } from "commander";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { decodePolicy, encodePolicy, policyDigest } from "../evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../evidence/policy-file.js";
-import { type LogHead, readBatches, readFleetAppraisalPolicy } from "../ledger/attestation-log.js";
-import { expectFleet, setAppraisalPolicy, withAttestationLog } from "../client/attestation-log.js";
+import { type LogHead, readBatches, readFleetAppraisalPolicy, readLogTotals } from "../ledger/attestation-log.js";
+import { expectFleet, setAppraisalPolicy, withAttestationLog, type OpenLog, policyInState } from "../client/attestation-log.js";
 import { expectCommitteeJudges } from "../client/policy-rollout.js";
 import { revisionOfPolicy } from "../evidence/revision.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
@@ -91,7 +91,7 @@ interface ShowOptions {
 async function showPolicy(context: CommandContext, options: ShowOptions): Promise<void> {
   const fleetId = parseCount(options.fleet, "--fleet");
   await withAttestationLog(await meshFileOf(context, options.mesh), async (log) => {
-    const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block);
+    const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block, (digest) => policyInState(log, digest));
     if (found === undefined) {
       await expectFleet(log.ledger.contracts, fleetId);
       throw refused(
@@ -129,25 +129,33 @@ function parseHead(content: string, path: string): LogHead {
   return { number: Number(wholeBatch), blockNumber: Number(wholeBlock), digest: fromHex0x(head) };
 }
 
+/** Without a trusted head there is nothing to compare, and the proven state says all. */
+async function addedSince(log: OpenLog, trusted: LogHead | undefined) {
+  if (trusted !== undefined && trusted.number > 0) {
+    const batches = await readBatches(log, trusted, log.block);
+    const newRecords = batches.reduce((sum, batch) => sum + batch.records, 0);
+    return { newest: batches.at(-1) ?? trusted, newBatches: batches.length, newRecords };
+  }
+  const totals = await readLogTotals(log, log.block);
+  const newest = { ...totals, blockNumber: totals.blockNumber || log.ledger.mesh.deployedBlock };
+  return { newest, newBatches: totals.number, newRecords: totals.allRecords };
+}
+
 async function followLog(
   context: CommandContext,
   options: { readonly mesh?: string; readonly head?: string },
 ): Promise<void> {
   const mesh = await meshFileOf(context, options.mesh);
   const stored = options.head === undefined ? undefined : await readIfPresent(options.head, 4_096);
-  const trusted =
-    stored === undefined
-      ? { number: 0, blockNumber: mesh.deployedBlock, digest: new Uint8Array(32) }
-      : parseHead(text(stored), options.head as string);
+  const trusted = stored === undefined ? undefined : parseHead(text(stored), options.head as string);
   await withAttestationLog(mesh, async (log) => {
-    const batches = await readBatches(log, trusted, log.block);
-    const { number, blockNumber: block, digest } = batches.at(-1) ?? trusted;
+    const { newest, ...added } = await addedSince(log, trusted);
+    const { number, blockNumber: block, digest } = newest;
     const head = { number, block, head: toHex0x(digest) };
     if (options.head !== undefined) {
       await writeOutput(options.head, `${JSON.stringify(head, undefined, 2)}\n`, PUBLIC_FILE);
     }
-    const records = batches.reduce((sum, batch) => sum + batch.records, 0);
-    const facts = { ...head, newBatches: batches.length, newRecords: records };
+    const facts = { ...head, ...added };
     context.print(facts, describe(facts));
   });
 }

@@ -17,6 +17,9 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 import { refused } from "../../base/statements/errors.js";
 import { type MeshLedger, attestationLogOf, withLedger } from "../../committee/client/ledger.js";
+import { isHistoryMissing } from "../../base/ledger/pruning.js";
+import { AttestationBook } from "../ledger/attestation-book.js";
+import { type StateOptions, readMeshState } from "../../committee/client/mesh/mesh-state.js";
 
 export interface OpenLog extends LogPlace {
   readonly ledger: MeshLedger;
@@ -83,10 +86,9 @@ export async function batchWith(
   record: AttestationRecord,
   payload: Uint8Array,
   fetchLeaves: <T>(number: number, read: (body: Uint8Array) => T) => Promise<T>,
-): Promise<LogBatch> {
-  const { ledger, source, block } = log;
+): Promise<BatchPlace> {
   const leaf = attestationLeaf(payload);
-  for (const batch of await readBatches(log, await blockAt(ledger, source, record.issued, block), block)) {
+  for (const batch of await batchesSince(log, record.issued)) {
     const isIn = await fetchLeaves(batch.number, (body) => {
       const leaves = chunks(body, leaf.length);
       if (leaves.length === 0 || !equalBytes(batchRoot(leaves), batch.root)) throw wrongLeaves(batch.number);
@@ -100,6 +102,37 @@ export async function batchWith(
     "Try again after the next batch: members make one with every scheduled revocation head.",
     { index: record.index },
   );
+}
+
+type BatchPlace = Pick<LogBatch, "number" | "blockNumber" | "root">;
+
+/**
+ * Returns the final batches since a time. If the node has dropped the blocks of that time, they are those of the swarm's
+ * snapshot and the later ones, the newest first: members delete the leaves of old ones.
+ */
+async function batchesSince(log: OpenLog, time: number): Promise<readonly BatchPlace[]> {
+  const { ledger, source, block } = log;
+  try {
+    return await readBatches(log, await blockAt(ledger, source, time, block), block);
+  } catch (error) {
+    if (!isHistoryMissing(error)) throw error;
+  }
+  const { projection } = await readMeshState(ledger, ATTESTATION_STATE);
+  const book = projection.stateOf(AttestationBook);
+  const newest = book.newest && { ...book.newest, number: Number(book.newest.number), digest: fromHex0x(book.newest.head) };
+  const later = await readBatches(log, newest ?? block.number, block);
+  const known = book.batchesAfter(0n).map(({ number, blockNumber, root }) => {
+    return { number: Number(number), blockNumber, root: fromHex0x(root) };
+  });
+  return [...known, ...later].toReversed();
+}
+
+const ATTESTATION_STATE: StateOptions = { contracts: ["attestations"], parts: [AttestationBook] };
+
+/** Returns the current policy with a digest from the state of the mesh, in hexadecimal. @throws LedgerError */
+export async function policyInState({ ledger }: OpenLog, digest: string): Promise<string | undefined> {
+  const { projection } = await readMeshState(ledger, ATTESTATION_STATE);
+  return projection.stateOf(AttestationBook).policyWith(digest)?.policy;
 }
 
 /** Returns the last block at or before the time of a revocation head. */

@@ -13,6 +13,7 @@ import type { LedgerLog, LedgerSource } from "../../base/ledger/source.js";
 import { type VerifiedHeader, wordHex } from "../../base/ledger/state-proof.js";
 import { ATTESTATION_SLOTS } from "../../base/ledger/attestation-slots.js";
 import { bitsOf } from "../../base/ledger/storage-layout.js";
+import { isHistoryMissing } from "../../base/ledger/pruning.js";
 
 const APPENDED = INTERFACES.attestations.getEvent("RecordsAppended")?.topicHash;
 
@@ -46,10 +47,19 @@ export interface LogBatch extends LogHead {
 }
 
 /** Reads the newest head at a final block. @throws LedgerError */
-export async function readLogHead({ source, address }: LogPlace, block: VerifiedHeader): Promise<LogHead> {
+export async function readLogHead(place: LogPlace, block: VerifiedHeader): Promise<LogHead> {
+  const { allRecords: _, ...head } = await readLogTotals(place, block);
+  return head;
+}
+
+/** Reads the newest head, and the number of records in all batches. @throws LedgerError */
+export async function readLogTotals(
+  { source, address }: LogPlace,
+  block: VerifiedHeader,
+): Promise<LogHead & { readonly allRecords: number }> {
   const [packed = 0n, digest = 0n] = await source.storage(address, ATTESTATION_SLOTS.head, block);
-  const [number = 0, blockNumber = 0] = [0n, 64n].map((from) => Number(bitsOf(packed, from, 64n)));
-  return { number, blockNumber, digest: fromHex0x(wordHex(digest)) };
+  const [number = 0, blockNumber = 0, allRecords = 0] = [0n, 64n, 128n].map((from) => Number(bitsOf(packed, from, 64n)));
+  return { number, blockNumber, allRecords, digest: fromHex0x(wordHex(digest)) };
 }
 
 function batchOf({ topics, data, blockNumber }: LedgerLog): LogBatch {
@@ -135,25 +145,38 @@ export interface FleetAppraisalPolicy {
 
 /**
  * Returns the policy of a fleet at a final block; undefined if its machines need not attest.
- * @throws LedgerError `bad-proof` if an endpoint withholds the policy or returns another one
+ * @param fallback returns the policy with a digest from another source, if the node has dropped its event
+ * @throws LedgerError `history-missing`; `bad-proof` if an endpoint withholds the policy or returns another one
  */
 export async function readFleetAppraisalPolicy(
   { source, address }: Omit<LogPlace, "separator">,
   fleetId: bigint,
   block: VerifiedHeader,
+  fallback?: (digest: string) => Promise<string | undefined>,
 ): Promise<FleetAppraisalPolicy | undefined> {
   const [packed = 0n, word = 0n] = await source.storage(address, ATTESTATION_SLOTS.policy(fleetId), block);
   if (word === 0n) return undefined;
   const [version, blockNumber] = [bitsOf(packed, 0n, 64n), Number(bitsOf(packed, 64n, 64n))];
   const digest = wordHex(word);
-  for (const { topics, data } of await source.logs([address], blockNumber, blockNumber)) {
+  const found = (encoded: string): FleetAppraisalPolicy => {
+    return { version: Number(version), blockNumber, digest: fromHex0x(digest), encoded: fromHex0x(encoded) };
+  };
+  let logs: readonly LedgerLog[];
+  try {
+    logs = await source.logs([address], blockNumber, blockNumber);
+  } catch (error) {
+    const encoded = isHistoryMissing(error) ? await fallback?.(digest) : undefined;
+    if (encoded === undefined || sha256(encoded) !== digest) throw error;
+    return found(encoded);
+  }
+  for (const { topics, data } of logs) {
     const event = INTERFACES.attestations.parseLog({ topics, data });
     if (event?.name !== "PolicyChanged" || event.args["fleetId"] !== fleetId || event.args["version"] !== version) {
       continue;
     }
     const encoded = event.args["policy"] as string;
     if (sha256(encoded) !== digest) break;
-    return { version: Number(version), blockNumber, digest: fromHex0x(digest), encoded: fromHex0x(encoded) };
+    return found(encoded);
   }
   const message = `the logs of block ${blockNumber} do not have the appraisal policy of fleet ${fleetId}`;
   throw new LedgerError("bad-proof", message, { fleetId, blockNumber, digest });

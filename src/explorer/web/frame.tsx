@@ -149,6 +149,9 @@ function StatusBar(): JSX.Element {
       <div class="status live" role="status" data-phase="live">
         <span class="dot" aria-hidden="true" /> Live at block <a href={`/blocks/${block}`}>{count(block)}</a>
         <Age at={state.blockTime} />
+        {state.eventsFrom === undefined ? null : (
+          <span class="quiet"> · events from block {count(state.eventsFrom)} on; the node lacks earlier ones</span>
+        )}
         {resets > 0 ? <span class="quiet"> · the chain was reset, and the index rebuilt</span> : null}
         {reorganisations > 0 ? <span class="quiet"> · {reorganisations} reorganisations</span> : null}
       </div>

@@ -8,7 +8,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Json } from "../json.js";
 import type { Source } from "../lines.js";
 import type { LinkKind, Sentence } from "../sentence.js";
-import { LATE_SECONDS } from "../wording.js";
+import { LATE_SECONDS, isOfSnapshot } from "../wording.js";
 import { type ApiError, ask, labels, presentViews } from "./data.js";
 import { capital, clock, count, short, span, words } from "./format.js";
 import { useHealth, warningIn } from "./health.js";
@@ -118,6 +118,7 @@ export function Folded({ title, children }: { title: string; children: Component
 
 /** Link to the transaction from which a fact was read. */
 export function From({ source }: { source: Source }): JSX.Element {
+  if (isOfSnapshot(source)) return <span class="from quiet">the swarm's snapshot</span>;
   return (
     <span class="from">
       <Link kind="transaction" value={source.hash} /> <span class="quiet">in block</span>{" "}

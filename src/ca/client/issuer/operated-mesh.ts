@@ -47,7 +47,7 @@ export async function operatedMesh(ledger: MeshLedger): Promise<OperatedMesh> {
   ]);
   const generation = Number(office.generation);
   async function crossCertificates(wanted: number): Promise<X509Certificate[]> {
-    const posted = (await readMeshState(ledger)).records.certificates.get(BigInt(wanted)) ?? [];
+    const posted = (await readMeshState(ledger)).projection.certifications.get(BigInt(wanted)) ?? [];
     return posted.map((one) => decodeX509Certificate(fromHex0x(one), "crossCertificate"));
   }
   return {

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { claimRewards } from "../../client/validators/rewards.js";
-import { readRotationHistory } from "../../client/mesh/rotation-history.js";
+import { readRotationHistory, readRotationState } from "../../client/mesh/rotation-history.js";
 import { describeHistory, validatorHistory } from "../../client/validators/validator-history.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { withLedger } from "../../client/ledger.js";
@@ -11,6 +11,7 @@ import { action } from "../../../cli/shared/command.js";
 import { FORMER, type MemberOptions, asValidator, meshFileOf } from "../../../cli/shared/sessions.js";
 
 interface HistoryOptions {
+  readonly all?: boolean;
   readonly account: string;
   readonly mesh?: string;
 }
@@ -20,13 +21,21 @@ export function registerRewards(group: Command): void {
     .command("history")
     .description("show a validator's quality, reputation, epochs in office, rewards and slashes")
     .requiredOption("--account <address>", "account of the validator")
+    .option("--all", "all epochs instead of the newest 16 or more; needs a node with the whole history")
     .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
     .action(
       action<HistoryOptions>(async (context, options) => {
         const account = parseAddress(options.account, "--account");
         const mesh = await meshFileOf(context, options.mesh);
-        const history = validatorHistory(await withLedger(mesh, readRotationHistory), account);
-        context.print(history, describeHistory(history));
+        const { projection, isWhole } = await withLedger(mesh, async (ledger) =>
+          options.all === true
+            ? { projection: await readRotationHistory(ledger), isWhole: true }
+            : readRotationState(ledger),
+        );
+        const history = validatorHistory(projection, account);
+        const fromEpoch = isWhole ? undefined : projection.offices()[0]?.epoch;
+        const note = fromEpoch === undefined ? "" : `\nEpochs and fines before epoch ${fromEpoch} are shown with --all.`;
+        context.print({ ...history, ...(fromEpoch !== undefined && { fromEpoch }) }, describeHistory(history) + note);
       }),
     );
   group

@@ -214,7 +214,7 @@ export async function certifyGroupKeys(
 }
 
 async function certifications(ledger: MeshLedger, generation: number): Promise<readonly string[]> {
-  return (await readMeshState(ledger)).records.certificates.get(BigInt(generation)) ?? [];
+  return (await readMeshState(ledger)).projection.certifications.get(BigInt(generation)) ?? [];
 }
 
 /** Has the root sign one more certificate for a generation, and stores it on the ledger. */

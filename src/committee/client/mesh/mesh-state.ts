@@ -10,12 +10,16 @@ import type { LedgerEvent } from "../../../base/ledger/events.js";
 import { type LogReader, logsOfPlaces, placesDecoder } from "../../../base/ledger/mesh-history.js";
 import { MeshRecords } from "../../../base/ledger/mesh-records.js";
 import { type Batch, type Grant, type PartState, Projection } from "../../../base/ledger/projection.js";
-import { historyMissing } from "../../../base/ledger/pruning.js";
+import { historyMissing, isHistoryMissing } from "../../../base/ledger/pruning.js";
 import { logsOf, type LedgerLog } from "../../../base/ledger/source.js";
 import type { MeshLedger } from "../ledger.js";
 import type { Places } from "../../../base/ledger/places.js";
+import { RECENT_BLOCKS, expectLogsServed } from "../../../base/ledger/node-history.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { restoreSnapshot } from "../../../base/ledger/snapshot-making.js";
+import { type SnapshotOptions, newestSnapshot } from "./mesh-snapshot.js";
 
-export type StateLedger = Pick<MeshLedger, "endpoint" | "places" | "mesh">;
+export type StateLedger = Pick<MeshLedger, "endpoint" | "places" | "mesh"> & Pick<SnapshotOptions, "servers">;
 type Contract = LedgerEvent["contract"];
 
 export interface StateOptions {
@@ -41,9 +45,38 @@ const LEFT_OUT: ReadonlySet<string> = new Set<LedgerEvent["name"]>([
   "RecordsAppended",
 ]);
 
-/** @throws LedgerError `history-missing`; those of the connection */
+/**
+ * Reads a young mesh from the node's events, and an older one from the swarm's snapshot and the events after it. Each
+ * way replaces the other if it fails, so that commands work while no validator runs.
+ * @throws LedgerError `history-missing` with both reasons; those of the connection
+ */
 export async function readMeshState(ledger: StateLedger, options: StateOptions = {}): Promise<MeshState> {
-  return readWholeHistory(ledger, options);
+  const { endpoint, mesh } = ledger;
+  const newest = Number(await endpoint.send("eth_blockNumber"));
+  const source = { ...eventSourceOf(ledger), newest: () => Promise.resolve(newest) };
+  const failures: Error[] = [];
+  const failed = (error: Error): undefined => void failures.push(error);
+  const ofSwarm = () => fromSnapshot(ledger, options).catch(failed);
+  const ofNode = () =>
+    replay(source, mesh.deployedBlock, options).catch((error: Error) =>
+      isHistoryMissing(error) ? failed(error) : Promise.reject(error),
+    );
+  const [first, second] = newest - mesh.deployedBlock <= RECENT_BLOCKS ? [ofNode, ofSwarm] : [ofSwarm, ofNode];
+  const state = (await first()) ?? (await second());
+  if (state !== undefined) return state;
+  const lack = failures.findLast(isHistoryMissing);
+  throw new LedgerError("history-missing", failures.map(({ message }) => message).join("; "), lack?.details, lack);
+}
+
+async function fromSnapshot(ledger: StateLedger, options: StateOptions): Promise<MeshState> {
+  const snapshot = await newestSnapshot(ledger);
+  const log = ledger.mesh.attestationLog?.toLowerCase();
+  if (options.contracts?.includes("attestations") === true && log && log !== snapshot.scope.attestationLog) {
+    throw new RangeError(`the swarm's snapshot does not follow the attestation log ${log}`);
+  }
+  const projection = newProjection(options);
+  restoreSnapshot(projection, snapshot);
+  return stateAfter(projection, false, await eventsSince(eventSourceOf(ledger), snapshot.block.number + 1, options));
 }
 
 /**
@@ -51,7 +84,11 @@ export async function readMeshState(ledger: StateLedger, options: StateOptions =
  * @throws LedgerError `history-missing`; those of the connection
  */
 export async function readWholeHistory(ledger: StateLedger, options: StateOptions): Promise<MeshState> {
-  return replay(eventSourceOf(ledger), ledger.mesh.deployedBlock, options);
+  return replay(eventSourceOf(ledger), ledger.mesh.deployedBlock, options).catch((error: unknown) => {
+    if (!isHistoryMissing(error)) throw error;
+    const advice = "This needs all events of the mesh: name a node that keeps its history in `rpc` of the mesh file.";
+    throw new LedgerError(error.code, error.message, error.details, error, advice);
+  });
 }
 
 /**
@@ -80,6 +117,8 @@ interface EventSource {
   readonly places: Places;
   readonly attestationLog?: string | undefined;
   newest(): Promise<number>;
+  /** Checks by a sample that the node has not dropped the logs of these blocks in silence. */
+  expectServed?(from: number, to: number): Promise<void>;
   logs(addresses: readonly string[], from: number, to: number, topics: string[]): Promise<readonly LedgerLog[]>;
 }
 
@@ -89,6 +128,7 @@ function eventSourceOf({ endpoint, places, mesh }: StateLedger): EventSource {
     places,
     attestationLog: mesh.attestationLog,
     newest: async () => Number(await endpoint.send("eth_blockNumber")),
+    expectServed: (from, to) => expectLogsServed(endpoint, from, to),
     logs: (addresses, from, to, topics) => logsOf(endpoint, addresses, from, to, topics),
   };
 }
@@ -114,7 +154,9 @@ export async function grantsOf(ledger: StateLedger, registrar: string): Promise<
 }
 
 function newProjection({ parts = [] }: StateOptions): Projection {
-  return parts.reduce((projection, part) => projection.register(part), new Projection().register(MeshRecords));
+  const projection = new Projection();
+  for (const part of [MeshRecords, ...parts]) projection.register(part);
+  return projection;
 }
 
 function stateAfter(projection: Projection, isWhole: boolean, events: readonly LedgerEvent[]): MeshState {
@@ -133,6 +175,7 @@ async function eventsSince(
   const log = contracts.includes("attestations") ? attestationLog : undefined;
   const decode = placesDecoder(places, log);
   const newest = await source.newest();
+  if (newest - from > RECENT_BLOCKS) await source.expectServed?.(from, newest);
   const events: LedgerEvent[] = [];
   const ask = (first: number, last: number) => logsOfPlaces(places.all, read, first, last, log ? [log] : []);
   // These events are rare, so one request suffices if the endpoint allows it.

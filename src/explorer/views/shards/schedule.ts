@@ -74,7 +74,7 @@ function turnOf(latest: VersionLine, lines: readonly VersionLine[]): Turn | unde
 /** Schedules of the newest fleets that have a map. */
 export function schedulesOfFleets(database: Database, now: number): readonly Schedule[] {
   const rows = database.all<{ fleetId: number }>(
-    "SELECT fleetId FROM shardVersions INDEXED BY shardMapsOfFleets WHERE kind = 'rotated' AND version = 1 AND subject = '0' ORDER BY id DESC LIMIT ?",
+    "SELECT fleetId FROM shardVersions INDEXED BY shardMapsOfFleets WHERE isFirst = 1 AND subject = '0' ORDER BY id DESC LIMIT ?",
     FLEETS,
   );
   return rows.flatMap(({ fleetId }) => scheduleOf(database, fleetId, "0", now) ?? []);

@@ -133,7 +133,7 @@ function searchHash({ database }: ViewContext, hash: string): readonly Found[] {
     database.get("SELECT 1 FROM transactions WHERE hash = ?", `0x${hash}`) ??
     database.get("SELECT 1 FROM blocks WHERE hash = ?", `0x${hash}`) ??
     validatorWithPin(database, `0x${hash}`);
-  const hasMaps = database.get("SELECT 1 FROM shardVersions WHERE kind = 'rotated' AND version = 1 LIMIT 1");
+  const hasMaps = database.get("SELECT 1 FROM shardVersions WHERE isFirst = 1 LIMIT 1");
   if (isKnown !== undefined || hasMaps === undefined) return [];
   return [{ kind: "Shard", title: `0x${hash}`, path: `/shards/ids/0x${hash}` }];
 }
@@ -151,7 +151,7 @@ export const view: ViewServer = {
       list: { filters: ["account", "fleet"] },
       answer({ database, now }, query): Page<Schedule & { readonly id: number }> {
         return readPage<VersionRow, Schedule & { readonly id: number }>(database, query, {
-          sql: "SELECT * FROM shardVersions INDEXED BY shardMaps WHERE kind = 'rotated' AND version = 1",
+          sql: "SELECT * FROM shardVersions INDEXED BY shardMaps WHERE isFirst = 1",
           key: "id",
           counts: "rows",
           isOfFleet: (row, _, fleetId) => row.fleetId === fleetId,
@@ -171,7 +171,7 @@ export const view: ViewServer = {
       answer({ database }): ShardTotals {
         const count = (sql: string): number => database.get<{ count: number }>(sql)?.count ?? 0;
         return {
-          maps: count("SELECT count(*) AS count FROM shardVersions WHERE kind = 'rotated' AND version = 1"),
+          maps: count("SELECT count(*) AS count FROM shardVersions WHERE isFirst = 1"),
           versions: count("SELECT count(*) AS count FROM shardVersions WHERE kind = 'rotated'"),
         };
       },

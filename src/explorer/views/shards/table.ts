@@ -16,11 +16,11 @@ CREATE TABLE IF NOT EXISTS shardVersions (
   time INTEGER NOT NULL, hash TEXT NOT NULL, until INTEGER, kind TEXT NOT NULL, scheme INTEGER NOT NULL, threshold INTEGER NOT NULL,
   shards INTEGER NOT NULL, replicas INTEGER NOT NULL, validFrom INTEGER NOT NULL, validUntil INTEGER NOT NULL,
   graceSeconds INTEGER NOT NULL, rotationSeconds INTEGER NOT NULL, root TEXT NOT NULL, invalidated INTEGER NOT NULL, holders BLOB NOT NULL,
-  putId INTEGER NOT NULL, holdersId INTEGER NOT NULL
+  putId INTEGER NOT NULL, holdersId INTEGER NOT NULL, isFirst INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS shardVersionsNow ON shardVersions (fleetId, subject, version) WHERE until IS NULL;
-CREATE INDEX IF NOT EXISTS shardMaps ON shardVersions (id) WHERE kind = 'rotated' AND version = 1;
-CREATE INDEX IF NOT EXISTS shardMapsOfFleets ON shardVersions (id) WHERE kind = 'rotated' AND version = 1 AND subject = '0';
+CREATE INDEX IF NOT EXISTS shardMaps ON shardVersions (id) WHERE isFirst = 1;
+CREATE INDEX IF NOT EXISTS shardMapsOfFleets ON shardVersions (id) WHERE isFirst = 1 AND subject = '0';
 CREATE INDEX IF NOT EXISTS shardRotations ON shardVersions (id) WHERE kind = 'rotated';
 CREATE INDEX IF NOT EXISTS shardVersionsByRoot ON shardVersions (root) WHERE kind = 'rotated';
 CREATE INDEX IF NOT EXISTS shardChangesOfSubject ON shardVersions (fleetId, subject, id);
@@ -180,8 +180,11 @@ function putVersion(
 ): void {
   const { id, block, time, hash } = event;
   const { fleetId, subject } = named(event);
+  // Not always version 1: a snapshot lacks those that ended long ago.
+  const known = "SELECT 1 FROM shardVersions WHERE fleetId = ? AND subject = ? LIMIT 1";
+  const isFirst = database.get(known, fleetId, subject) === undefined;
   database.run(
-    "INSERT INTO shardVersions VALUES (?, ?, ?, ?, ?, ?, ?, NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+    "INSERT INTO shardVersions VALUES (?, ?, ?, ?, ?, ?, ?, NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
     id,
     fleetId,
     subject,
@@ -203,6 +206,7 @@ function putVersion(
     state.holders,
     state.putId,
     state.holdersId,
+    isFirst ? 1 : 0,
   );
 }
 

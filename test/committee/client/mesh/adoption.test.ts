@@ -20,6 +20,7 @@ import {
 import { type Deployer, release1, release2 } from "../../../contracts/releases.js";
 import { HOLDERS, POLICY, mapOf } from "../../../contracts/shard-map-fixture.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../../base/ledger/support/moving-mesh.js";
+import { RECENT_BLOCKS } from "../../../../src/base/ledger/node-history.js";
 
 let moving: MovingMesh;
 let from: Mesh;
@@ -89,6 +90,19 @@ describe("the records of a mesh that moves", () => {
     expect(await next.shards.mapOf(1, 0, 3)).to.deep.equal(await from.shards.mapOf(1, 0, 3));
     expect((await next.registry.validator(walletOf(5))).jailedUntil).not.to.equal(0n);
     expect((await adoption.late.differences()).calls).to.deep.equal([]);
+  });
+
+  it("are copied and compared without the events of old blocks", async () => {
+    const age = () => from.on.networkHelpers.mine(RECENT_BLOCKS + 1, { interval: 0 });
+    await age();
+    await adoptAll(adoption);
+    expect((await next.shards.mapOf(1, 0, 3)).terms.version).to.equal(3n);
+    await revoke(from, [3], [1n]);
+    await reportTwoHeads(from, 5, 2n);
+    await age();
+    await adoptAll(adoption);
+    expect(await next.revocations.revoked(3)).to.equal(1n);
+    expect((await next.registry.validator(walletOf(5))).jailedUntil).not.to.equal(0n);
   });
 
   it("do not include a fleet that was registered late: its shard map stops nothing, and its devices are revoked", async () => {

@@ -9,7 +9,6 @@ import { REVOCATION_REASON } from "../../../../base/statements/cose.js";
 import { type MeshLedger, blockTime } from "../../../../committee/client/ledger.js";
 import { WORD_BITS } from "../../../core/drl.js";
 import type { Revocation } from "./answers.js";
-import { MeshRecords } from "../../../../base/ledger/mesh-records.js";
 import { type MeshState, readMeshState } from "../../../../committee/client/mesh/mesh-state.js";
 
 const LISTED_BY = { revoked: "Revoked", held: "Held", "held-for-attestation": "AttestationHeld" } as const;
@@ -71,7 +70,7 @@ export class FleetLedger {
     // A move repeats revocations without their reasons, and holds without their fleets.
     const latest = all.findLast((event) => event.name !== "Held" || event.args.fleetId !== 0n);
     const event = (kind === "revoked" ? undefined : latest) ?? all[0];
-    const reason = kind === "revoked" ? reasonName(this.projection.stateOf(MeshRecords).reasonOf(index) ?? 0) : null;
+    const reason = kind === "revoked" ? reasonName(this.projection.bitmap.reasonOf(index) ?? 0) : null;
     const block = event?.blockNumber ?? this.#listedSince(index);
     const time = this.#times.get(block) ?? (await this.#timeOf(block));
     this.#times.set(block, time);
@@ -113,5 +112,5 @@ export async function readFleetLedger(
   parts: readonly (new () => PartState)[] = [],
 ): Promise<FleetLedger> {
   const state = await readMeshState(ledger, { contracts: ["revocations", "attestations", "shards"], parts });
-  return new FleetLedger(registrar, state, (block) => blockTime(ledger.endpoint, block));
+  return new FleetLedger(registrar, state, async (block) => state.projection.times.get(block) ?? blockTime(ledger.endpoint, block));
 }

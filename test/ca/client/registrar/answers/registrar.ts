@@ -19,7 +19,6 @@ import { ShardBook } from "../../../../../src/shards/ledger/shard-book.js";
 import { scratchFolder } from "../../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE } from "../../../../cli/command-line.js";
-import { MeshRecords } from "../../../../../src/base/ledger/mesh-records.js";
 import { Projection } from "../../../../../src/base/ledger/projection.js";
 
 export const NOW = 1_800_000_000;
@@ -122,7 +121,7 @@ export interface World {
 }
 
 export function ledgerOf(events: readonly LedgerEvent[] = []): FleetLedger {
-  const state = { projection: new Projection().register(MeshRecords).register(ShardBook), events };
+  const state = { projection: new Projection().register(ShardBook), events };
   for (const event of [...REGISTERED, ...events]) state.projection.apply(event);
   return new FleetLedger(OWN, state, async (block) => NOW - 1_000 + block);
 }

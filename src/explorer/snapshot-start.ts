@@ -1,0 +1,30 @@
+/** The beginning of an index whose node lacks the mesh's history. */
+import { Projection } from "../base/ledger/projection.js";
+import { restoreSnapshot } from "../base/ledger/snapshot-making.js";
+import type { MeshContracts } from "./decoding.js";
+import type { IndexStart } from "./indexer.js";
+import { SHOWN_PARTS, logsOfState } from "./snapshot-events.js";
+import type { DatedSnapshot } from "../committee/client/mesh/mesh-snapshot.js";
+
+/** @throws Refusal `malformed`; RangeError if the snapshot lacks a part */
+export function startOf(snapshot: DatedSnapshot, addresses: MeshContracts): IndexStart {
+  const projection = new Projection();
+  for (const part of SHOWN_PARTS) projection.register(part);
+  restoreSnapshot(projection, snapshot);
+  const { number } = snapshot.block;
+  const times = [...projection.times, [number, snapshot.time] as const].toSorted(([a], [b]) => a - b);
+  return { block: number, logs: logsOfState(projection, addresses, number), timeOf: (block) => timeAt(times, block) };
+}
+
+/** Returns a block's time, interpolated between the nearest known ones. @param times ascending */
+function timeAt(times: readonly (readonly [block: number, time: number])[], block: number): number {
+  let [low, high] = [0, times.length - 1];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((times[middle]?.[0] ?? 0) < block) low = middle + 1;
+    else high = middle;
+  }
+  const [after, end] = times[low] ?? [block, 0];
+  const [before, start] = times[low - 1] ?? [after, end];
+  return after === before ? end : Math.round(start + ((end - start) * (block - before)) / (after - before));
+}

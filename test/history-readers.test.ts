@@ -1,0 +1,52 @@
+/** Nodes drop history, so only a few files may read events, and none of them from the first block without another way. */
+import { readFileSync, readdirSync } from "node:fs";
+import { sep } from "node:path";
+
+import { expect } from "chai";
+
+const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
+  .filter((name) => /\.tsx?$/.test(name))
+  .map((name) => ({ path: name.split(sep).join("/"), text: readFileSync(`src/${name}`, "utf8") }));
+
+/** Files that ask a node for events, with the blocks that they ask for. Others use `readMeshState`. */
+const READERS: Readonly<Record<string, string>> = {
+  "attestation/ledger/attestation-log.ts": "since a trusted head or a record's time; the block of a policy",
+  "base/ledger/added-log.ts": "those of a log that was added after a snapshot",
+  "base/ledger/endpoint.ts": "those of its caller",
+  "base/ledger/late-records.ts": "the newest 8,192",
+  "base/ledger/mesh-history.ts": "those of its caller",
+  "base/ledger/node-history.ts": "samples",
+  "base/ledger/source.ts": "those of its caller",
+  "base/ledger/state-follower.ts": "since a snapshot; all if there is none",
+  "committee/client/mesh/mesh-state.ts": "since a snapshot; all if the mesh is young or there is none",
+  "committee/client/proposals/kinds/grant.ts": "that of its own transaction",
+  "custody/client/directory-updates.ts": "backwards, as far as the node has them",
+  "demo/rotation-story.ts": "those of a mesh of minutes",
+  "explorer/chain.ts": "those of its caller",
+  "explorer/indexer.ts": "all that the node has",
+  "explorer/views/certificates/server.ts": "that of a long certificate",
+};
+const READS_EVENTS = /\bqueryFilter\(|\.getLogs\(|send\("eth_getLogs"|\blogsOf\(|\.logs\(/;
+
+describe("readers of history", () => {
+  it("are only the known ones", () => {
+    const readers = sources.filter(({ text }) => READS_EVENTS.test(text)).map(({ path }) => path);
+    expect(readers).to.include("committee/client/mesh/mesh-state.ts");
+    expect(readers.filter((path) => !(path in READERS))).to.deep.equal([]);
+  });
+
+  it("pass the mesh's first block to no filter of a contract", () => {
+    const fromFirst = /queryFilter\([^;]*deployedBlock/;
+    expect(sources.filter(({ text }) => fromFirst.test(text)).map(({ path }) => path)).to.deep.equal([]);
+  });
+
+  it("replay everything only for commands that show the past", () => {
+    const callers = sources.filter(({ text }) => /\b(readWholeHistory|readRotationHistory)\(/.test(text));
+    expect(callers.map(({ path }) => path)).to.have.members([
+      "committee/cli/beacon.ts",
+      "committee/cli/validator/rewards.ts",
+      "committee/client/mesh/mesh-state.ts",
+      "committee/client/mesh/rotation-history.ts",
+    ]);
+  });
+});
