@@ -277,7 +277,11 @@ export class Indexer {
     addMentions(rows, [...parties, ...call.mentions], id, "transaction", block.number);
   }
 
-  #addEvent(rows: CoreRows, { number: block, time }: Pick<ChainBlock, "number" | "time">, log: LedgerLog): IndexedEvent[] {
+  #addEvent(
+    rows: CoreRows,
+    { number: block, time }: Pick<ChainBlock, "number" | "time">,
+    log: LedgerLog,
+  ): IndexedEvent[] {
     const { decoder } = this.#options;
     const { contract, name: known, args, mentions } = decoder.log(log);
     if (contract === undefined) return [];

@@ -141,10 +141,12 @@ function* shardMaps(projection: Projection): Generator<Fact> {
   }
   const { scopes, devices } = book.save();
   for (const [fleetId, limits] of scopes) {
-    for (const [scope, all] of limits) for (const until of all) yield ["shards", "ScopeLimited", { fleetId, scope, until }];
+    for (const [scope, all] of limits)
+      for (const until of all) yield ["shards", "ScopeLimited", { fleetId, scope, until }];
   }
   for (const [fleetId, limits] of devices) {
-    for (const [index, all] of limits) for (const until of all) yield ["shards", "DeviceLimited", { fleetId, index, until }];
+    for (const [index, all] of limits)
+      for (const until of all) yield ["shards", "DeviceLimited", { fleetId, index, until }];
   }
   for (const offer of projection.stateOf(MeshRecords).offers.values()) yield ["shards", "HolderAdded", offer];
 }

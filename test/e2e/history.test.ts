@@ -90,10 +90,13 @@ describe("a mesh whose nodes drop history", function () {
 
   it("answers commands and fills an explorer from the swarm's snapshot", async () => {
     const { account } = mesh.validator(1).place;
-    const show = (file: string) => succeed(["validator", "history", `--account=${account}`, `--mesh=${file}`, "--json"]);
+    const show = (file: string) =>
+      succeed(["validator", "history", `--account=${account}`, `--mesh=${file}`, "--json"]);
     expect(JSON.parse(await show(pruned.meshFile))).to.include({ account, state: "active", fromEpoch: "1" });
     const verified = await command(["beacon", "verify", `--mesh=${pruned.meshFile}`, "--json"]).ended;
-    expect(verified.stdout + verified.stderr).to.contain("history-missing").and.contain(proxy.url);
+    expect(verified.stdout + verified.stderr)
+      .to.contain("history-missing")
+      .and.contain(proxy.url);
 
     const file = await readMeshFile(pruned.meshFile);
     const certificate = await withLedger(file, newestCrossCertificate);

@@ -5,7 +5,13 @@ import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { decodePolicy, encodePolicy, policyDigest } from "../evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../evidence/policy-file.js";
 import { type LogHead, readBatches, readFleetAppraisalPolicy, readLogTotals } from "../ledger/attestation-log.js";
-import { expectFleet, setAppraisalPolicy, withAttestationLog, type OpenLog, policyInState } from "../client/attestation-log.js";
+import {
+  expectFleet,
+  setAppraisalPolicy,
+  withAttestationLog,
+  type OpenLog,
+  policyInState,
+} from "../client/attestation-log.js";
 import { expectCommitteeJudges } from "../client/policy-rollout.js";
 import { revisionOfPolicy } from "../evidence/revision.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
@@ -91,7 +97,9 @@ interface ShowOptions {
 async function showPolicy(context: CommandContext, options: ShowOptions): Promise<void> {
   const fleetId = parseCount(options.fleet, "--fleet");
   await withAttestationLog(await meshFileOf(context, options.mesh), async (log) => {
-    const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block, (digest) => policyInState(log, digest));
+    const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block, (digest) =>
+      policyInState(log, digest),
+    );
     if (found === undefined) {
       await expectFleet(log.ledger.contracts, fleetId);
       throw refused(

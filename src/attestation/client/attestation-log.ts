@@ -119,7 +119,11 @@ async function batchesSince(log: OpenLog, time: number): Promise<readonly BatchP
   }
   const { projection } = await readMeshState(ledger, ATTESTATION_STATE);
   const book = projection.stateOf(AttestationBook);
-  const newest = book.newest && { ...book.newest, number: Number(book.newest.number), digest: fromHex0x(book.newest.head) };
+  const newest = book.newest && {
+    ...book.newest,
+    number: Number(book.newest.number),
+    digest: fromHex0x(book.newest.head),
+  };
   const later = await readBatches(log, newest ?? block.number, block);
   const known = book.batchesAfter(0n).map(({ number, blockNumber, root }) => {
     return { number: Number(number), blockNumber, root: fromHex0x(root) };

@@ -58,7 +58,9 @@ export async function readLogTotals(
   block: VerifiedHeader,
 ): Promise<LogHead & { readonly allRecords: number }> {
   const [packed = 0n, digest = 0n] = await source.storage(address, ATTESTATION_SLOTS.head, block);
-  const [number = 0, blockNumber = 0, allRecords = 0] = [0n, 64n, 128n].map((from) => Number(bitsOf(packed, from, 64n)));
+  const [number = 0, blockNumber = 0, allRecords = 0] = [0n, 64n, 128n].map((from) =>
+    Number(bitsOf(packed, from, 64n)),
+  );
   return { number, blockNumber, allRecords, digest: fromHex0x(wordHex(digest)) };
 }
 

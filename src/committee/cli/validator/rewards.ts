@@ -34,7 +34,8 @@ export function registerRewards(group: Command): void {
         );
         const history = validatorHistory(projection, account);
         const fromEpoch = isWhole ? undefined : projection.offices()[0]?.epoch;
-        const note = fromEpoch === undefined ? "" : `\nEpochs and fines before epoch ${fromEpoch} are shown with --all.`;
+        const note =
+          fromEpoch === undefined ? "" : `\nEpochs and fines before epoch ${fromEpoch} are shown with --all.`;
         context.print({ ...history, ...(fromEpoch !== undefined && { fromEpoch }) }, describeHistory(history) + note);
       }),
     );

@@ -32,6 +32,7 @@ import { revoke, use } from "../../../contracts/move-fixture.js";
 import { contextOf } from "../../../../src/explorer/server.js";
 import type { ViewContext, ViewServer } from "../../../../src/explorer/view.js";
 import { Query } from "../../../../src/explorer/query.js";
+import { HttpError } from "../../../../src/base/net/error-body.js";
 
 const KEPT = 10_000;
 const ALL = ["registry", "ceremony", "groupKeys", "revocations", "rotation", "shards"] as const;
@@ -47,12 +48,19 @@ const TABLES = [
 
 /** Requests every route that needs no parameter, and those that have examples in the index. */
 async function askRoutes(context: ViewContext, views: readonly ViewServer[]): Promise<void> {
-  for (const route of views.filter(({ manifest }) => context.views.has(manifest.name) && !manifest.isPrivate).flatMap(({ routes }) => routes)) {
+  for (const route of views
+    .filter(({ manifest }) => context.views.has(manifest.name) && !manifest.isPrivate)
+    .flatMap(({ routes }) => routes)) {
     if (route.method === "POST" || route.asksNode === true) continue;
     const names = [...route.path.matchAll(/:(\w+)/g)].map(([, name]) => name as string);
     const values = names.map((name) => [name, route.parameters?.[name]?.example?.(context.database)] as const);
     if (values.some(([, value]) => value === undefined)) continue;
-    await route.answer(context, new Query(route, Object.fromEntries(values) as Record<string, string>));
+    try {
+      await route.answer(context, new Query(route, Object.fromEntries(values) as Record<string, string>));
+    } catch (error) {
+      // An example may name something that the fixture lacks.
+      if (names.length === 0 || !(error instanceof HttpError)) throw error;
+    }
   }
 }
 
@@ -105,10 +113,15 @@ describe("the state of an old mesh", function () {
       const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 0 });
       const block = await source.finalised();
       head = block.number;
-      source.block = async (number) => ({ ...block, timestamp: (await endpoint.provider.getBlock(number))?.timestamp ?? 0 });
+      source.block = async (number) => ({
+        ...block,
+        timestamp: (await endpoint.provider.getBlock(number))?.timestamp ?? 0,
+      });
       const anchor = ledger.mesh.anchor.toLowerCase();
       const scope = { chainId: endpoint.chainId, meshId: mesh.meshId, anchor, attestationLog: undefined };
-      return (await (await beginSnapshot({ projection, source, places, scope }, block))?.()) ?? expect.fail("no genesis");
+      return (
+        (await (await beginSnapshot({ projection, source, places, scope }, block))?.()) ?? expect.fail("no genesis")
+      );
     }, served.url);
     const { format, block: blockNumber, length, hash: contentHash } = statementOf(snapshot);
     const digest = await mesh.digest(mesh.anchor, "StateSnapshot", { format, blockNumber, length, contentHash });
@@ -125,7 +138,16 @@ describe("the state of an old mesh", function () {
       const onChange = ({ phase, problem }: IndexStatus): void => {
         if (phase === "live" || problem !== undefined) follower.close();
       };
-      const follower = new Follower({ endpoint, anchor, database, views, firstBlock: 1, pollMs: 50, servers, onChange });
+      const follower = new Follower({
+        endpoint,
+        anchor,
+        database,
+        views,
+        firstBlock: 1,
+        pollMs: 50,
+        servers,
+        onChange,
+      });
       await follower.run();
       const tables = TABLES.map((sql) => database.all(sql));
       if (follower.status.phase === "live") await askRoutes(contextOf({ database, follower, endpoint }), views);

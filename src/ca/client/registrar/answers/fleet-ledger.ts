@@ -112,5 +112,9 @@ export async function readFleetLedger(
   parts: readonly (new () => PartState)[] = [],
 ): Promise<FleetLedger> {
   const state = await readMeshState(ledger, { contracts: ["revocations", "attestations", "shards"], parts });
-  return new FleetLedger(registrar, state, async (block) => state.projection.times.get(block) ?? blockTime(ledger.endpoint, block));
+  return new FleetLedger(
+    registrar,
+    state,
+    async (block) => state.projection.times.get(block) ?? blockTime(ledger.endpoint, block),
+  );
 }
