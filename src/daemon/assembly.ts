@@ -18,6 +18,7 @@ import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
 import { type CaModule, openCa } from "../ca/node/index.js";
 import { type IssuerModule, openIssuer } from "../ca/node/issuer/index.js";
+import { type LostRevocationsModule, openLostRevocations } from "../ca/node/revocation/lost-revocations.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { IssuanceQueue } from "../ca/node/issuing/queue.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
@@ -72,6 +73,7 @@ export interface Parts extends Core {
   readonly modules: readonly ValidatorModule[];
   readonly issuer: IssuerModule;
   readonly snapshots: SnapshotModule;
+  readonly lost: LostRevocationsModule;
 }
 
 /** @throws SwarmkeepError naming the damaged file */
@@ -90,12 +92,19 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
   };
   modules.push(await openCustody(host, { ...settings, region: settings.scope.slice(0, 32) }, keys.sealer));
   const core = await host.connect();
+  const lost = await openLostRevocations({
+    ...host,
+    ...core,
+    peersOf: ({ accounts }, own) => registeredPeers(host.projection, accounts, own, core.channel),
+  });
+  // First, so that no failing step keeps a revocation from being recorded.
+  modules.unshift(lost);
   modules.push(core.committee, core.ca, core.measuring);
   for (const open of MODULES) modules.push(await open(host, settings));
   const issuer = await openIssuer(host);
   const snapshots = openSnapshots(host, core);
   modules.push(issuer, snapshots);
-  return { ...core, modules, issuer, snapshots };
+  return { ...core, modules, issuer, snapshots, lost };
 }
 
 async function openCore(

@@ -24,6 +24,8 @@ export function removeRoutine(database: Database, tip: number, retained: number)
     }
     database.run("DELETE FROM blocks WHERE number <= ? AND ours = 0 AND events = 0", tip - retained);
   });
+  // The log would otherwise grow to the 64 MB that suit the building of an index.
+  database.exec("PRAGMA wal_checkpoint(PASSIVE)");
 }
 
 /** Removes the events with a name before a block, and the transactions with a method, also failed ones. */

@@ -9,6 +9,8 @@ import type { Workspace } from "./workspace.js";
 
 /** Its port, unless another program uses it. */
 const PREFERRED_PORT = 8480;
+/** Idle blocks, heads and checkpoints in its index: over five hours of heads. */
+export const RETAINED = 2_000;
 
 /**
  * Starts the explorer for the operator's mesh, and waits until it shows the newest block.
@@ -32,7 +34,7 @@ export async function startExplorerProcess(
     }
     const daemon = await startDaemon({
       name: "the explorer",
-      words: [...words, "--data", folder.file("explorer")],
+      words: [...words, "--retain", String(RETAINED), "--data", folder.file("explorer")],
       logFile: folder.file("logs", "explorer.log"),
       endCode: "explorer-ended",
       signal: running.stop.signal,

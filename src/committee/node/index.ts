@@ -20,6 +20,9 @@ import { openJournal } from "../../base/runtime/journal.js";
 import type { IsEligible } from "../core/eligibility.js";
 import { MeshRecords } from "../../base/ledger/mesh-records.js";
 
+/** The journal of votes is pruned by whole segments; the remembered votes take a fifth of one. */
+export const VOTE_SEGMENT_BYTES = 256 << 10;
+
 /** The other modules of the daemon, which may be opened later. */
 export interface CommitteeParts {
   readonly hooks: () => readonly TermHooks[];
@@ -41,7 +44,7 @@ export async function openCommittee(
   const common = { context, signingStatus, source, sender, account, identity, channel, bls, clock, log };
   projection.register(MeshRecords);
   const [ceremonies, approvals] = [await folder.folder("ceremonies"), await folder.folder("approvals")];
-  const votes = await openJournal(await folder.folder("votes"));
+  const votes = await openJournal(await folder.folder("votes"), { segmentBytes: VOTE_SEGMENT_BYTES });
   atEnd(() => votes.close());
   const record = await VoteRecord.open(votes);
   const instanceLease = new InstanceLease({
