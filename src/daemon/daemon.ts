@@ -160,7 +160,12 @@ class Validator implements RunningValidator {
       memberOf: (peer) => validatorAt(calling, peer),
       credentials: parts.own.credentials,
       files,
-      health: () => ({ ...this.#health(heads), ...funds.health(), ...parts.issuer.health() }),
+      health: () => ({
+        ...this.#health(heads),
+        ...funds.health(),
+        ...parts.issuer.health(),
+        lostRevocations: parts.lost.report(),
+      }),
       expectOffice: () => this.#signingStatus.inOffice(),
       attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
       metrics,

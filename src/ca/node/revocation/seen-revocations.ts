@@ -8,6 +8,7 @@ import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { Batch, Projection } from "../../../base/ledger/projection.js";
+import { isHistoryMissing } from "../../../base/ledger/pruning.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
@@ -118,7 +119,11 @@ export class SeenRevocations {
 
   async #isOnChain({ number, hash }: Block, newest: Block, hashOf: (number: number) => Promise<string>) {
     if (number > newest.number || this.#replaced.has(hash)) return false;
-    if ((await hashOf(number)) === hash) return true;
+    const found = await hashOf(number).catch((error: unknown) => {
+      if (!isHistoryMissing(error)) throw error;
+    });
+    // A block that the node has dropped is older than any loss.
+    if (found === undefined || found === hash) return true;
     this.#replaced.add(hash);
     return false;
   }

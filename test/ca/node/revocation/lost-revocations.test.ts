@@ -9,6 +9,7 @@ import { toBytes } from "../../../../src/base/crypto/bytes.js";
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { RevocationBitmap } from "../../../../src/base/ledger/bitmap.js";
 import { INTERFACES } from "../../../../src/base/ledger/contracts.js";
+import { LedgerError } from "../../../../src/base/ledger/errors.js";
 import { signatureStruct } from "../../../../src/base/ledger/points.js";
 import type { Batch, Projection } from "../../../../src/base/ledger/projection.js";
 import { assembleSignature } from "../../../../src/base/crypto/threshold-bls.js";
@@ -45,6 +46,8 @@ class Branch {
   readonly members: Member[] = [];
   /** Data of the members' transactions. */
   readonly sent: string[] = [];
+  /** The first block that the node still has. */
+  oldest = 0;
   readonly #name: number;
   #number: number;
 
@@ -135,6 +138,7 @@ class Branch {
   }
 
   #block(number: number): FinalisedBlock {
+    if (number < this.oldest) throw new LedgerError("history-missing", `block ${number} was dropped`);
     return { number, timestamp: NOW + number, hash: toBeHex(1_000 * this.#name + number, 32) } as FinalisedBlock;
   }
 }
@@ -194,6 +198,10 @@ describe("validators on a chain that has lost final blocks", () => {
     const chain = await new Branch(1, 50).start(folders);
     expect(chain.speaking).to.deep.equal(ALL);
     expect(chain.report).to.deep.equal({ revoked: [], held: [], withBatch: [], repeated: true });
+
+    await new Branch(1, 60).set("hold", 7).start(folders);
+    const pruned = Object.assign(new Branch(1, 90), { oldest: 80 });
+    expect((await pruned.start(folders)).speaking, "at a node without that block").to.deep.equal(ALL);
   });
 
   it("spare other devices at the indexes of a lost batch, and revoke its own if it returns", async () => {
