@@ -25,6 +25,7 @@ const READERS: Readonly<Record<string, string>> = {
   "explorer/chain.ts": "those of its caller",
   "explorer/indexer.ts": "all that the node has",
   "explorer/views/certificates/server.ts": "that of a long certificate",
+  "local/chain/methods.ts": "none: it is a node",
 };
 const READS_EVENTS = /\bqueryFilter\(|\.getLogs\(|send\("eth_getLogs"|\blogsOf\(|\.logs\(/;
 

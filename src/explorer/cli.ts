@@ -29,7 +29,7 @@ interface ExplorerCommandOptions {
   readonly attestationLog?: string;
   readonly mesh?: string;
   readonly fromBlock?: string;
-  readonly retain: string;
+  readonly keep: string;
   readonly listen: string;
   readonly inMemory?: boolean;
   readonly labels?: string;
@@ -54,7 +54,7 @@ export function register(group: Command): void {
     .option("--mesh <file>", "the mesh file (mesh.json), instead of --rpc and --anchor")
     .option("--ws <url>", "WebSocket that announces new blocks (default: the address of --rpc as WebSocket)")
     .option("--from-block <number>", "first block to index (default: the mesh file's, else 0)")
-    .option("--retain <count>", "newest idle blocks, heads and checkpoints to keep of each", String(USUAL_RETAINED))
+    .option("--keep <count>", "newest idle blocks, heads and checkpoints to keep of each", String(USUAL_RETAINED))
     .option("--listen <host:port>", "address to listen on", DEFAULT_LISTEN)
     .option("--in-memory", "keep the index in memory only")
     .option("--labels <file>", "JSON with your names for validators, tenants and fleets")
@@ -145,7 +145,7 @@ async function serve(
   registrar: RegistrarFolder | undefined,
 ): Promise<void> {
   const { host, port } = parseEndpoint(options.listen);
-  const retained = parseCount(options.retain, "--retain", 1e9, LEAST_RETAINED);
+  const retained = parseCount(options.keep, "--keep", 1e9, LEAST_RETAINED);
   const labels = options.labels === undefined ? undefined : await readLabels(options.labels);
   const alerts = options.alerts === undefined ? undefined : await readAlerts(options.alerts);
   const metrics = (options.metrics ?? []).map(checkedMetrics);

@@ -34,7 +34,7 @@ export async function startExplorerProcess(
     }
     const daemon = await startDaemon({
       name: "the explorer",
-      words: [...words, "--retain", String(RETAINED), "--data", folder.file("explorer")],
+      words: [...words, "--keep", String(RETAINED), "--data", folder.file("explorer")],
       logFile: folder.file("logs", "explorer.log"),
       endCode: "explorer-ended",
       signal: running.stop.signal,
