@@ -52,7 +52,7 @@ describe("local node", () => {
   /** Returns the first finalised block after `number`. */
   async function finalisedAfter(source: LedgerSource, number: number): Promise<{ number: number; hash: string }> {
     const follower = new Follower({ source, logs: async () => [], cursor: { number }, decode: String });
-    for await (const { through } of follower) return through;
+    for await (const { through } of follower) if (through.number > number) return through;
     throw new Error("the follower ended");
   }
 
