@@ -283,7 +283,7 @@ async function startAll(
     });
     const left = leaving === 0 ? "" : `; ${leaving} of them ${leaving === 1 ? "leaves" : "leave"} the mesh`;
     return {
-      detail: `${members.length} validators run as separate processes, with a stake on the chain${left}`,
+      detail: `${members.length === 1 ? "1 validator runs as a separate process" : `${members.length} validators run as separate processes`}, with a stake on the chain${left}`,
       value: undefined,
     };
   });
