@@ -1,4 +1,6 @@
 /** Uses the log of attestation records beside a mesh: fleets' appraisal policies, and proofs that the ledger has a record. */
+import { ZeroHash } from "ethers";
+
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { policyDigest } from "../evidence/policy.js";
@@ -115,16 +117,19 @@ async function batchesSince(log: OpenLog, time: number): Promise<readonly BatchP
   try {
     return await readBatches(log, await blockAt(ledger, source, time, block), block);
   } catch (error) {
-    if (!isHistoryMissing(error)) throw error;
+    const state = isHistoryMissing(error) ? await readMeshState(ledger, ATTESTATION_STATE) : undefined;
+    if (state?.snapshotBlock === undefined) throw error;
+    return batchesOfSnapshot(log, state.projection.stateOf(AttestationBook), state.snapshotBlock);
   }
-  const { projection } = await readMeshState(ledger, ATTESTATION_STATE);
-  const book = projection.stateOf(AttestationBook);
-  const newest = book.newest && {
-    ...book.newest,
-    number: Number(book.newest.number),
-    digest: fromHex0x(book.newest.head),
-  };
-  const later = await readBatches(log, newest ?? block.number, block);
+}
+
+async function batchesOfSnapshot(log: OpenLog, book: AttestationBook, last: number): Promise<readonly BatchPlace[]> {
+  const { number: newest = 0n, head = ZeroHash } = book.newest ?? {};
+  const later = await readBatches(
+    log,
+    { number: Number(newest), blockNumber: last, digest: fromHex0x(head) },
+    log.block,
+  );
   const known = book.batchesAfter(0n).map(({ number, blockNumber, root }) => {
     return { number: Number(number), blockNumber, root: fromHex0x(root) };
   });

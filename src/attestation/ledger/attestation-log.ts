@@ -163,13 +163,13 @@ export async function readFleetAppraisalPolicy(
   const found = (encoded: string): FleetAppraisalPolicy => {
     return { version: Number(version), blockNumber, digest: fromHex0x(digest), encoded: fromHex0x(encoded) };
   };
-  let logs: readonly LedgerLog[];
-  try {
-    logs = await source.logs([address], blockNumber, blockNumber);
-  } catch (error) {
-    const encoded = isHistoryMissing(error) ? await fallback?.(digest) : undefined;
-    if (encoded === undefined || sha256(encoded) !== digest) throw error;
-    return found(encoded);
+  const logs = await source
+    .logs([address], blockNumber, blockNumber)
+    .catch((error: Error) => (isHistoryMissing(error) ? error : Promise.reject(error)));
+  if (logs instanceof Error || logs.length === 0) {
+    const encoded = await fallback?.(digest);
+    if (encoded !== undefined && sha256(encoded) === digest) return found(encoded);
+    if (logs instanceof Error) throw logs;
   }
   for (const { topics, data } of logs) {
     const event = INTERFACES.attestations.parseLog({ topics, data });

@@ -8,12 +8,14 @@ import {
   readBatches,
   readFleetAppraisalPolicy,
   readLogHead,
+  readLogTotals,
 } from "../../../src/attestation/ledger/attestation-log.js";
 import { Endpoint } from "../../../src/base/ledger/endpoint.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
 import { append, headOf, loggedBatch, withLog } from "../../contracts/attestation-log-fixture.js";
 import { word } from "../../contracts/mesh.js";
 import { type Served, serve } from "../../base/ledger/support/serve.js";
+import { historyMissing } from "../../../src/base/ledger/pruning.js";
 
 const POLICIES = ["0x01", "0x02"] as const;
 const BATCHES = 5;
@@ -72,6 +74,8 @@ describe("the log of attestation records", () => {
       blockNumber: all.at(-1)?.blockNumber,
       digest: heads[BATCHES],
     });
+    const allRecords = all.reduce((sum, { records }) => sum + records, 0);
+    expect(await readLogTotals(place, final)).to.include({ number: BATCHES, allRecords });
     for (const [i, head] of all.entries()) {
       expect(await readBatches(place, head, final)).to.deep.equal(all.slice(i + 1));
       expect(await readBatches(place, head.blockNumber + 1, final)).to.deep.equal(all.slice(i + 1));
@@ -114,6 +118,13 @@ describe("the log of attestation records", () => {
       expect(await read()).to.deep.equal({ version: i + 1, blockNumber, digest, encoded: getBytes(encoded) });
     }
     expect(await codeOf(read(lying(() => [])))).to.equal("bad-proof");
+    const pruned = lying(() => {
+      throw historyMissing({ label: "node" }, 1, "pruned");
+    });
+    const readWith = async (from: LogPlace, known: string) =>
+      readFleetAppraisalPolicy(from, 1n, await source.finalised(), async () => known);
+    for (const from of [pruned, lying(() => [])]) expect(await readWith(from, POLICIES[1])).to.deep.equal(await read());
+    expect(await codeOf(readWith(pruned, POLICIES[0]))).to.equal("history-missing");
     await own.changePolicy(1, "0x");
     await mesh.on.networkHelpers.mine();
     expect(await read()).to.equal(undefined);

@@ -27,13 +27,13 @@ export function registerRewards(group: Command): void {
       action<HistoryOptions>(async (context, options) => {
         const account = parseAddress(options.account, "--account");
         const mesh = await meshFileOf(context, options.mesh);
-        const { projection, isWhole } = await withLedger(mesh, async (ledger) =>
+        const { projection, snapshotBlock } = await withLedger(mesh, async (ledger) =>
           options.all === true
-            ? { projection: await readRotationHistory(ledger), isWhole: true }
+            ? { projection: await readRotationHistory(ledger), snapshotBlock: undefined }
             : readRotationState(ledger),
         );
         const history = validatorHistory(projection, account);
-        const fromEpoch = isWhole ? undefined : projection.offices()[0]?.epoch;
+        const fromEpoch = snapshotBlock === undefined ? undefined : projection.offices()[0]?.epoch;
         const note =
           fromEpoch === undefined ? "" : `\nEpochs and fines before epoch ${fromEpoch} are shown with --all.`;
         context.print({ ...history, ...(fromEpoch !== undefined && { fromEpoch }) }, describeHistory(history) + note);

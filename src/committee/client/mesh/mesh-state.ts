@@ -32,8 +32,8 @@ export interface StateOptions {
 export interface MeshState {
   readonly projection: Projection;
   readonly records: MeshRecords;
-  /** False if it begins with a snapshot, which has only the newest epochs. */
-  readonly isWhole: boolean;
+  /** The block of the snapshot with which it begins, if any. A snapshot has only the newest epochs. */
+  readonly snapshotBlock: number | undefined;
   /** Those that were read from the node. */
   readonly events: readonly LedgerEvent[];
 }
@@ -76,7 +76,11 @@ async function fromSnapshot(ledger: StateLedger, options: StateOptions): Promise
   }
   const projection = newProjection(options);
   restoreSnapshot(projection, snapshot);
-  return stateAfter(projection, false, await eventsSince(eventSourceOf(ledger), snapshot.block.number + 1, options));
+  return stateAfter(
+    projection,
+    snapshot.block.number,
+    await eventsSince(eventSourceOf(ledger), snapshot.block.number + 1, options),
+  );
 }
 
 /**
@@ -139,7 +143,7 @@ async function replay(source: EventSource, from: number, options: StateOptions):
   if (events.filter(({ name }) => name === "GenesisAccepted").length < source.places.all.length) {
     throw historyMissing(source, from, "it returns no event of the mesh's genesis, and no error");
   }
-  return stateAfter(newProjection(options), true, events);
+  return stateAfter(newProjection(options), undefined, events);
 }
 
 /** Returns the batches of a fleet in order; none if there is no such fleet. @throws LedgerError as `readMeshState` */
@@ -159,9 +163,13 @@ function newProjection({ parts = [] }: StateOptions): Projection {
   return projection;
 }
 
-function stateAfter(projection: Projection, isWhole: boolean, events: readonly LedgerEvent[]): MeshState {
+function stateAfter(
+  projection: Projection,
+  snapshotBlock: number | undefined,
+  events: readonly LedgerEvent[],
+): MeshState {
   for (const event of events) projection.apply(event);
-  return { projection, records: projection.stateOf(MeshRecords), isWhole, events };
+  return { projection, records: projection.stateOf(MeshRecords), snapshotBlock, events };
 }
 
 async function eventsSince(

@@ -25,9 +25,10 @@ export async function readRotationHistory(ledger: MeshLedger): Promise<Projectio
 
 /** Reads the inputs of a draw: from the present state if it still has them. @throws as `drawInputsOf` and `readRotationHistory` */
 export async function readDraw(ledger: MeshLedger, epoch: bigint): Promise<DrawInputs> {
-  const { projection, isWhole } = await readRotationState(ledger);
+  const { projection, snapshotBlock } = await readRotationState(ledger);
   const [oldest = 0n] = projection.rotation.turns.keys();
-  return drawInputsOf(isWhole || epoch >= oldest ? projection : await readRotationHistory(ledger), epoch);
+  const isKept = snapshotBlock === undefined || epoch >= oldest;
+  return drawInputsOf(isKept ? projection : await readRotationHistory(ledger), epoch);
 }
 
 /** Returns the chain of beacons with the keys that signed them. */
