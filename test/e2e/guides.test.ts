@@ -1,12 +1,12 @@
 /** Scenario: four organisations found a mesh, use it and recover from losses, with the commands of docs/guides. */
-import { copyFile, readFile, writeFile } from "node:fs/promises";
+import { copyFile, readFile, rm, writeFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import type { ByHand } from "../docs/guides/follow.js";
 import { ON_FOUNDED_MESH } from "../docs/guides/pages.js";
-import { type Participants, accountOf, openParticipants } from "../docs/guides/participants.js";
+import { type Participant, type Participants, accountOf, openParticipants } from "../docs/guides/participants.js";
 import { eventually } from "./waiting.js";
 
 /** Deadlines that busy cores can meet, and few scheduled heads. */
@@ -49,6 +49,14 @@ function byHand({
     },
     "docs/guides/govern-a-mesh.md": {
       "mesh grant": async () => set("ACCOUNT", await accountOf(founder, "registrar")),
+    },
+    "docs/guides/recover.md": {
+      "restore registrar": () => rm(founder.file("registrar"), { recursive: true }),
+      async "restore validator"() {
+        const lost = validators.at(-1) as Participant;
+        await lost.terminal.stopJobs();
+        await rm(lost.file("validator"), { recursive: true });
+      },
     },
   };
 }
