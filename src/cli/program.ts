@@ -150,6 +150,12 @@ const GROUPS: readonly GroupEntry[] = [
     load: () => import("../committee/cli/beacon.js"),
   },
   {
+    name: "doctor",
+    role: "folders",
+    summary: "check a folder and what it depends on",
+    load: () => import("./doctor/doctor.js"),
+  },
+  {
     name: "backup",
     role: "folders",
     summary: "write a backup, also of a folder in use",

@@ -47,19 +47,34 @@ export async function openJournal(folder: string, options: JournalOptions = {}):
     if (last === undefined) {
       return new Journal(folder, options, [1], await createSegment(folder, 1), SEGMENT_HEADER.length, 1);
     }
-    let next = segments[0] as number;
-    let end = 0;
-    for (const first of segments) {
-      if (first !== next) throw damaged(folder, `records ${next} to ${first - 1} are missing`);
-      const segment = await loadSegment(folder, first, first === last);
-      for (const { sequence } of segment.records) next = sequence + 1;
-      end = segment.end;
-    }
+    const { next, end } = await scanSegments(folder, segments);
     const handle = end === 0 ? await createSegment(folder, last) : await reopenSegment(segmentPath(folder, last), end);
     return new Journal(folder, options, segments, handle, Math.max(end, SEGMENT_HEADER.length), next);
   } catch (error) {
     throw fileError(folder, error);
   }
+}
+
+/** Reads a journal without changing it, also while a process appends. @throws as `openJournal` */
+export async function checkJournal(folder: string): Promise<void> {
+  try {
+    await scanSegments(folder, await listSegments(folder));
+  } catch (error) {
+    throw fileError(folder, error);
+  }
+}
+
+/** Returns the number of the next record, and its offset in the last segment. */
+async function scanSegments(folder: string, segments: readonly number[]): Promise<{ next: number; end: number }> {
+  let next = segments[0] as number;
+  let end = 0;
+  for (const first of segments) {
+    if (first !== next) throw damaged(folder, `records ${next} to ${first - 1} are missing`);
+    const segment = await loadSegment(folder, first, first === segments.at(-1));
+    for (const { sequence } of segment.records) next = sequence + 1;
+    end = segment.end;
+  }
+  return { next, end };
 }
 
 export class Journal {

@@ -188,6 +188,11 @@ function parseObject(path: string, content: Uint8Array): Record<string, unknown>
   throw damaged(path, "it is not a JSON object");
 }
 
+/** Checks what can be checked without the passphrase. @throws SwarmkeepError `sealed-file-damaged` */
+export function expectSealedForm(path: string, content: Uint8Array): void {
+  parseSealed(path, String(parseObject(path, content)["purpose"]), content);
+}
+
 function parseSealed(path: string, purpose: string, content: Uint8Array): { salt: Uint8Array; sealed: Buffer } {
   const file = parseObject(path, content);
   if (file["version"] !== VERSION) throw damaged(path, `its version is ${JSON.stringify(file["version"])}`);

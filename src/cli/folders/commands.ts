@@ -55,7 +55,7 @@ export function registerRestore(group: Command): void {
     .description("restore a data folder from its backup")
     .argument("<backup>", "a file of `swarmkeep backup`; - for the standard input")
     .option("--replace", "move an existing data folder aside; it is not deleted")
-    .option("--sha256 <hex>", "refuse a backup that does not have this digest, which `backup` printed")
+    .option("--sha256 <digest>", "refuse a backup that does not have this digest, which `backup` printed")
     .action(
       action<RoleOption & { replace?: boolean; sha256?: string }>(async (context, options, name) => {
         const sha256 = options.sha256 === undefined ? undefined : parseHex(options.sha256, "--sha256", 32);

@@ -11,7 +11,7 @@ export const EXAMPLES: readonly string[] = [
 
   'mesh init --name "Plant root CA" --chain sepolia --seats 4',
   "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 0.5ETH",
-  "mesh deploy --rpc http://127.0.0.1:8545 --chain-id 31337 --member a.json b.json c.json d.json",
+  "mesh deploy --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member a.json b.json c.json d.json",
   "mesh next",
   "mesh status --mesh mesh.json",
   "mesh certify",
@@ -173,6 +173,7 @@ export const EXAMPLES: readonly string[] = [
   'drl show --root "$ROOT" --validator north.example.com:7400',
   "drl proof --device 7 --out proof.bin",
 
+  "doctor --data validator --mesh mesh.json",
   "backup --data validator --out validator.backup",
   "restore validator.backup --data validator",
   "passphrase change --data validator --passphrase-file old.pass --new-passphrase-file new.pass",

@@ -228,6 +228,61 @@ function restoredInputs<T extends { readonly trust: TrustInputs }>(stored: T): T
   return { ...stored, trust: { ...stored.trust, seeds: new Map(stored.trust.seeds) } };
 }
 
+function decodeStoredKey(content: Uint8Array): StoredKey {
+  const limits = { maximumLength: 1 << 20, maximumDepth: 5 };
+  const { record, pending, unfinished, steps } = readStored(decodeCbor(Uint8Array.from(content), "key", limits), "key");
+  return {
+    record: record === null ? undefined : decodeRecord(record),
+    pending: pending === null ? undefined : { ...pending, record: decodeRecord(pending.record) },
+    unfinished:
+      unfinished === null
+        ? undefined
+        : {
+            ...(unfinished.previous === undefined ? {} : { previous: decodeRecord(unfinished.previous) }),
+            ...(steps && { steps: steps.map((one) => ({ ...one, record: decodeRecord(one.record) })) }),
+            receipts: unfinished.receipts,
+            custodians: unfinished.custodians.map(({ pin, endpoint }) => ({
+              pin,
+              endpoint: new TextDecoder().decode(endpoint),
+            })),
+          },
+  };
+}
+
+async function readStoredKey(path: string): Promise<StoredKey | undefined> {
+  const content = await readIfPresent(path);
+  try {
+    return content && decodeStoredKey(content);
+  } catch (cause) {
+    throw new SwarmkeepError(`${path} cannot be read`, {
+      kind: "environment",
+      code: "key-damaged",
+      advice: "Restore it from a backup, or delete it and add the record of another user (`swarmkeep keys add`).",
+      details: { path },
+      cause,
+    });
+  }
+}
+
+async function keyNames(path: string): Promise<string[]> {
+  const files = await readdir(join(path, FILE.keys)).catch((error: unknown) => {
+    if (systemCode(error) === "ENOENT") return [];
+    throw error;
+  });
+  const names = files.filter((file) => file.endsWith(EXTENSION) && !file.startsWith("."));
+  return names.map((file) => file.slice(0, -EXTENSION.length)).toSorted();
+}
+
+/** Returns the plan of each key by its name, without the passphrase. @throws SwarmkeepError `key-damaged` */
+export async function storedPlans(path: string): Promise<Map<string, KeyRecord["plan"]>> {
+  const plans = new Map<string, KeyRecord["plan"]>();
+  for (const name of await keyNames(path)) {
+    const record = (await readStoredKey(join(path, FILE.keys, name + EXTENSION)))?.record;
+    if (record !== undefined) plans.set(name, record.plan);
+  }
+  return plans;
+}
+
 export class KeyFolder {
   readonly path: string;
   readonly identity: TlsIdentity;
@@ -277,12 +332,7 @@ export class KeyFolder {
 
   /** In alphabetical order. */
   async names(): Promise<string[]> {
-    const files = await readdir(join(this.path, FILE.keys)).catch((error: unknown) => {
-      if (systemCode(error) === "ENOENT") return [];
-      throw error;
-    });
-    const names = files.filter((file) => file.endsWith(EXTENSION) && !file.startsWith("."));
-    return names.map((file) => file.slice(0, -EXTENSION.length)).toSorted();
+    return keyNames(this.path);
   }
 
   /** Seconds since 1970 at which a key's file was written. */
@@ -305,43 +355,7 @@ export class KeyFolder {
 
   /** @throws SwarmkeepError `key-damaged` */
   async find(name: string): Promise<StoredKey | undefined> {
-    const path = this.#file(name);
-    const content = await readIfPresent(path);
-    try {
-      return content && this.#decode(content);
-    } catch (cause) {
-      throw new SwarmkeepError(`${path} cannot be read`, {
-        kind: "environment",
-        code: "key-damaged",
-        advice: "Restore it from a backup, or delete it and add the record of another user (`swarmkeep keys add`).",
-        details: { path },
-        cause,
-      });
-    }
-  }
-
-  #decode(content: Uint8Array): StoredKey {
-    const limits = { maximumLength: 1 << 20, maximumDepth: 5 };
-    const { record, pending, unfinished, steps } = readStored(
-      decodeCbor(Uint8Array.from(content), "key", limits),
-      "key",
-    );
-    return {
-      record: record === null ? undefined : decodeRecord(record),
-      pending: pending === null ? undefined : { ...pending, record: decodeRecord(pending.record) },
-      unfinished:
-        unfinished === null
-          ? undefined
-          : {
-              ...(unfinished.previous === undefined ? {} : { previous: decodeRecord(unfinished.previous) }),
-              ...(steps && { steps: steps.map((one) => ({ ...one, record: decodeRecord(one.record) })) }),
-              receipts: unfinished.receipts,
-              custodians: unfinished.custodians.map(({ pin, endpoint }) => ({
-                pin,
-                endpoint: new TextDecoder().decode(endpoint),
-              })),
-            },
-    };
+    return readStoredKey(this.#file(name));
   }
 
   /** @throws SwarmkeepError `key-unknown` */

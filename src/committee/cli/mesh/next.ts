@@ -1,5 +1,6 @@
 /** `swarmkeep mesh next`: the state of a founding. It needs no passphrase and no lock, so it runs beside other commands. */
 import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 
 import type { Command } from "commander";
 import { computeAddress, getAddress, isAddress } from "ethers";
@@ -79,9 +80,9 @@ async function textOf(path: string): Promise<string | undefined> {
 }
 
 /** Reads the address that a keystore, a token's file or a link to custody states in the clear. */
-async function accountOf(folder: DataFolder): Promise<string | undefined> {
+export async function accountOf(folder: string): Promise<string | undefined> {
   for (const file of ["account.json", "token.json", "custody.json", "account-custody.json"]) {
-    const path = folder.file(file);
+    const path = join(folder, file);
     const text = await textOf(path);
     if (text === undefined) continue;
     const damaged = (): SwarmkeepError =>
@@ -104,7 +105,7 @@ async function participantOf(
   folder: DataFolder,
   role: Participant["role"],
 ): Promise<Participant> {
-  const common = { role, folder: folder.path, account: await accountOf(folder), command: context.next, known: [] };
+  const common = { role, folder: folder.path, account: await accountOf(folder.path), command: context.next, known: [] };
   if (role === "registrar") return { ...common, request: present(folder.file(INITIAL_GRANT_FILE)) };
   if (role === "validator") {
     const request = present(folder.file(MEMBER_FILE));

@@ -65,6 +65,24 @@ describe("a validator's commands", () => {
     expect(await init("--no-announce")).to.have.deep.property("announce", []);
   });
 
+  it("let a new validator post heads as needed, and not one whose settings are older", async () => {
+    const file = join(folder, "posting", "validator.json");
+    const postEvery = async (...words: string[]): Promise<unknown> => {
+      const all = ["--listen", "127.0.0.1:7000", "--scope", "geo:u33", "--fast-keystore", ...words];
+      expect(
+        (await swarmkeepInProcess(["validator", "init", "--data", join(folder, "posting"), ...all])).code,
+      ).to.equal(0);
+      return (JSON.parse(await readFile(file, "utf8")) as Record<string, unknown>)["postEvery"];
+    };
+    expect(await postEvery()).to.equal("auto");
+    await writeFile(file, (await readFile(file, "utf8")).replace(/,\s*"postEvery": "auto"/, ""));
+    expect([
+      await postEvery(),
+      await postEvery("--post-every", "6"),
+      await postEvery("--post-every", "auto"),
+    ]).to.deep.equal([undefined, 6, "auto"]);
+  });
+
   it("print the pin of a validator that is a custodian, and keep its customers", async () => {
     const path = join(folder, "custodian");
     const init = (...words: string[]): ReturnType<typeof swarmkeep> =>
