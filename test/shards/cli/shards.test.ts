@@ -1,5 +1,8 @@
 /** `swarmkeep shards` without a mesh: offline verification of a device's signatures, and its errors. */
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -13,7 +16,12 @@ import {
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { hasDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { createRegistrarFolder } from "../../../src/ca/client/registrar/registrar-folder.js";
+import { createMaster } from "../../../src/shards/client/registrar/shard-master.js";
+import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
+import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { daemon } from "../../e2e/processes.js";
 
 const COUNT = 4;
 const seed = new Uint8Array(32).fill(9);
@@ -48,6 +56,23 @@ describe("swarmkeep shards", () => {
     expectSentence(await verify("firmware", root, "--used", file("used.json")), "environment", "used-list-damaged");
     await writeFile(file("signature"), signature.subarray(1));
     expectSentence(await verify("firmware", root), "refused", "malformed");
+  });
+
+  it("says that it has started before the ledger answers", async () => {
+    const silent = createServer().listen(0, "127.0.0.1");
+    await once(silent, "listening");
+    const mesh = { ...TEST_MESH, rpc: [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`] };
+    const registrar = await createRegistrarFolder(file("registrar"), PASSPHRASE, mesh, LIGHT_KDF);
+    await createMaster(registrar).finally(() => registrar.close());
+    const words = ["shards", "run", "--fleet", "3", "--data", file("registrar")];
+    const { child, ready, ended } = daemon(words, file("log"), { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+    try {
+      expect(await ready).to.match(/^started .* fleet 3 .* every 30 s/);
+    } finally {
+      child.kill("SIGKILL");
+      await ended;
+      silent.close().closeAllConnections();
+    }
   });
 
   it("reports missing settings before it contacts a ledger", async () => {
