@@ -46,6 +46,7 @@ import {
 } from "./offchain/shardGeneration.js";
 import { rotationOverCryptography } from "./offchain/rotationOverCryptography.js";
 import { rotationSeconds7 } from "./offchain/rotationSeconds7.js";
+import { start5Years } from "./offchain/start5Years.js";
 import { verifyCertificateOverBareBls } from "./offchain/verifyCertificateOverBareBls.js";
 import {
   x509IssuedOverCfssl,
@@ -108,5 +109,6 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   agentResidentMegabytes,
   ...idleValidator,
   ...recordsAt1M,
+  ...start5Years,
   floodedValidatorCpuPercent,
 ];
