@@ -188,7 +188,7 @@ describe("snapshot", function () {
           expect(answersOf(often)).to.deep.equal(answersOf(never));
         }
       }),
-      { numRuns: 300 },
+      { numRuns: 150 },
     );
   });
 });

@@ -20,6 +20,8 @@ export interface Served {
 
 export async function serve(provider: Requestable): Promise<Served> {
   const server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
+    // There is no WebSocket.
+    if (request.method !== "POST") return void response.writeHead(404).end();
     const answer = async (): Promise<void> => {
       const chunks: Buffer[] = [];
       for await (const chunk of request) chunks.push(chunk as Buffer);
