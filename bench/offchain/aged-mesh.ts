@@ -12,6 +12,7 @@ import { AttestationBook } from "../../src/attestation/ledger/attestation-book.j
 import { hashHeader } from "../../src/base/ledger/block-header.js";
 import { Endpoint } from "../../src/base/ledger/endpoint.js";
 import { placesOf } from "../../src/base/ledger/places.js";
+import { MeshRecords } from "../../src/base/ledger/mesh-records.js";
 import { Projection } from "../../src/base/ledger/projection.js";
 import { beginSnapshot } from "../../src/base/ledger/snapshot-making.js";
 import {
@@ -71,7 +72,7 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
   const endpoint = new Endpoint({ url: real.url, chainId: mesh.chainId });
   const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 0 });
   const places = await placesOf(anchor, endpoint.provider);
-  const projection = new Projection().register(ShardBook).register(AttestationBook);
+  const projection = new Projection().register(MeshRecords).register(ShardBook).register(AttestationBook);
   const { finalised } = await readState({ source, places, mesh: named, projection });
   source.close();
   await real.close();
@@ -112,7 +113,7 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
   const header = encodeSnapshotHeader({ ...statementOf(snapshot), signature: blstBls.sign(fixture.GROUP_SECRET, digest) });
   const routes: Route[] = [
     { method: "GET", path: SNAPSHOT_PATH.header, handle: () => ({ body: header }) },
-    { method: "GET", path: SNAPSHOT_PATH.content, handle: () => ({ body: snapshot.content }) },
+    { method: "GET", path: `${SNAPSHOT_PATH.content}/:block`, handle: () => ({ body: snapshot.content }) },
   ];
   const listen = async (port: number, i: number) =>
     startServer({ host: "127.0.0.1", port, identity: await identityOf(BigInt(i + 1)), routes, log: silentLogger });

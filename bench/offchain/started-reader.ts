@@ -8,6 +8,7 @@ import { join } from "node:path";
 import "../../src/daemon/daemon.js";
 import { AttestationBook } from "../../src/attestation/ledger/attestation-book.js";
 import { blockTime } from "../../src/base/ledger/block-time.js";
+import { MeshRecords } from "../../src/base/ledger/mesh-records.js";
 import { Projection } from "../../src/base/ledger/projection.js";
 import { type EncodedSnapshot, SNAPSHOT_FILE } from "../../src/base/ledger/snapshot.js";
 import { StateFollower } from "../../src/base/ledger/state-follower.js";
@@ -27,7 +28,7 @@ const mesh = await readMeshFile(meshFile);
 const { signal } = new AbortController();
 const mark = new HistoryMark(join(folder, "finalised.json"));
 const { source, places } = await openFollowedMesh(mesh, openEndpoints(mesh), mark, { signal, log });
-const projection = new Projection().register(ShardBook).register(AttestationBook);
+const projection = new Projection().register(MeshRecords).register(ShardBook).register(AttestationBook);
 let snapshot: EncodedSnapshot | undefined;
 const follower = new StateFollower({
   source,

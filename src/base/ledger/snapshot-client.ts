@@ -77,7 +77,7 @@ export async function fetchSnapshot(options: SnapshotFetch): Promise<OpenedSnaps
   const asked = (await servers()).map((server) => offerOf(server).catch((error: unknown) => failed(server, error)));
   for (const { server, header } of (await Promise.all(asked)).flat().sort((a, b) => b.header.block - a.header.block)) {
     try {
-      const path = SNAPSHOT_PATH.content.replace(":block", String(header.block));
+      const path = `${SNAPSHOT_PATH.content}/${header.block}`;
       // The answer may be an error, which is longer than a tiny snapshot.
       const limits = { maximumAnswerBytes: header.length + 4_096, timeoutMilliseconds: MILLISECONDS.content };
       const encoded = hashed(header.block, await server.get({ ...common, ...limits, path }));

@@ -24,12 +24,13 @@ export const SNAPSHOT_BLOCKS = 256;
 /** Name in a data folder. */
 export const SNAPSHOT_FILE = "snapshot.cbor";
 
+/** The last two are followed by the number of a block. */
 export const SNAPSHOT_PATH = {
   /** The `SnapshotHeader` of the newest signed snapshot. */
   header: "/v1/snapshot",
-  content: "/v1/snapshot/content/:block",
+  content: "/v1/snapshot/content",
   /** Between members: a header with a partial signature. */
-  vote: "/v1/snapshot/vote/:block",
+  vote: "/v1/snapshot/vote",
 } as const;
 
 /** The mesh whose state a snapshot has. Addresses and the id are hexadecimal, in lower case. */

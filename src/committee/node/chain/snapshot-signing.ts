@@ -132,7 +132,7 @@ export class SnapshotSigning {
     signal: AbortSignal,
   ): Promise<SnapshotHeader> {
     const { bls, separator, clock } = this.#options;
-    const path = SNAPSHOT_PATH.vote.replace(":block", String(block));
+    const path = `${SNAPSHOT_PATH.vote}/${block}`;
     const { t, f } = committee.quorum;
     const attempt = async (): Promise<SnapshotHeader> => {
       const own = this.vote(block);
@@ -141,7 +141,7 @@ export class SnapshotSigning {
       const votes = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
       const same = votes.filter(({ hash }) => equalBytes(hash, own.hash));
       if (votes.length - same.length > f) {
-        throw new RangeError("more than f members have another state: compare the mesh files, and check the node");
+        throw new RangeError("more than f members have another state: check the mesh file and the node, then restart without snapshot.cbor");
       }
       const partials: PartialSignature[] = [{ seat: signer.seat, signature: own.signature }, ...same];
       if (partials.length < t) throw new RangeError(`only ${partials.length} of the ${t} required members sign it`);
@@ -169,7 +169,7 @@ export function snapshotRoutes(signing: SnapshotSigning): CalledRoute[] {
     { method: "GET", path: SNAPSHOT_PATH.header, handle: () => ({ body: encodeSnapshotHeader(signing.header()) }) },
     {
       method: "GET",
-      path: SNAPSHOT_PATH.content,
+      path: `${SNAPSHOT_PATH.content}/:block`,
       handle({ parameters, peer }) {
         expectToken(downloads.take(addressKey(peer.address)), "for snapshots from this address");
         return { body: signing.content(indexParameter(parameters["block"])) };
@@ -177,7 +177,7 @@ export function snapshotRoutes(signing: SnapshotSigning): CalledRoute[] {
     },
     {
       method: "GET",
-      path: SNAPSHOT_PATH.vote,
+      path: `${SNAPSHOT_PATH.vote}/:block`,
       handle({ parameters }, caller) {
         expectValidator(caller);
         return { body: encodeSnapshotHeader(signing.vote(indexParameter(parameters["block"]))) };

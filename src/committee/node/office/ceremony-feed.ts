@@ -3,6 +3,7 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { GroupName } from "../../../base/crypto/group.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { seatsOf, type CeremonyEvent as EngineEvent } from "../../core/ceremony/events.js";
@@ -13,10 +14,13 @@ import { g1Bytes } from "../../../base/ledger/points.js";
 import type { CeremonyEvent } from "../../../base/ledger/projection.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 
+/** More than a projection keeps. */
+const OPEN_CEREMONIES = 16;
+
 export class CeremonyFeed {
   readonly #source: LedgerSource;
   readonly #places: Pick<Places, "contractAt">;
-  readonly #shapes = new Map<bigint, DealingShape>();
+  readonly #shapes = new BoundedMap<bigint, DealingShape>(OPEN_CEREMONIES);
   readonly #dealings: Map<string, Uint8Array>;
 
   /** @param dealings `Projection.dealings` */
