@@ -110,7 +110,10 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
 
   const { format, length, hash: contentHash } = statementOf(snapshot);
   const digest = await mesh.digest(mesh.anchor, "StateSnapshot", { format, blockNumber: number, length, contentHash });
-  const header = encodeSnapshotHeader({ ...statementOf(snapshot), signature: blstBls.sign(fixture.GROUP_SECRET, digest) });
+  const header = encodeSnapshotHeader({
+    ...statementOf(snapshot),
+    signature: blstBls.sign(fixture.GROUP_SECRET, digest),
+  });
   const routes: Route[] = [
     { method: "GET", path: SNAPSHOT_PATH.header, handle: () => ({ body: header }) },
     { method: "GET", path: `${SNAPSHOT_PATH.content}/:block`, handle: () => ({ body: snapshot.content }) },
@@ -148,7 +151,9 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
 function identityOf(number: bigint): Promise<TlsIdentity> {
   const secret = fixture.secretOf(number);
   const point = p256.getPublicKey(secret, false);
-  const [d, x, y] = [secret, point.subarray(1, 33), point.subarray(33)].map((part) => Buffer.from(part).toString("base64url"));
+  const [d, x, y] = [secret, point.subarray(1, 33), point.subarray(33)].map((part) =>
+    Buffer.from(part).toString("base64url"),
+  );
   const key = createPrivateKey({ format: "jwk", key: { kty: "EC", crv: "P-256", d, x, y } as never });
   return tlsIdentity(key.export({ format: "der", type: "pkcs8" }));
 }

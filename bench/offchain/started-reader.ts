@@ -45,7 +45,11 @@ for await (const { upToDate, through } of follower) {
   const start = await blockTime(projection, source, genesisBlock);
   await blockTime(projection, source, projection.takeovers.at(-1)?.blockNumber ?? 0);
   const parameters = { start, tickSeconds: 30, headSeconds: 600, headLifetimeSeconds: 3_600 };
-  await new TickClock(parameters, genesisBlock, (number) => source.knownBlock(number)).newestDueHead(0, through, () => false);
+  await new TickClock(parameters, genesisBlock, (number) => source.knownBlock(number)).newestDueHead(
+    0,
+    through,
+    () => false,
+  );
   break;
 }
 source.close();
@@ -53,4 +57,6 @@ source.close();
 collectGarbage();
 await new Promise((resolve) => setTimeout(resolve, 3_000));
 const facts = { origin: follower.start?.origin, block: snapshot?.block, bytes: snapshot?.content.length };
-console.log(JSON.stringify({ ...facts, resident: process.memoryUsage.rss(), words: projection.bitmap.touchedWords().length }));
+console.log(
+  JSON.stringify({ ...facts, resident: process.memoryUsage.rss(), words: projection.bitmap.touchedWords().length }),
+);

@@ -141,7 +141,9 @@ export class SnapshotSigning {
       const votes = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
       const same = votes.filter(({ hash }) => equalBytes(hash, own.hash));
       if (votes.length - same.length > f) {
-        throw new RangeError("more than f members have another state: check the mesh file and the node, then restart without snapshot.cbor");
+        throw new RangeError(
+          "more than f members have another state: check the mesh file and the node, then restart without snapshot.cbor",
+        );
       }
       const partials: PartialSignature[] = [{ seat: signer.seat, signature: own.signature }, ...same];
       if (partials.length < t) throw new RangeError(`only ${partials.length} of the ${t} required members sign it`);

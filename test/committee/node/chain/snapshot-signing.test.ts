@@ -22,10 +22,14 @@ const clock = { now: () => 0, sleep: () => nextTurn() } as unknown as Clock;
 
 /** Shares of the polynomial `generation + x + x^2`. */
 function officeOf(generation: number) {
-  const secretAt = (x: number): Uint8Array => Uint8Array.from({ length: 32 }, (_, i) => (i === 31 ? generation + x + x * x : 0));
+  const secretAt = (x: number): Uint8Array =>
+    Uint8Array.from({ length: 32 }, (_, i) => (i === 31 ? generation + x + x * x : 0));
   const verificationKeys = new Map(SEATS.map((seat) => [seat, bls.publicKey(secretAt(seat))]));
   const blsKey = { groupKey: bls.publicKey(secretAt(0)), t: 3, verificationKeys };
-  const signers = SEATS.map((seat) => ({ seat, partial: (message: Uint8Array) => ({ partial: bls.sign(secretAt(seat), message) }) }));
+  const signers = SEATS.map((seat) => ({
+    seat,
+    partial: (message: Uint8Array) => ({ partial: bls.sign(secretAt(seat), message) }),
+  }));
   return { committee: { generation, quorum: quorumOf(4), blsKey }, signers };
 }
 
