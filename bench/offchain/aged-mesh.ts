@@ -124,7 +124,7 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
 
   const head = number + LATER_BLOCKS;
   const kept = (asked: unknown): number => {
-    const at = /^0x/.test(String(asked)) ? Number(asked) : head;
+    const at = String(asked).startsWith("0x") ? Number(asked) : head;
     if (at <= head - KEPT_BLOCKS) throw Object.assign(new Error("pruned history unavailable"), { code: 4444 });
     return at;
   };
