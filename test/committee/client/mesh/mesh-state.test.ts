@@ -131,12 +131,12 @@ describe("the state of an old mesh", function () {
     for (let i = 0; i < 8; i++) await provider.request({ method: "evm_mine" });
   }
 
-  /** Runs an explorer until it is up to date or has a problem. */
+  /** Runs an explorer until it is up to date or lacks history. It repeats requests that time out. */
   function explore(): Promise<{ readonly status: IndexStatus; readonly tables: unknown[][] }> {
     return open(async ({ endpoint, mesh: { anchor } }) => {
       const [database, views] = [await Database.open(":memory:"), await loadViews()];
       const onChange = ({ phase, problem }: IndexStatus): void => {
-        if (phase === "live" || problem !== undefined) follower.close();
+        if (phase === "live" || problem?.message.includes("lacks the history") === true) follower.close();
       };
       const follower = new Follower({
         endpoint,
@@ -161,6 +161,8 @@ describe("the state of an old mesh", function () {
     served = await serve(mesh.on.provider);
     proxy = await new Proxy(served.url).start();
     whole = { answers: await open(answers), tables: (await explore()).tables };
+    // The explorer's first request is for 512 blocks, and Hardhat is slow to return those of `hardhat_mine`.
+    for (let i = 0; i < 512; i++) await mesh.on.provider.request({ method: "evm_mine" });
     await age(2 * KEPT);
   });
 
