@@ -69,6 +69,8 @@ describe("the state of an old mesh", function () {
   let mesh: Mesh;
   let served: Served;
   let proxy: Proxy;
+  /** Behaves like the proxy, without its connection for each of the explorer's hundreds of blocks. */
+  let direct: Served;
   let members: SnapshotServer[] = [];
   let head = 0;
   /** Results while the node had everything. */
@@ -153,13 +155,20 @@ describe("the state of an old mesh", function () {
       if (follower.status.phase === "live") await askRoutes(contextOf({ database, follower, endpoint }), views);
       database.close();
       return { status: follower.status, tables };
-    });
+    }, direct.url);
   }
 
   before(async () => {
     mesh = await use(await openMesh(await network.create()));
     served = await serve(mesh.on.provider);
     proxy = await new Proxy(served.url).start();
+    direct = await serve({
+      async request(call) {
+        const refusal = proxy.refuse(call);
+        if (refusal !== undefined) throw Object.assign(new Error("refused"), refusal);
+        return proxy.lie(call, await mesh.on.provider.request(call));
+      },
+    });
     whole = { answers: await open(answers), tables: (await explore()).tables };
     // The explorer's first request is for 512 blocks, and Hardhat is slow to return those of `hardhat_mine`.
     for (let i = 0; i < 512; i++) await mesh.on.provider.request({ method: "evm_mine" });
@@ -168,6 +177,7 @@ describe("the state of an old mesh", function () {
 
   after(async () => {
     await proxy.stop();
+    await direct.close();
     await served.close();
   });
 
