@@ -19,7 +19,8 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     /// @dev Two slots: every registration reads and writes the first, and only compares the second.
     struct GrantRecord {
         address registrar;
-        uint48 remaining;
+        uint32 remaining;
+        uint16 batches;
         uint8 candidates;
         uint40 expiry;
         bytes32 scopesHash;
@@ -33,7 +34,16 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         uint32 batches;
     }
 
+    /// @dev One slot.
+    struct Handover {
+        address offeredTo;
+        /// @dev Number of the swarm's last transfer of the fleet among all decisions, from 1.
+        uint64 lastDecision;
+    }
+
     uint256 private constant MAXIMUM_SCOPES = 8;
+    /// @dev Each batch leaves up to 255 indexes unused. This limits that loss to 1/256 of all indexes for each grant.
+    uint256 private constant MAXIMUM_BATCHES = 16_384;
     uint256 private constant MINIMUM_LIFETIME = 60;
     uint256 private constant MAXIMUM_LIFETIME = 366 days;
     uint256 private constant JOIN_METHODS = 15;
@@ -60,6 +70,10 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     mapping(uint64 fleetId => FleetRecord fleet) private _fleets;
     /// @inheritdoc IFleetRegistry
     uint64 public adoptedFleets;
+    /// @dev {decisionCount} of the predecessor when copying began.
+    uint64 private _decisionsBeforeCopy;
+    mapping(uint64 fleetId => Handover handover) private _handovers;
+    Decision[] private _decisions;
 
     /// @dev Creates {ShardMap} as its first contract. Its address follows from this contract's, so the genesis need not
     /// name, check and store it.
@@ -91,8 +105,63 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     }
 
     /// @inheritdoc IFleetRegistry
+    function cancelGrant(uint64 grantId, uint64 expiry, BLS12381.G2Point calldata signature) external {
+        _consumeStatement(Statements.grantCancellation(grantId, expiry), expiry, signature);
+        _requireGrant(grantId);
+
+        _decisions.push(Decision({fleetId: 0, grantId: grantId}));
+        _cancel(grantId);
+    }
+
+    /// @inheritdoc IFleetRegistry
+    function transferFleet(
+        uint64 fleetId,
+        uint64 grantId,
+        string[] calldata grantScopes,
+        Policy calldata policy,
+        uint64 decisions,
+        uint64 expiry,
+        BLS12381.G2Point calldata signature
+    ) external {
+        _consumeStatement(Statements.fleetTransfer(fleetId, grantId, decisions, expiry), expiry, signature);
+        Handover storage handover = _handovers[fleetId];
+        // Otherwise an older transfer that nobody submitted could undo a later one.
+        if (handover.lastDecision > decisions) revert TransferOutdated(decisions, handover.lastDecision);
+        _checkTransfer(fleetId, grantId, grantScopes, policy);
+
+        _decisions.push(Decision({fleetId: fleetId, grantId: grantId}));
+        handover.lastDecision = uint64(_decisions.length);
+        _transfer(fleetId, grantId);
+    }
+
+    /// @inheritdoc IFleetRegistry
+    function offerFleet(uint64 fleetId, address registrar) external {
+        _requireMoved();
+        _requireRegistrar(_requireFleet(fleetId).grantId);
+
+        _handovers[fleetId].offeredTo = registrar;
+        emit FleetOffered(fleetId, registrar);
+    }
+
+    /// @inheritdoc IFleetRegistry
+    function takeFleet(uint64 fleetId, uint64 grantId, string[] calldata grantScopes, Policy calldata policy) external {
+        _requireMoved();
+        // The copy of the fleet would return it to its former registrar.
+        ITrustAnchor.Successor memory next = anchor.successor();
+        if (next.chainId == block.chainid && next.meshId == _meshId) revert MeshMoving(next.anchor);
+        // Reverts if the fleet's grant was cancelled: the offer may be a thief's.
+        address registrar = _requireGrant(_requireFleet(fleetId).grantId).registrar;
+        if (msg.sender != registrar && msg.sender != offerOf(fleetId)) revert NotOffered(fleetId, msg.sender);
+        _requireRegistrar(grantId);
+        _checkTransfer(fleetId, grantId, grantScopes, policy);
+
+        _transfer(fleetId, grantId);
+    }
+
+    /// @inheritdoc IFleetRegistry
     function adoptGrants(uint256 count) external {
         IFleetRegistry predecessor = _beginAdoption();
+        if (grantCount == 0) _decisionsBeforeCopy = _formerDecisions();
         uint256 last = grantCount + Math.min(count, predecessor.grantCount() - grantCount);
 
         for (uint64 grantId = grantCount + 1; grantId <= last; grantId++) {
@@ -100,7 +169,8 @@ contract FleetRegistry is IFleetRegistry, Adoption {
                 .grantOf(grantId);
             _grants[grantId] = GrantRecord({
                 registrar: registrar,
-                remaining: uint48(remaining),
+                remaining: uint32(remaining),
+                batches: 0,
                 candidates: candidates,
                 expiry: uint40(expiry),
                 scopesHash: scopesHash
@@ -144,6 +214,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         }
         if (nextIndex < end || (end == 0 && next != 0)) revert AdoptionIncomplete(address(this), nextIndex, next);
 
+        _adoptDecisions(predecessor);
         // Batches registered at the predecessor since copying began are not copied, but devices may have certificates
         // for their indexes: these are never allocated again.
         (adoptedFleets, nextIndex, fleetCount) = (fleetCount, next, predecessor.fleetCount());
@@ -159,9 +230,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         uint64 base,
         uint64 count
     ) external returns (uint64 fleetId) {
-        if (_grants[grantId].registrar == address(0)) revert UnknownGrant(grantId);
-        if (_grants[grantId].scopesHash != keccak256(abi.encode(grantScopes))) revert WrongGrantScopes(grantId);
-        _checkPolicy(policy, grantScopes);
+        _checkGranted(grantId, grantScopes, policy);
         _spendBudget(grantId, count);
 
         fleetId = ++fleetCount;
@@ -182,8 +251,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         uint64 base,
         uint64 count
     ) external returns (uint32 batch) {
-        FleetRecord storage fleet = _fleets[fleetId];
-        if (fleet.grantId == 0) revert UnknownFleet(fleetId);
+        FleetRecord storage fleet = _requireFleet(fleetId);
         _spendBudget(fleet.grantId, count);
 
         batch = fleet.batches++;
@@ -225,6 +293,21 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     }
 
     /// @inheritdoc IFleetRegistry
+    function offerOf(uint64 fleetId) public view returns (address) {
+        return _handovers[fleetId].offeredTo;
+    }
+
+    /// @inheritdoc IFleetRegistry
+    function decisionCount() external view returns (uint64) {
+        return uint64(_decisions.length);
+    }
+
+    /// @inheritdoc IFleetRegistry
+    function decisionAt(uint64 position) external view returns (Decision memory) {
+        return _decisions[position];
+    }
+
+    /// @inheritdoc IFleetRegistry
     function registrarOf(Batch calldata batch) external view returns (address) {
         return _grants[_grantIdOf(batch)].registrar;
     }
@@ -246,12 +329,61 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         grantId = ++grantCount;
         _grants[grantId] = GrantRecord({
             registrar: registrar,
-            remaining: uint48(indexes),
+            remaining: uint32(indexes),
+            batches: 0,
             candidates: candidates,
             expiry: uint40(expiry),
             scopesHash: keccak256(abi.encode(scopes))
         });
         emit GrantGiven(grantId, registrar, scopes, indexes, candidates, expiry);
+    }
+
+    /// @dev All contracts find a fleet's registrar through its grant, so this ends its rights everywhere.
+    function _cancel(uint64 grantId) private {
+        GrantRecord storage grant = _grants[grantId];
+        emit GrantCancelled(grantId, grant.registrar);
+        (grant.registrar, grant.remaining, grant.candidates) = (address(0), 0, 0);
+    }
+
+    function _transfer(uint64 fleetId, uint64 grantId) private {
+        _fleets[fleetId].grantId = uint32(grantId);
+        _handovers[fleetId].offeredTo = address(0);
+        emit FleetTransferred(fleetId, grantId, _grants[grantId].registrar);
+    }
+
+    function _checkTransfer(
+        uint64 fleetId,
+        uint64 grantId,
+        string[] calldata grantScopes,
+        Policy calldata policy
+    ) private view {
+        if (_requireFleet(fleetId).policyHash != bytes24(keccak256(abi.encode(policy)))) revert WrongPolicy(fleetId);
+        _checkGranted(grantId, grantScopes, policy);
+        uint64 expiry = _grants[grantId].expiry;
+        if (block.timestamp > expiry) revert GrantExpired(expiry, block.timestamp);
+    }
+
+    function _checkGranted(uint64 grantId, string[] calldata grantScopes, Policy calldata policy) private view {
+        if (_requireGrant(grantId).scopesHash != keccak256(abi.encode(grantScopes))) revert WrongGrantScopes(grantId);
+        _checkPolicy(policy, grantScopes);
+    }
+
+    /// @dev Reverts unless the grant exists and was not cancelled.
+    function _requireGrant(uint64 grantId) private view returns (GrantRecord storage grant) {
+        grant = _grants[grantId];
+        if (grant.registrar != address(0)) return grant;
+        if (grant.expiry == 0) revert UnknownGrant(grantId);
+        revert CancelledGrant(grantId);
+    }
+
+    function _requireRegistrar(uint64 grantId) private view returns (GrantRecord storage grant) {
+        grant = _requireGrant(grantId);
+        if (msg.sender != grant.registrar) revert NotRegistrar(msg.sender, grant.registrar);
+    }
+
+    function _requireFleet(uint64 fleetId) private view returns (FleetRecord storage fleet) {
+        fleet = _fleets[fleetId];
+        if (fleet.grantId == 0) revert UnknownFleet(fleetId);
     }
 
     /// @dev The grant of a batch. Reverts unless the batch is registered.
@@ -282,17 +414,35 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         emit FleetAdopted(fleetId, grantId);
     }
 
-    /// @dev Checks that the caller may use the grant, and takes the indexes of a batch of `count` devices from its
-    /// budget: whole words of the revocation list, or all that remains. So a budget below one word is still good for
-    /// one batch.
+    /// @dev Repeats the predecessor's decisions since copying began. Only the swarm can add to them.
+    function _adoptDecisions(IFleetRegistry predecessor) private {
+        uint64 end = _formerDecisions();
+        for (uint64 position = _decisionsBeforeCopy; position < end; position++) {
+            Decision memory decision = predecessor.decisionAt(position);
+            if (decision.fleetId == 0) {
+                if (_grants[decision.grantId].registrar != address(0)) _cancel(decision.grantId);
+            } else if (decision.fleetId <= fleetCount && _fleets[decision.fleetId].grantId != decision.grantId) {
+                _transfer(decision.fleetId, decision.grantId);
+            }
+        }
+    }
+
+    /// @dev Contracts before release 3 have no decisions. A sender cannot fake that by giving too little gas: the
+    /// 64th that a failed call leaves does not pay for the rest of the transaction.
+    function _formerDecisions() private view returns (uint64) {
+        (bool success, bytes memory answer) = _predecessor.staticcall(abi.encodeCall(IFleetRegistry.decisionCount, ()));
+        return success ? abi.decode(answer, (uint64)) : 0;
+    }
+
+    /// @dev Checks that the caller may use the grant, and takes a batch of `count` devices from its budget.
     function _spendBudget(uint64 grantId, uint64 count) private {
         _requireMoved();
-        GrantRecord storage grant = _grants[grantId];
-        if (msg.sender != grant.registrar) revert NotRegistrar(msg.sender, grant.registrar);
+        GrantRecord storage grant = _requireRegistrar(grantId);
         if (block.timestamp > grant.expiry) revert GrantExpired(grant.expiry, block.timestamp);
         if (count == 0 || count > grant.remaining) revert BudgetExceeded(count, grant.remaining);
+        if (grant.batches == MAXIMUM_BATCHES) revert TooManyBatches(grantId, MAXIMUM_BATCHES);
 
-        grant.remaining -= uint48(Math.min(_aligned(count), grant.remaining));
+        (grant.remaining, grant.batches) = (grant.remaining - uint32(count), grant.batches + 1);
     }
 
     function _addBatch(uint64 fleetId, uint32 batch, bytes32 manifestRoot, uint64 base, uint64 count) private {

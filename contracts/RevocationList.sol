@@ -69,6 +69,8 @@ contract RevocationList is IRevocationList, Adoption {
     }
 
     /// @inheritdoc IRevocationList
+    /// @dev Copies no holds once the swarm has cancelled a grant or transferred a fleet here: the former registrar keeps
+    /// its rights at the predecessor.
     function adopt(uint32 first, uint32 count) external {
         _requireSuccessor();
         uint256 last = Math.min(uint256(first) + count, _wordsToAdopt());
@@ -78,6 +80,7 @@ contract RevocationList is IRevocationList, Adoption {
         // Keys that were replaced since the move remain in office at the predecessor: a thief could revoke every device
         // there.
         if (_hasOffice() && !_isOfSameKeys()) revert MoveOver();
+        bool copiesHolds = fleets.decisionCount() == 0;
         bytes memory revocations = RevocationEntries.reserve(bits.length);
         bytes memory holds = RevocationEntries.reserve(bits.length);
 
@@ -89,6 +92,7 @@ contract RevocationList is IRevocationList, Adoption {
                 revoked[word] |= added;
                 RevocationEntries.append(revocations, word, added);
             }
+            if (!copiesHolds) continue;
             // Each hold is copied once: after the move registrars release devices here.
             added = predecessor.held(word) & ~adoptedHolds[word];
             if (added != 0) {

@@ -159,9 +159,12 @@ contract ShardMap is IShardMap, Adoption {
     }
 
     /// @inheritdoc IShardMap
+    /// @dev Has no effect once the swarm has cancelled a grant or transferred a fleet here: the former registrar keeps
+    /// its rights at the predecessor.
     function adopt(uint64 fleetId, uint64[] calldata subjects) external {
         _requireSuccessor();
         _registrarOf(fleetId);
+        if (fleets.decisionCount() != 0) return;
         bool isMoved = _hasOffice();
         for (uint256 i = 0; i < subjects.length; i++) {
             if (isMoved) _adoptRestrictions(fleetId, subjects[i]);

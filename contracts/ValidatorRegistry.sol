@@ -116,6 +116,22 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     }
 
     /// @inheritdoc IValidatorRegistry
+    function remove(address account, address replacement, uint64 expiry, BLS12381.G2Point calldata signature) external {
+        _consumeStatement(Statements.removal(account, replacement, expiry), expiry, signature);
+        Validator storage removed = _validators[account];
+        bytes32 operator = removed.operator;
+        if (account == address(0) || candidateOf[operator] != account) revert NotCandidate(account);
+
+        delete candidateOf[operator];
+        // A later withdrawal must not free the operator of the replacement.
+        removed.operator = 0;
+        if (removed.state == State.Active) _exit(account);
+        else if (removed.state == State.Admitted) removed.state = State.Exited;
+        emit ValidatorRemoved(account, operator);
+        if (replacement != address(0)) _admit(replacement, operator);
+    }
+
+    /// @inheritdoc IValidatorRegistry
     function admitDevice(
         IFleetRegistry.Batch calldata batch,
         uint64 index,
@@ -189,11 +205,9 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
     /// @inheritdoc IValidatorRegistry
     function exit() external {
-        Validator storage self = _requireState(State.Active);
+        _requireState(State.Active);
 
-        self.state = State.Exiting;
-        if (groupKeys.isBound(msg.sender)) emit ExitStarted(msg.sender, 0);
-        else _startUnbonding(self);
+        _exit(msg.sender);
     }
 
     /// @inheritdoc IValidatorRegistry
@@ -201,7 +215,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         Validator storage self = _requireState(State.Exiting);
         if (groupKeys.isBound(msg.sender)) revert InOffice(msg.sender);
         // Evidence about its last acts while bound remains valid for at most one unbonding time from now.
-        if (self.withdrawable == 0) return _startUnbonding(self);
+        if (self.withdrawable == 0) return _startUnbonding(msg.sender);
         if (block.timestamp < self.withdrawable) revert StillBonded(self.withdrawable, block.timestamp);
 
         uint256 amount = self.stake;
@@ -333,7 +347,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         bool isStaying = known.state == State.Admitted || known.state == State.Active;
         // An exiting member stays in office, and the move may need it.
         bool isCopied = (isListed && isStaying) || _isInFormerOffice(account);
-        if (!isCopied || candidateOf[known.operator] != address(0)) return;
+        // A removed member has no operator.
+        if (!isCopied || known.operator == 0 || candidateOf[known.operator] != address(0)) return;
 
         _addCandidate(account, known.operator).isDevice = known.isDevice;
         _jail(account, known.jailedUntil);
@@ -361,12 +376,18 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         emit Jailed(account, until);
     }
 
+    function _exit(address account) private {
+        _validators[account].state = State.Exiting;
+        if (groupKeys.isBound(account)) emit ExitStarted(account, 0);
+        else _startUnbonding(account);
+    }
+
     /// @dev Starts unbonding of an account that no seat binds. None can bind it again, since exiting accounts get no
     /// seat.
-    function _startUnbonding(Validator storage self) private {
+    function _startUnbonding(address account) private {
         uint64 withdrawable = uint64(block.timestamp) + anchor.parameters().unbondingSeconds;
-        self.withdrawable = withdrawable;
-        emit ExitStarted(msg.sender, withdrawable);
+        _validators[account].withdrawable = withdrawable;
+        emit ExitStarted(account, withdrawable);
     }
 
     /// @dev Counts the whole loss as burnt. {reportEquivocation} then subtracts the reporter's pay.

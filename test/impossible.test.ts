@@ -117,7 +117,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "contracts/FleetRegistry.test.ts": [
       "is registered only by the grant's registrar",
       "has only scopes within its grant",
-      "uses up whole words of 256 indexes of its grant, also for three devices, to the last index and no further",
+      "uses up its devices of the grant, to the last one and no further",
     ],
   },
   "an account has devices revoked, or keys kept, that are not its own": {

@@ -16,7 +16,7 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
 import { openDeviceStore } from "../../src/ca/client/device/store.js";
 import type { Transport } from "../../src/ca/client/device/transport.js";
-import { grantOf } from "../../src/ca/client/registrar/registrar.js";
+import { grantOf } from "../../src/ca/client/registrar/grants.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { IssuedBook } from "../../src/ca/node/issuing/issued-book.js";
 import { withSender } from "../../src/committee/client/ledger.js";

@@ -8,13 +8,12 @@ import {ITrustAnchor} from "./ITrustAnchor.sol";
 /// @title Fleets of devices: grants to registrars, policies, and manifest roots of batches
 /// @notice A grant, from the genesis or the swarm, limits what a registrar may register: scopes, number of devices, and
 /// time. A fleet has a policy and batches of devices, each with the Merkle root of its manifest. The ledger stores
-/// hashes; the events have the values.
+/// hashes; the events have the values. A fleet is under one grant at a time, whose registrar manages it.
 interface IFleetRegistry is IAdoption {
     /// @notice A grant by the swarm.
     /// @param registrar The only account that may use the grant.
     /// @param scopes 1 to 8 scopes. Each scope of a fleet must lie inside one of them.
-    /// @param indexes Number of devices that may be registered, at most 2^30. Each batch uses a multiple of 256, or all
-    /// that remains.
+    /// @param indexes Number of devices that may be registered, at most 2^30, in at most 16,384 batches.
     /// @param candidates Number of devices that may become candidates for the committee.
     /// @param expiry Unix time until which the grant can be used and the statement submitted; below 2^40.
     /// @param salt Distinguishes two grants with equal terms.
@@ -57,6 +56,13 @@ interface IFleetRegistry is IAdoption {
         uint64 count;
     }
 
+    /// @notice A decision of the swarm: fleet `fleetId` was transferred to grant `grantId`. If `fleetId` is zero, the
+    /// grant was cancelled.
+    struct Decision {
+        uint64 fleetId;
+        uint64 grantId;
+    }
+
     /// @notice `registrar` may register `indexes` devices inside `scopes` until `expiry`, and `candidates` of them may
     /// become candidates for the committee.
     /// @param grantId From 1. Grants of the genesis come first, in the order of the genesis document.
@@ -68,6 +74,12 @@ interface IFleetRegistry is IAdoption {
         uint8 candidates,
         uint64 expiry
     );
+    /// @notice The swarm cancelled the grant of `registrar`. Its fleets have no registrar until they are transferred.
+    event GrantCancelled(uint64 indexed grantId, address indexed registrar);
+    /// @notice `registrar` may take the fleet. Zero withdraws the previous offer.
+    event FleetOffered(uint64 indexed fleetId, address indexed registrar);
+    /// @notice The fleet is now under grant `grantId`, and `registrar` manages it.
+    event FleetTransferred(uint64 indexed fleetId, uint64 indexed grantId, address indexed registrar);
     /// @notice Device `index` became a candidate for the committee. The grant allows `left` more.
     event CandidateTaken(uint64 indexed grantId, uint64 indexed index, uint8 left);
     /// @notice A fleet was registered. {BatchAppended} follows with its first batch.
@@ -77,7 +89,7 @@ interface IFleetRegistry is IAdoption {
     event BatchAppended(uint64 indexed fleetId, uint32 batch, bytes32 manifestRoot, uint64 base, uint64 count);
 
     /// @notice Grant `grantId` was copied with what remained of it at the predecessor, whose {GrantGiven} event has its
-    /// scopes.
+    /// scopes. `registrar` is zero if it was cancelled.
     event GrantAdopted(
         uint64 indexed grantId,
         address indexed registrar,
@@ -95,6 +107,19 @@ interface IFleetRegistry is IAdoption {
 
     /// @notice There is no grant with this number.
     error UnknownGrant(uint64 grantId);
+    /// @notice Grant `grantId` was cancelled: the validators' operators can give another one, and transfer its fleets.
+    error CancelledGrant(uint64 grantId);
+    /// @notice Grant `grantId` has its limit of `most` batches: continue the fleet under another grant.
+    error TooManyBatches(uint64 grantId, uint256 most);
+    /// @notice The registrar of fleet `fleetId` has not offered it to `caller`.
+    error NotOffered(uint64 fleetId, address caller);
+    /// @notice This is not the policy of fleet `fleetId`: copy it from its {FleetRegistered} event.
+    error WrongPolicy(uint64 fleetId);
+    /// @notice The transfer was proposed after `decisions` decisions, but decision `last` has transferred the fleet
+    /// since: propose it again.
+    error TransferOutdated(uint64 decisions, uint64 last);
+    /// @notice The mesh is moving to the anchor `successor`: take the fleet there, after the move.
+    error MeshMoving(address successor);
     /// @notice There is no fleet with this number.
     error UnknownFleet(uint64 fleetId);
     /// @notice The batch is not registered: copy all five values from its {BatchAppended} event.
@@ -139,7 +164,38 @@ interface IFleetRegistry is IAdoption {
     /// @notice Gives a grant by the swarm's Grant statement (order-free). Anyone may submit it.
     function giveGrant(Grant calldata grant, BLS12381.G2Point calldata signature) external returns (uint64 grantId);
 
-    /// @notice Copies the next `count` grants of the predecessor. Grants come before the batches of their fleets.
+    /// @notice Cancels a grant, also an expired one, by the swarm's GrantCancellation statement (order-free). Anyone may
+    /// submit it. Its registrar loses the grant and all rights to its fleets. Their devices stay as they are.
+    function cancelGrant(uint64 grantId, uint64 expiry, BLS12381.G2Point calldata signature) external;
+
+    /// @notice Puts a fleet under another grant by the swarm's FleetTransfer statement. Anyone may submit it. The grant
+    /// must be valid and contain the fleet's scopes. It is charged only for later batches.
+    /// @param grantScopes The scopes of that grant.
+    /// @param policy The fleet's policy.
+    /// @param decisions {decisionCount} when the transfer was proposed. A later transfer of the fleet by the swarm
+    /// makes the statement invalid; nothing that a registrar does has that effect.
+    function transferFleet(
+        uint64 fleetId,
+        uint64 grantId,
+        string[] calldata grantScopes,
+        Policy calldata policy,
+        uint64 decisions,
+        uint64 expiry,
+        BLS12381.G2Point calldata signature
+    ) external;
+
+    /// @notice Allows `registrar` to take a fleet, until the fleet changes its grant or the mesh moves. Only the fleet's
+    /// registrar may call it, even after its grant has expired.
+    /// @param registrar Zero withdraws the offer.
+    function offerFleet(uint64 fleetId, address registrar) external;
+
+    /// @notice Puts a fleet under a grant of the caller, with the conditions of {transferFleet}. The caller is the
+    /// fleet's registrar, or has its offer. A fleet is never handed over without this call, since its devices get the
+    /// names and candidacies of the grant's registrar.
+    function takeFleet(uint64 fleetId, uint64 grantId, string[] calldata grantScopes, Policy calldata policy) external;
+
+    /// @notice Copies the next `count` grants of the predecessor. Grants come before the batches of their fleets. The
+    /// move itself repeats the cancellations and transfers that the swarm has decided there since the first call.
     function adoptGrants(uint256 count) external;
 
     /// @notice Copies batches of the predecessor, and the fleets that begin with them.
@@ -175,7 +231,8 @@ interface IFleetRegistry is IAdoption {
     /// {IValidatorRegistry} may call it. The grant does not get the place back when a candidate leaves.
     function takeCandidate(Batch calldata batch, uint64 index) external;
 
-    /// @notice Terms of a grant and what remains of it; all zero if there is none.
+    /// @notice Terms of a grant and what remains of it; all zero if there is none. `registrar`, `remaining` and
+    /// `candidates` are zero if it was cancelled.
     function grantOf(
         uint64 grantId
     ) external view returns (address registrar, bytes32 scopesHash, uint64 remaining, uint8 candidates, uint64 expiry);
@@ -184,7 +241,14 @@ interface IFleetRegistry is IAdoption {
     function fleetOf(uint64 fleetId) external view returns (uint64 grantId, bytes24 policyHash, uint32 batches);
     /// @notice The hash of a batch; zero if there is none.
     function batchHash(uint64 fleetId, uint32 batch) external view returns (bytes32);
-    /// @notice The registrar of the batch's fleet. Reverts with {UnknownBatch} unless the batch is registered.
+    /// @notice The account to which the fleet is offered; zero if there is none.
+    function offerOf(uint64 fleetId) external view returns (address);
+    /// @notice Number of cancellations and transfers by the swarm at this contract.
+    function decisionCount() external view returns (uint64);
+    /// @notice The decision at `position`, from 0.
+    function decisionAt(uint64 position) external view returns (Decision memory);
+    /// @notice The registrar of the batch's fleet; zero if its grant was cancelled. Reverts with {UnknownBatch} unless
+    /// the batch is registered.
     function registrarOf(Batch calldata batch) external view returns (address);
     /// @notice One more than the highest index allocated; 0 before the first batch.
     function nextIndex() external view returns (uint64);

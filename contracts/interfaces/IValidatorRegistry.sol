@@ -14,7 +14,7 @@ import {ITrustAnchor} from "./ITrustAnchor.sol";
 /// time after the exit, or burnt by slashing.
 interface IValidatorRegistry is IEquivocations, IAdoption {
     /// @notice None: unknown. Admitted: may register. Active: staked. Exiting: unbonding, still slashable. Exited:
-    /// withdrawn.
+    /// withdrawn, or removed before it registered.
     enum State {
         None,
         Admitted,
@@ -51,7 +51,8 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// @notice The record of a candidate. `withdrawable`: Unix time from which the stake can be withdrawn, 0 before
     /// unbonding starts. `jailedUntil`: Unix time from which it can leave the jail, 0 if it is not jailed.
     /// `blsKeyHash`: keccak256 of the 128-byte key, which the event has. `tlsPin`: SHA-256 of the SPKI DER of its TLS
-    /// key. `isDevice`: whether it is a gateway-class device, whose index is in `operator`.
+    /// key. `isDevice`: whether it is a gateway-class device, whose index is in `operator`. `operator` is zero after
+    /// {remove}.
     struct Validator {
         State state;
         uint96 stake;
@@ -67,6 +68,9 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
 
     /// @notice `account` was admitted for `operator`, and may register.
     event ValidatorAdmitted(address indexed account, bytes32 indexed operator);
+    /// @notice The swarm removed `account`, and `operator` may have another candidate. If the account was active,
+    /// {ExitStarted} precedes this event.
+    event ValidatorRemoved(address indexed account, bytes32 indexed operator);
     /// @notice `account` registered and is now a candidate.
     event ValidatorRegistered(
         address indexed account,
@@ -100,6 +104,8 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// @notice The account or the operator is zero, or the operator begins with `swarmkeep `, which is reserved for
     /// {admitDevice} and {acceptRecovery}.
     error InvalidMember(address account, bytes32 operator);
+    /// @notice `account` is not the candidate of an operator: it is unknown, has withdrawn, or was removed.
+    error NotCandidate(address account);
     /// @notice `operator` already has a candidate, `account`.
     error OperatorTaken(bytes32 operator, address account);
     /// @notice The draw has room for `capacity` candidates, including former ones, and is full: the mesh must move to
@@ -133,8 +139,8 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     function acceptGenesis(ITrustAnchor.Member[] calldata members) external;
 
     /// @notice Copies the next `count` candidates of the predecessor, in its order: those that are admitted, active or
-    /// in office there, with their operators and jail terms. They register here themselves, with a new stake; the
-    /// proofs of possession are the same.
+    /// in office there and were not removed, with their operators and jail terms. They register here themselves, with a
+    /// new stake; the proofs of possession are the same.
     function adopt(uint256 count) external;
 
     /// @notice Copies what has changed for these accounts at the predecessor: jail terms, also after the move if they
@@ -149,6 +155,12 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
 
     /// @notice Admits a candidate by the swarm's Admission statement (order-free). Anyone may submit it.
     function admit(address account, bytes32 operator, uint64 expiry, BLS12381.G2Point calldata signature) external;
+
+    /// @notice Removes a candidate by the swarm's Removal statement (order-free), and frees its operator. Anyone may
+    /// submit it. An active account exits as by {exit}: it keeps its seat until the next committee takes office, and
+    /// only it can withdraw its stake.
+    /// @param replacement Admitted for the same operator as by {admit}; zero for none.
+    function remove(address account, address replacement, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
     /// @notice Admits the caller as the candidate of a device, by the swarm's DeviceAdmission statement (order-free).
     /// Members sign it for a gateway-class device that shows its certificate. The device's grant limits the number of

@@ -27,6 +27,7 @@ library Statements {
     bytes32 internal constant PROOF_OF_POSSESSION = keccak256("ProofOfPossession(address account,bytes32 keyHash)");
     bytes32 internal constant TLS_POSSESSION = keccak256("TlsPossession(address account,bytes32 tlsPin)");
     bytes32 internal constant ADMISSION = keccak256("Admission(address account,bytes32 operator,uint64 expiry)");
+    bytes32 internal constant REMOVAL = keccak256("Removal(address account,address replacement,uint64 expiry)");
     bytes32 internal constant DEVICE_ADMISSION = keccak256(
         "DeviceAdmission(address account,uint64 index,uint64 expiry)"
     );
@@ -49,6 +50,10 @@ library Statements {
     );
     bytes32 internal constant GRANT = keccak256(
         "Grant(address registrar,bytes32 scopesHash,uint64 indexes,uint8 candidates,uint64 expiry,bytes32 salt)"
+    );
+    bytes32 internal constant GRANT_CANCELLATION = keccak256("GrantCancellation(uint64 grantId,uint64 expiry)");
+    bytes32 internal constant FLEET_TRANSFER = keccak256(
+        "FleetTransfer(uint64 fleetId,uint64 grantId,uint64 decisions,uint64 expiry)"
     );
     bytes32 internal constant REVOCATION = keccak256("Revocation(bytes32 entriesHash,uint8 reason,uint64 expiry)");
     bytes32 internal constant REVOCATION_REQUEST = keccak256(
@@ -101,6 +106,10 @@ library Statements {
 
     function admission(address account, bytes32 operator, uint64 expiry) internal pure returns (bytes32) {
         return keccak256(abi.encode(ADMISSION, account, operator, expiry));
+    }
+
+    function removal(address account, address replacement, uint64 expiry) internal pure returns (bytes32) {
+        return keccak256(abi.encode(REMOVAL, account, replacement, expiry));
     }
 
     function deviceAdmission(address account, uint64 index, uint64 expiry) internal pure returns (bytes32) {
@@ -167,6 +176,19 @@ library Statements {
         bytes32 salt
     ) internal pure returns (bytes32) {
         return keccak256(abi.encode(GRANT, registrar, scopesHash, indexes, candidates, expiry, salt));
+    }
+
+    function grantCancellation(uint64 grantId, uint64 expiry) internal pure returns (bytes32) {
+        return keccak256(abi.encode(GRANT_CANCELLATION, grantId, expiry));
+    }
+
+    function fleetTransfer(
+        uint64 fleetId,
+        uint64 grantId,
+        uint64 decisions,
+        uint64 expiry
+    ) internal pure returns (bytes32) {
+        return keccak256(abi.encode(FLEET_TRANSFER, fleetId, grantId, decisions, expiry));
     }
 
     function revocation(bytes32 entriesHash, uint8 reason, uint64 expiry) internal pure returns (bytes32) {

@@ -37,6 +37,7 @@ import { Mesh } from "../ca/client/device/mesh.js";
 import { finalEnrolment } from "../ca/client/device/early-delivery.js";
 import { tooFewAnswers } from "../ca/client/device/refusals.js";
 import { CRL_LIMITS, proofPath, revocationReaders } from "../ca/client/device/revocation-data.js";
+import { LISTING_FILE, clearListing, recordListing } from "../ca/client/device/own-listing.js";
 import { revokeSelf } from "../ca/client/device/revocation.js";
 import type { SealingShards } from "../sealing/client/device.js";
 import { type PemFile, damagedFile } from "../ca/client/device/store.js";
@@ -96,6 +97,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const onDisk = await openHeadMemory(store.headPath);
   const memory = store.isShared === true ? new HeadMemory(onDisk.mark, () => undefined) : onDisk;
   const jitter = random();
+  const listingPath = store.folder.file(LISTING_FILE);
   const newestCrl = await store.newestCrl();
   const context = { store, mesh, checks, clock, random };
   const readers = revocationReaders(context, memory, newestCrl);
@@ -170,16 +172,17 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   /** Returns the shards if the device has ever used them: others do not load their code. */
   const usedShards = async (): Promise<SealingShards | undefined> =>
     (await readIfPresent(store.folder.file("shard-map.cbor"))) === undefined ? undefined : agent.shards();
-  /** The code `revoked` also stands for a hold. The request for a map tells them apart, and erases after a revocation. */
-  const checkShards = async (signal: AbortSignal | undefined): Promise<void> => {
+  /** Records the code `revoked`, which also stands for a hold. The request for a map tells them apart, and erases after a revocation. */
+  const noteListing = async (signal: AbortSignal | undefined): Promise<void> => {
     if (store.isShared === true) return;
+    await recordListing(listingPath, seconds(clock));
     await (await usedShards())?.map(signal && { signal }).catch(() => undefined);
   };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
     try {
       return await obtainCertificate(context, terms);
     } catch (error) {
-      if (error instanceof SwarmkeepError && error.code === "revoked") await checkShards(terms.signal);
+      if (error instanceof SwarmkeepError && error.code === "revoked") await noteListing(terms.signal);
       if (!(error instanceof SwarmkeepError) || !TO_BE_JUDGED.has(error.code)) throw error;
       const { obtainAttestedCertificate } = await import("../attestation/client/attested-issuance.js");
       const head = (): Promise<SignedDrlHead> => agent.head(terms.signal);
@@ -190,6 +193,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {
     const issued = decodeCertificate(await obtainWithOwnNames(offeredNames, () => mesh.quorum.f, terms, obtain));
     await keystore.keepOnly([issued.key]);
+    await clearListing(listingPath, Infinity);
     await defaultIssuer.settle(mesh.quorum.f);
     if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, signal);
     return issued;
@@ -270,6 +274,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const signer = current === undefined ? keystore.identity : await keystore.find(decodeCertificate(current).key);
       const { attempts = DEFAULT_ATTEMPTS, signal } = given;
       await revokeSelf(context, { signer, certificate: current, reason, attempts, signal });
+      await recordListing(listingPath, "revoked");
       await (await usedShards())?.erase();
     },
 
@@ -319,12 +324,14 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       } catch (error) {
         // The refusal's own advice is for verifiers.
         if (index !== provisioning.index || !(error instanceof Refusal) || error.code !== "revoked") throw error;
-        await checkShards(signal);
+        await noteListing(signal);
         const advice =
           "A revocation is permanent: the device has to be registered again. A hold ends when the fleet's registrar releases it or, after a failed or missed attestation, with a repair and `swarmkeep device renew`.";
         throw new Refusal("revoked", error.message, { advice, cause: error });
       }
-      if (index === provisioning.index) await store.saveProof(proof);
+      if (index !== provisioning.index) return proof;
+      await store.saveProof(proof);
+      if (store.isShared !== true) await clearListing(listingPath, decodeDrlProof(proof).head.issued);
       return proof;
     },
 

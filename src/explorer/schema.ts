@@ -5,7 +5,7 @@
 import type { Database } from "./database.js";
 
 /** Increased when tables change: an index in another format is rebuilt from the chain. */
-export const INDEX_FORMAT = 14;
+export const INDEX_FORMAT = 15;
 
 /**
  * Rows are numbered in the order of the chain: block * 2^20 + twice the position in the block, plus one for events, so

@@ -175,6 +175,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   ProbationBegan: (args) =>
     say`The committee of ${epoch(args)} is on probation until it has made head ${text(args["head"])}; office may return to the previous committee from ${utc(args["until"])} on`,
   ValidatorAdmitted: (args) => say`${validator(args)} was admitted as a validator`,
+  ValidatorRemoved: (args) => say`The swarm removed ${validator(args)}: its operator may have another validator`,
   ValidatorRegistered: (args) =>
     say`${validator(args)} registered as a validator at ${text(args["endpoint"])} with a stake of ${ether(args["stake"])}`,
   ValidatorUpdated: (args) =>
@@ -212,6 +213,14 @@ const EVENTS: Readonly<Record<string, Tell>> = {
     say`${ceremony(args)} succeeded: epoch ${text(args["epoch"])} of generation ${text(args["generation"])} holds the keys`,
   GrantGiven: (args) =>
     say`${link("address", text(args["registrar"]))} may ${rights(args)} until ${utc(args["expiry"])} (${grant(args)})`,
+  GrantCancelled: (args) =>
+    say`The swarm cancelled ${grant(args)}: ${link("address", text(args["registrar"]))} no longer manages its fleets`,
+  FleetOffered: (args) =>
+    BigInt(text(args["registrar"]) || "0") === 0n
+      ? say`The offer of ${fleet(args)} was withdrawn`
+      : say`${fleet(args)} was offered to ${link("address", text(args["registrar"]))}`,
+  FleetTransferred: (args) =>
+    say`${fleet(args)} is now under ${grant(args)}, and ${link("address", text(args["registrar"]))} manages it`,
   CandidateTaken: (args) =>
     say`${link("device", text(args["index"]))} may become a candidate for the committee; ${text(args["left"])} more of ${grant(args)} may`,
   FleetRegistered: (args) => say`${fleet(args)} was registered under ${grant(args)}`,
@@ -297,6 +306,11 @@ const CALLS: Readonly<Record<string, Tell>> = {
   addStake: () => say`added to its stake`,
   exit: () => say`started to leave`,
   withdraw: () => say`withdrew its stake`,
+  remove: (args) => say`submitted the swarm's removal of ${validator(args)}`,
+  cancelGrant: (args) => say`submitted the swarm's cancellation of ${grant(args)}`,
+  transferFleet: (args) => say`submitted the swarm's transfer of ${fleet(args)} to ${grant(args)}`,
+  offerFleet: (args) => say`changed the offer of ${fleet(args)}`,
+  takeFleet: (args) => say`put ${fleet(args)} under ${grant(args)}`,
   giveGrant: () => say`submitted a grant of the swarm`,
   registerFleet: (args) => say`registered a fleet of ${counted(args["count"], "device")} under ${grant(args)}`,
   appendBatch: (args) => say`added ${counted(args["count"], "device")} to ${fleet(args)}`,

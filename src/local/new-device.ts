@@ -10,7 +10,7 @@ import { batchPath } from "../ca/cli/fleet/batches.js";
 import { register as fleetCommands } from "../ca/cli/fleet/fleet.js";
 import { isSameDevice } from "../ca/client/device/early-delivery.js";
 import { readDeviceFiles, readProvisioning } from "../ca/client/device/store.js";
-import { grantedScopes } from "../ca/client/registrar/registrar.js";
+import { grantedScopes } from "../ca/client/registrar/grants.js";
 import { type CommandContext, contextOf, perform } from "../cli/shared/command.js";
 import {
   LOCAL_CONTEXT,

@@ -101,9 +101,7 @@ contract FleetsInvariantTest {
 
     function invariant_budgetIsNeverExceeded() public view {
         (, , uint64 remaining, , ) = _handler.fleets().grantOf(1);
-        // Counted in devices, and in indexes, of which each batch uses whole words.
-        assert(_handler.registered() + remaining <= _handler.budget());
-        assert(_handler.end() + remaining <= _handler.budget());
+        assert(_handler.registered() + remaining == _handler.budget());
     }
 
     function invariant_batchesNeverShareAWord() public view {

@@ -1,6 +1,8 @@
 import { expect } from "chai";
 import { AbiCoder, dataSlice, getBytes, keccak256, type ParamType } from "ethers";
 
+import { MAXIMUM_BATCHES } from "../../src/base/ledger/release.js";
+import { mappingSlot } from "../../src/base/ledger/storage-layout.js";
 import { DrlTree } from "../../src/ca/core/drl-tree.js";
 import { MAXIMUM_INDEXES } from "../../src/committee/client/proposals/kinds/grant.js";
 import { FAR, NO_SIGNATURE, SCOPES, addressBytes, connection, gasOf, opened, word, type Mesh } from "./mesh.js";
@@ -274,7 +276,7 @@ describe("FleetRegistry", () => {
           .to.be.revertedWithCustomError(mesh.fleets, "BaseMoved")
           .withArgs(BigInt(base), 256n);
       }
-      expect((await mesh.fleets.grantOf(1)).remaining).to.equal(1_999_744n);
+      expect((await mesh.fleets.grantOf(1)).remaining).to.equal(1_999_997n);
     });
 
     it("is appended only by the registrar, to an existing fleet", async () => {
@@ -291,12 +293,12 @@ describe("FleetRegistry", () => {
       );
     });
 
-    it("uses up whole words of 256 indexes of its grant, also for three devices, to the last index and no further", async () => {
+    it("uses up its devices of the grant, to the last one and no further", async () => {
       const mesh = await loadFixture(fleetOfThree);
-      await expect(byRegistrar(mesh).appendBatch(1, ROOT, 0, 1_999_745))
+      await expect(byRegistrar(mesh).appendBatch(1, ROOT, 0, 1_999_998))
         .to.be.revertedWithCustomError(mesh.fleets, "BudgetExceeded")
-        .withArgs(1_999_745n, 1_999_744n);
-      await byRegistrar(mesh).appendBatch(1, ROOT, 256, 1_999_744);
+        .withArgs(1_999_998n, 1_999_997n);
+      await byRegistrar(mesh).appendBatch(1, ROOT, 256, 1_999_997);
       expect((await mesh.fleets.grantOf(1)).remaining).to.equal(0n);
       await expect(byRegistrar(mesh).appendBatch(1, ROOT, 0, 1)).to.be.revertedWithCustomError(
         mesh.fleets,
@@ -304,19 +306,28 @@ describe("FleetRegistry", () => {
       );
     });
 
-    it("uses the rest of a grant that ends within 256 indexes, and has no more devices than granted", async () => {
+    it("of 20 is one of ten in a grant of 200", async () => {
       const mesh = await loadFixture(opened);
-      const grant = grantOf(mesh, { indexes: 300n });
+      const grant = grantOf(mesh, { indexes: 200n });
       await mesh.fleets.giveGrant(grant, await sign(mesh, grant));
       const fleets = mesh.fleets.connect(mesh.stranger);
-      await fleets.registerFleet(2, SCOPES, policy, ROOT, 0, 1);
-      expect((await fleets.grantOf(2)).remaining).to.equal(44n);
-      await expect(fleets.appendBatch(1, ROOT, 256, 45))
+      await fleets.registerFleet(2, SCOPES, policy, ROOT, 0, 20);
+      for (let batch = 1; batch < 10; batch++) await fleets.appendBatch(1, ROOT, 256 * batch, 20);
+      await expect(fleets.appendBatch(1, ROOT, 2_560, 1))
         .to.be.revertedWithCustomError(fleets, "BudgetExceeded")
-        .withArgs(45n, 44n);
-      await fleets.appendBatch(1, ROOT, 256, 1);
-      expect((await fleets.grantOf(2)).remaining).to.equal(0n);
-      await expect(fleets.appendBatch(1, ROOT, 512, 1)).to.be.revertedWithCustomError(fleets, "BudgetExceeded");
+        .withArgs(1n, 0n);
+    });
+
+    it("is refused beyond the limit of batches of its grant", async () => {
+      const mesh = await loadFixture(fleetOfThree);
+      // The counter is at bit 192 of the grant's first slot, and the grants are at slot 3.
+      const [address, slot] = [await mesh.fleets.getAddress(), mappingSlot(1n, 3n)];
+      const first = BigInt(await networkHelpers.getStorageAt(address, slot));
+      await networkHelpers.setStorageAt(address, slot, first + (BigInt(MAXIMUM_BATCHES - 2) << 192n));
+      await byRegistrar(mesh).appendBatch(1, ROOT, 256, 1);
+      await expect(byRegistrar(mesh).appendBatch(1, ROOT, 512, 1))
+        .to.be.revertedWithCustomError(mesh.fleets, "TooManyBatches")
+        .withArgs(1n, BigInt(MAXIMUM_BATCHES));
     });
 
     it("is not appended after the grant's expiry", async () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { AbiCoder, getBytes, keccak256, solidityPacked } from "ethers";
+import { AbiCoder, ZeroAddress, getBytes, keccak256, solidityPacked } from "ethers";
 import { network } from "hardhat";
 
 import {
@@ -20,6 +20,7 @@ import {
   opened,
   word,
   type Mesh,
+  type Signer,
 } from "./mesh.js";
 import { awaitTick } from "./ticks.js";
 
@@ -53,6 +54,28 @@ const cases: Case[] = [
     contract: "registry",
     values: (mesh) => ({ account: addressBytes(mesh.stranger.address), operator: getBytes(word(40)), expiry: FAR }),
     call: (mesh, signature) => mesh.registry.admit(mesh.stranger, word(40), FAR, signature),
+  },
+  {
+    name: "Removal",
+    contract: "registry",
+    values: (mesh) => ({
+      account: addressBytes(mesh.members[5]?.address),
+      replacement: new Uint8Array(20),
+      expiry: FAR,
+    }),
+    call: (mesh, signature) => mesh.registry.remove(mesh.members[5] as Signer, ZeroAddress, FAR, signature),
+  },
+  {
+    name: "GrantCancellation",
+    contract: "fleets",
+    values: () => ({ grantId: 1n, expiry: FAR }),
+    call: (mesh, signature) => mesh.fleets.cancelGrant(1, FAR, signature),
+  },
+  {
+    name: "FleetTransfer",
+    contract: "fleets",
+    values: () => ({ fleetId: 1n, grantId: 1n, decisions: 0n, expiry: FAR }),
+    call: (mesh, signature) => mesh.fleets.transferFleet(1, 1, SCOPES, POLICY, 0, FAR, signature),
   },
   {
     name: "DeviceAdmission",

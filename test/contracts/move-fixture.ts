@@ -1,6 +1,6 @@
 /** Moves of a mesh to other contracts: all steps separately, and a complete move. */
 import { p256 } from "@noble/curves/nist.js";
-import { AbiCoder, getBytes, hexlify, keccak256, solidityPacked } from "ethers";
+import { AbiCoder, ZeroAddress, getBytes, hexlify, keccak256, solidityPacked } from "ethers";
 
 import {
   FAR,
@@ -60,6 +60,41 @@ export async function revoke(mesh: Mesh, words: number[], masks: bigint[]): Prom
   const entriesHash = getBytes(keccak256(solidityPacked(["uint32[]", "uint256[]"], [words, masks])));
   const signature = await mesh.swarmSign(mesh.revocations, "Revocation", { entriesHash, reason: 1, expiry: FAR });
   await mesh.revocations.revoke(words, masks, 1, FAR, signature);
+}
+
+/** Gives a grant of 1,000 devices by a statement of the swarm. */
+export async function giveGrant(mesh: Mesh, registrar: string, change: { scopes?: string[]; expiry?: bigint } = {}) {
+  const salt = word(await mesh.fleets.grantCount());
+  const grant = { registrar, scopes: SCOPES, indexes: 1_000n, candidates: 0n, expiry: FAR, salt, ...change };
+  const scopesHash = getBytes(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [grant.scopes])));
+  const { indexes, candidates, expiry } = grant;
+  const values = { registrar: getBytes(registrar), scopesHash, indexes, candidates, expiry, salt: getBytes(salt) };
+  return mesh.fleets.giveGrant(grant, await mesh.swarmSign(mesh.fleets, "Grant", values));
+}
+
+export async function cancelGrant(mesh: Mesh, grantId: bigint, expiry = FAR) {
+  return mesh.fleets.cancelGrant(
+    grantId,
+    expiry,
+    await mesh.swarmSign(mesh.fleets, "GrantCancellation", { grantId, expiry }),
+  );
+}
+
+/** Transfers a fleet with `POLICY` by a statement of the swarm. */
+export async function transferFleet(
+  mesh: Mesh,
+  fleetId: bigint,
+  grantId: bigint,
+  change: { decisions?: bigint; scopes?: string[]; policy?: typeof POLICY } = {},
+) {
+  const { decisions = await mesh.fleets.decisionCount(), scopes = SCOPES, policy = POLICY } = change;
+  const signature = await mesh.swarmSign(mesh.fleets, "FleetTransfer", { fleetId, grantId, decisions, expiry: FAR });
+  return mesh.fleets.transferFleet(fleetId, grantId, scopes, policy, decisions, FAR, signature);
+}
+
+export async function removeValidator(mesh: Mesh, account: string, replacement = ZeroAddress, expiry = FAR) {
+  const values = { account: getBytes(account), replacement: getBytes(replacement), expiry };
+  return mesh.registry.remove(account, replacement, expiry, await mesh.swarmSign(mesh.registry, "Removal", values));
 }
 
 /** Reports two heads of tick `number` that member `i` signed. */

@@ -14,7 +14,9 @@ export async function storeApprovals(validators: readonly ValidatorProcess[], st
   const proposed = parseProposal(await readFile(statement, "utf8"));
   for (const { place } of validators) {
     await makeFolder(join(place.folder, "approvals"));
-    await approve(join(place.folder, "approvals"), proposedDigest(proposed), proposed.request);
+    for (const request of [proposed.request, ...proposed.further]) {
+      await approve(join(place.folder, "approvals"), proposedDigest(proposed, request), request);
+    }
   }
 }
 

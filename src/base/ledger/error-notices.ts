@@ -28,6 +28,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   BudgetExceeded: [
     "The grant allows `remaining` more devices, and a batch has at least one: `count` devices are not possible.",
   ],
+  CancelledGrant: [
+    "Grant `grantId` was cancelled: the validators' operators can give another one, and transfer its fleets.",
+  ],
   CeremoniesOverlap: [
     "The predecessor has numbered ceremonies up to `newest`, but this deployment starts at `first`: name a successor that was deployed later.",
   ],
@@ -148,6 +151,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   KeyReplaced: ["The owner replaced this TLS key at `time`, and the evidence is about a later vote."],
   KeysExist: ["The mesh already has keys, of generation `generation`: resharing hands them to new committees."],
   KeysOfGenerationChanged: ["The keys of `generation` cannot change: new keys need a new generation."],
+  MeshMoving: ["The mesh is moving to the anchor `successor`: take the fleet there, after the move."],
   MessageNotSigned: ["Device `device` did not sign this message for the audience `audience`."],
   MessageTimeInvalid: [
     "The message's time `signedAt` is in the future, or outside the validity of its certificate: correct the device's clock.",
@@ -168,6 +172,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "Ceremony `ceremony` is activated by another function: {activateRekey}, {activateRecovery} or {IKeyCeremony-activate}.",
   ],
   NotCancellable: ["The swarm cannot cancel request `number`, because it is about compromised keys."],
+  NotCandidate: ["`account` is not the candidate of an operator: it is unknown, has withdrawn, or was removed."],
   NotCompromised: ["Request `number` is about lost keys: it needs no declarations, only the end of its window."],
   NotDeployerOrMember: [
     "Only `deployer`, which deployed these contracts, and members in office can complete the move, not `caller`.",
@@ -180,6 +185,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   NotOfThisMesh: [
     "The contract at `account` is not one of this mesh: deploy it with this anchor and the contracts that this genesis names, and name each once.",
   ],
+  NotOffered: ["The registrar of fleet `fleetId` has not offered it to `caller`."],
   NotOrdered: ["`kind` is not a kind of ordered statement, or its fields do not have `length` bytes."],
   NotRegistrar: [
     "Only the registrar of the fleet, `registrar`, may call this, not `caller`.",
@@ -248,12 +254,16 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   TooFewWeights: ["Only `candidates` candidates have a weight, and there are `seats` seats: refresh more candidates."],
   TooLate: ["Only the epoch in office, `current`, and the previous one are paid, not `epoch`."],
+  TooManyBatches: ["Grant `grantId` has its limit of `most` batches: continue the fleet under another grant."],
   TooManyCandidates: [
     "The draw has room for `capacity` candidates, including former ones, and is full: the mesh must move to new contracts.",
   ],
   TooManyEntries: ["A transaction can have at most `most` words, not `words`: sign and send them in parts."],
   TooManyProofs: ["One call enforces the deadlines of at most 64 words, not `count`."],
   TransferFailed: ["`account` did not accept the payment of `amount`."],
+  TransferOutdated: [
+    "The transfer was proposed after `decisions` decisions, but decision `last` has transferred the fleet since: propose it again.",
+  ],
   UnknownBatch: ["The batch is not registered: copy all five values from its {BatchAppended} event."],
   UnknownFleet: ["There is no fleet with this number."],
   UnknownGeneration: ["Generation `generation` has no group keys to certify: the last one is `last`."],
@@ -288,6 +298,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "The ceremony is in phase `actual`; this call belongs to phase `expected`.",
     "The round of `epoch` is in phase `phase`; this call belongs to phase `expected`.",
   ],
+  WrongPolicy: ["This is not the policy of fleet `fleetId`: copy it from its {FleetRegistered} event."],
   WrongPreviousRoot: [
     "The customer's records do not have the root `previousRoot`: read the directory again, and sign the change for it.",
   ],

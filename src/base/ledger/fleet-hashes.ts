@@ -1,10 +1,34 @@
-/** Policies and batches of fleets, and the hashes by which the FleetRegistry stores them. */
+/** Grants, fleets, policies and batches, and the hashes by which the FleetRegistry stores them. */
 import { AbiCoder, dataSlice, keccak256 } from "ethers";
 
 import { INTERFACES } from "./contracts.js";
 import type { LedgerEventNamed } from "./events.js";
 
 export type Policy = LedgerEventNamed<"FleetRegistered">["args"]["policy"];
+
+export interface Grant {
+  readonly grantId: bigint;
+  /** Zero if the grant was cancelled. */
+  readonly registrar: string;
+  readonly scopes: readonly string[];
+  /** Number of indexes as granted. */
+  readonly indexes: bigint;
+  /** Number of its devices that may become candidates, as granted. */
+  readonly candidates: bigint;
+  readonly expiry: bigint;
+}
+
+export interface Fleet {
+  readonly fleetId: bigint;
+  /** Its current grant. */
+  readonly grantId: bigint;
+  /** That of the grant: zero if it was cancelled. */
+  readonly registrar: string;
+  readonly policy: Policy;
+  /** The first 24 bytes of keccak256(abi.encode(policy)). */
+  readonly policyHash: string;
+  readonly batches: readonly Batch[];
+}
 
 /** Devices [base, base + count) of a fleet. */
 export interface Batch {

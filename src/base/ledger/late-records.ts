@@ -4,7 +4,7 @@
  * their events say where to compare. All values are read from one node without proofs: the contracts copy from each
  * other, so a wrong answer can only delay a copy or waste gas.
  */
-import { type Provider, ZeroAddress, dataLength, dataSlice, toNumber } from "ethers";
+import { type Provider, ZeroAddress, ZeroHash, dataLength, dataSlice, toNumber } from "ethers";
 
 import { inParallel } from "../runtime/in-parallel.js";
 import { INTERFACES, type MeshAddresses, type MeshContracts, contractsAt } from "./contracts.js";
@@ -48,6 +48,8 @@ interface Look {
   readonly isMoved: boolean;
   /** `copiesLateRecords` of the next contracts' release. */
   readonly copiesLate: boolean;
+  /** Whether the next contracts still copy holds and restrictions of maps, which a decision of the swarm there ends. */
+  readonly trustsRegistrars: boolean;
   /** Time of the newest block. */
   readonly now: bigint;
   readonly lost: string[];
@@ -96,9 +98,11 @@ export class LateRecords {
     const newest = await this.#provider.getBlock("latest");
     if (newest === null) throw new LedgerError("bad-answer", "the node returned no newest block");
     this.#release ??= await releaseOf(this.#addresses.anchor, this.#provider);
+    const { copiesLateRecords, hasRemedies } = RELEASES[this.#release];
     const look: Look = {
       isMoved: (await this.#next.groupKeys.epoch()) !== 0n,
-      copiesLate: RELEASES[this.#release].copiesLateRecords,
+      copiesLate: copiesLateRecords,
+      trustsRegistrars: !hasRemedies || (await this.#next.fleets.decisionCount()) === 0n,
       now: BigInt(newest.timestamp),
       lost: [],
     };
@@ -186,7 +190,7 @@ export class LateRecords {
         next.revoked(word),
         look.copiesLate ? next.adoptedHolds(word) : next.held(word),
       ]);
-      const holds = held & ~heldHere;
+      const holds = look.trustsRegistrars ? held & ~heldHere : 0n;
       if (!look.isMoved || look.copiesLate) return ((revoked & ~revokedHere) | holds) !== 0n;
       const missing = isClosed ? 0n : revoked & ~revokedHere;
       const devices = devicesOf(word, holds & ~(missing | revokedHere | (this.#released.get(word) ?? 0n)));
@@ -218,6 +222,7 @@ export class LateRecords {
 
   async #mapCalls(look: Look): Promise<readonly LateCall[]> {
     const calls: LateCall[] = [];
+    if (!look.trustsRegistrars) this.#maps.clear();
     for (const [fleetId, subjects] of this.#maps) {
       // A fleet that was registered too late is not copied; after the move its number may be another's.
       const isCopied = look.isMoved
@@ -277,6 +282,8 @@ export class LateRecords {
     const stale = await keepStale(this.#accounts, async (account) => {
       const [there, here] = await Promise.all([former.validator(account), next.validator(account)]);
       if (here.state === 0n) {
+        // A removed member has no operator, and is not copied.
+        if (there.operator === ZeroHash) return false;
         return isListCopied && seated.has(account) && (await next.candidateOf(there.operator)) === ZeroAddress;
       }
       return there.jailedUntil > here.jailedUntil && there.jailedUntil > now && there.jailedUntil <= lastTerm;

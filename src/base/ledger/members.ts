@@ -34,6 +34,9 @@ export function memberAfter(before: Member, event: Extract<LedgerEvent, { contra
   switch (event.name) {
     case "ValidatorAdmitted":
       return { ...before, operator: event.args.operator };
+    case "ValidatorRemoved":
+      // An active one has just begun its exit. It keeps its operator here, which may name a device that gets revoked.
+      return before.state === "admitted" ? { ...before, state: "exited" } : before;
     case "ValidatorRegistered": {
       const { blsKey, tlsPin, endpoint, scope, stake } = event.args;
       return { ...before, state: "active", contact: { blsKey, tlsPin, endpoint, scope }, stake };

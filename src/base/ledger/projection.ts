@@ -5,7 +5,7 @@
  * contracts begins with the records that were copied to them. State that members sign about can be read as of any
  * block since the horizon of the last `prune`; informative state only as of the latest.
  */
-import { toBeHex } from "ethers";
+import { ZeroAddress, toBeHex } from "ethers";
 
 import { refill } from "../collections/maps.js";
 import type { WeightInputs } from "../statements/weight.js";
@@ -18,7 +18,7 @@ import {
   addCeremonyEvent,
   pruneCeremonies,
 } from "./ceremonies.js";
-import { type Batch, type Policy, batchHash, policyHash } from "./fleet-hashes.js";
+import { type Batch, type Fleet, type Grant, type Policy, batchHash, policyHash } from "./fleet-hashes.js";
 import type { PartState } from "./part-state.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
@@ -34,7 +34,7 @@ import { Registries } from "./registries.js";
 export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
 export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
 export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
-export type { Batch, CeremonyEvent, Office, PartState, Policy, Takeover };
+export type { Batch, CeremonyEvent, Fleet, Grant, Office, PartState, Policy, Takeover };
 export { batchHash, policyHash };
 
 export interface GenesisFacts {
@@ -42,27 +42,6 @@ export interface GenesisFacts {
   readonly parameters: Parameters;
   /** Its timestamp is `start`, the zero of all ticks. */
   readonly blockNumber: number;
-}
-
-export interface Grant {
-  readonly grantId: bigint;
-  readonly registrar: string;
-  readonly scopes: readonly string[];
-  /** Number of indexes as granted. */
-  readonly indexes: bigint;
-  /** Number of its devices that may become candidates, as granted. */
-  readonly candidates: bigint;
-  readonly expiry: bigint;
-}
-
-export interface Fleet {
-  readonly fleetId: bigint;
-  readonly grantId: bigint;
-  readonly registrar: string;
-  readonly policy: Policy;
-  /** The first 24 bytes of keccak256(abi.encode(policy)). */
-  readonly policyHash: string;
-  readonly batches: readonly Batch[];
 }
 
 export interface Slash {
@@ -272,12 +251,15 @@ export class Projection {
         return;
       case "GrantAdopted":
         // As granted; the remaining budget is kept by the contract.
-        return;
+        return this.#setRegistrar(event.args.grantId, event.args.registrar);
+      case "GrantCancelled":
+        return this.#setRegistrar(event.args.grantId, ZeroAddress);
       case "FleetAdopted": {
         const former = this.#formerFleets.get(event.args.fleetId);
-        if (former !== undefined) this.fleets.set(event.args.fleetId, { ...former, batches: [] });
-        return;
+        return this.#putUnder(former && { ...former, batches: [] }, event.args.grantId);
       }
+      case "FleetTransferred":
+        return this.#putUnder(this.fleets.get(event.args.fleetId), event.args.grantId);
       case "AdoptionClosed":
         this.#nextIndex.set(block, event.args.nextIndex);
         return;
@@ -301,6 +283,7 @@ export class Projection {
         this.bitmap.changeUnattested(block, event.args.entries, event.name === "AttestationHeld");
         return;
       case "CandidateTaken":
+      case "FleetOffered":
       case "EIP712DomainChanged":
       case "OfficeReverted":
         return;
@@ -464,12 +447,22 @@ export class Projection {
     this.slashes.push({ account, offence, amount, blockNumber: event.blockNumber });
   }
 
+  #setRegistrar(grantId: bigint, registrar: string): void {
+    const grant = this.grants.get(grantId);
+    if (grant === undefined || grant.registrar === registrar) return;
+    this.grants.set(grantId, { ...grant, registrar });
+    for (const fleet of this.fleets.values()) if (fleet.grantId === grantId) this.#putUnder(fleet, grantId);
+  }
+
+  #putUnder(fleet: Omit<Fleet, "grantId" | "registrar"> | undefined, grantId: bigint): void {
+    const registrar = this.grants.get(grantId)?.registrar ?? "";
+    if (fleet !== undefined) this.fleets.set(fleet.fleetId, { ...fleet, grantId, registrar });
+  }
+
   #applyFleet(event: LedgerEventNamed<"FleetRegistered" | "BatchAppended">): void {
     if (event.name === "FleetRegistered") {
       const { fleetId, grantId, policy } = event.args;
-      const registrar = this.grants.get(grantId)?.registrar ?? "";
-      this.fleets.set(fleetId, { fleetId, grantId, registrar, policy, policyHash: policyHash(policy), batches: [] });
-      return;
+      return this.#putUnder({ fleetId, policy, policyHash: policyHash(policy), batches: [] }, grantId);
     }
     const adopted = this.#formerFleets.get(event.args.fleetId)?.batches[Number(event.args.batch)];
     const isAdopted = adopted !== undefined && batchHash(adopted) === batchHash(event.args);

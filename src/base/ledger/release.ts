@@ -21,6 +21,8 @@ export interface ReleaseRules {
    * restrictions of shard maps that are missing at the move, and whether devices that were not copied are revoked.
    */
   readonly copiesLateRecords: boolean;
+  /** Whether grants can be cancelled, fleets transferred and validators removed. */
+  readonly hasRemedies: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -33,10 +35,34 @@ function chargeWords(count: bigint, remaining: bigint): bigint {
   return words > remaining && count <= remaining ? remaining : words;
 }
 
+const chargeDevices = (count: bigint): bigint => count;
+
 export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
-  1: { resize: "Resize", rekey: "Rekey", copiesLateRecords: false, charge: (count) => count },
-  2: { resize: "CommitteeResize", rekey: "RekeyAfter", copiesLateRecords: false, charge: chargeWords },
-  3: { resize: "CommitteeResize", rekey: "RekeyAfter", copiesLateRecords: true, charge: chargeWords },
+  1: { resize: "Resize", rekey: "Rekey", copiesLateRecords: false, hasRemedies: false, charge: chargeDevices },
+  2: {
+    resize: "CommitteeResize",
+    rekey: "RekeyAfter",
+    copiesLateRecords: false,
+    hasRemedies: false,
+    charge: chargeWords,
+  },
+  3: {
+    resize: "CommitteeResize",
+    rekey: "RekeyAfter",
+    copiesLateRecords: true,
+    hasRemedies: true,
+    charge: chargeDevices,
+  },
+};
+
+/** Limit of one grant from release 3 on (`MAXIMUM_BATCHES` of contracts/FleetRegistry.sol). */
+export const MAXIMUM_BATCHES = 16_384;
+
+/** Describes how batches use up a grant at the contracts of a release. */
+export const GRANT_COUNTING: Readonly<Record<Release, string>> = {
+  1: "each device counts once",
+  2: `each batch counts as a multiple of ${WORD} devices, or uses up the rest`,
+  3: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
 };
 
 /** Selector of the getter of later anchors. Release 1 has none. */

@@ -29,6 +29,7 @@ export const STATEMENTS = {
   ProofOfPossession: "address account,bytes32 keyHash",
   TlsPossession: "address account,bytes32 tlsPin",
   Admission: "address account,bytes32 operator,uint64 expiry",
+  Removal: "address account,address replacement,uint64 expiry",
   DeviceAdmission: "address account,uint64 index,uint64 expiry",
   Activation:
     "uint64 generation,uint64 epoch,bytes32 qualified,bytes32 verificationRoot,bytes32 blsKeyHash,bytes32 edKey",
@@ -39,6 +40,8 @@ export const STATEMENTS = {
   RecoveryCancellation: "uint64 number",
   CommitteeResize: "uint8 seats,uint64 decision,uint64 expiry",
   Grant: "address registrar,bytes32 scopesHash,uint64 indexes,uint8 candidates,uint64 expiry,bytes32 salt",
+  GrantCancellation: "uint64 grantId,uint64 expiry",
+  FleetTransfer: "uint64 fleetId,uint64 grantId,uint64 decisions,uint64 expiry",
   Revocation: "bytes32 entriesHash,uint8 reason,uint64 expiry",
   RevocationRequest: "bytes32 indexesHash,uint8 reason,uint64 expiry",
   PreSharedKeys: "uint64 fleetId,bytes32 keysHash,uint64 expiry",
@@ -72,6 +75,7 @@ const ACCEPTED_BY = {
   KeyCertification: "anchor",
   Successor: "anchor",
   Admission: "registry",
+  Removal: "registry",
   Activation: "ceremony",
   Beacon: "rotation",
   RekeyAfter: "generations",
@@ -79,18 +83,27 @@ const ACCEPTED_BY = {
   RecoveryCancellation: "recovery",
   CommitteeResize: "rotation",
   Grant: "fleets",
+  GrantCancellation: "fleets",
+  FleetTransfer: "fleets",
   ShardMapRoot: "shards",
   AttestedValidators: "attestations",
   Rekey: "generations",
   Resize: "rotation",
 } as const satisfies Partial<Record<StatementName, string>>;
 
-export type ContractStatement = keyof typeof ACCEPTED_BY;
-export type AcceptingContract<Name extends ContractStatement> = (typeof ACCEPTED_BY)[Name];
+/** Statements that operators can approve. A revocation is signed for the mesh, since devices combine it too. */
+const APPROVABLE = { ...ACCEPTED_BY, Revocation: "revocations" } as const;
+
+export type ContractStatement = keyof typeof APPROVABLE;
+export type AcceptingContract<Name extends ContractStatement> = (typeof APPROVABLE)[Name];
+
+export function isApprovable(name: string): name is ContractStatement {
+  return Object.hasOwn(APPROVABLE, name);
+}
 
 /** The contract that accepts a statement. */
 export function acceptingContract<Name extends ContractStatement>(name: Name): AcceptingContract<Name> {
-  return ACCEPTED_BY[name];
+  return APPROVABLE[name];
 }
 
 /**
@@ -98,7 +111,7 @@ export function acceptingContract<Name extends ContractStatement>(name: Name): A
  * the first contract with the same role, which devices and members know and which does not change when the mesh moves
  * (docs/protocol.md, section 2.1).
  */
-export function isForContract(name: string): name is ContractStatement {
+export function isForContract(name: string): name is keyof typeof ACCEPTED_BY {
   return Object.hasOwn(ACCEPTED_BY, name);
 }
 

@@ -7,8 +7,8 @@ import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../core/drl.js";
 
 /** Returns the first valid proof that a validator has for the device, also one that shows its revocation. */
 export function fetchProof(setting: CommandTrust, index: number, algorithm: GroupAlgorithm): Promise<Uint8Array> {
-  const { trust, checks, memory, endpoints } = setting;
-  return fetchFromAny(endpoints, proofPath(index, algorithm), (body) => {
+  const { trust, checks, memory, endpoints, signal } = setting;
+  const read = (body: Uint8Array): Uint8Array => {
     const decoded = decodeDrlProof(body);
     if (decoded.algorithm !== algorithm) {
       throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);
@@ -16,7 +16,8 @@ export function fetchProof(setting: CommandTrust, index: number, algorithm: Grou
     verifyDrlHead(decoded, trust, nowSeconds(), memory, checks);
     checkShowsDevice(body, index);
     return body;
-  });
+  };
+  return fetchFromAny(endpoints, proofPath(index, algorithm), read, undefined, signal);
 }
 
 /**

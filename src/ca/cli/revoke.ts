@@ -16,8 +16,9 @@ import { REVOCATION_REASON_NAMES, revocationReason } from "../../base/statements
 import { type CommandContext, action } from "../../cli/shared/command.js";
 import { progressOf } from "../../cli/shared/progress.js";
 import { withSharedRegistrar, withValidators } from "../../cli/shared/sessions.js";
+import { YES } from "../../cli/shared/terminal.js";
 import { type FoundDevice, deviceInWords } from "../client/registrar/answers/device-finder.js";
-import { DEVICE, YES, confirmDevices, labelsOf, namedDevices } from "./fleet/named-devices.js";
+import { DEVICE, confirmDevices, labelsOf, namedDevices } from "./fleet/named-devices.js";
 
 interface RevokeOptions {
   readonly device: readonly string[];

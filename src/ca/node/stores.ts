@@ -35,7 +35,7 @@ export async function openStores(options: StoresOptions): Promise<Stores> {
   const { folder, sealer, context, projection, atEnd } = options;
   const issued = await IssuedBook.open(await folder.folder("issued"));
   atEnd(() => issued.close());
-  const psk = await PskStore.open(await folder.folder("psk"), sealer, context);
+  const psk = await PskStore.open(await folder.folder("psk"), sealer, context, projection);
   atEnd(() => psk.wipe());
   return {
     issued,

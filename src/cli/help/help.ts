@@ -9,7 +9,11 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
     "Found a mesh:": ["init", "found", "next", "status", "deploy", "certify"],
     "Propose to the validators:": [
       "grant",
+      "cancel-grant",
+      "transfer",
+      "revoke",
       "admit",
+      "remove",
       "resize",
       "attested-validators",
       "rekey",

@@ -37,6 +37,8 @@ export interface CommandTrust {
   readonly index: number | undefined;
   /** Validators to ask: those of the options, or else the committee. */
   readonly endpoints: readonly string[];
+  /** Ends the requests for a proof. */
+  readonly signal?: AbortSignal;
 }
 
 /** Size limit of public answers from validators. */
@@ -132,6 +134,7 @@ export async function fetchFromAny<T>(
   path: string,
   read: (body: Uint8Array) => T,
   maximumAnswerBytes = MAXIMUM_BYTES,
+  signal?: AbortSignal,
 ): Promise<T> {
   let problem: unknown = new SwarmkeepError("no validator's address is known", {
     kind: "usage",
@@ -141,7 +144,7 @@ export async function fetchFromAny<T>(
   for (const endpoint of endpoints) {
     const client = tlsTransport(endpoint, { kind: "unverified" });
     try {
-      return read((await client.request({ method: "GET", path, maximumAnswerBytes })).body);
+      return read((await client.request({ method: "GET", path, maximumAnswerBytes, ...(signal && { signal }) })).body);
     } catch (error) {
       problem = error;
     } finally {

@@ -14,7 +14,7 @@ import {
 import { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError, isPassing } from "../../base/ledger/errors.js";
 import { type Places, placesOf } from "../../base/ledger/places.js";
-import { type Release, releaseOf } from "../../base/ledger/release.js";
+import { RELEASES, type Release, releaseOf } from "../../base/ledger/release.js";
 import { TransactionSender } from "../../base/ledger/sender.js";
 import { SharedSender } from "../../base/ledger/shared-sender.js";
 import { hexNumber } from "../../base/ledger/source.js";
@@ -135,7 +135,7 @@ export function formerPlace(ledger: MeshLedger): MeshLedger {
 
 /** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */
 export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
-  // Stolen shares suffice to name a successor without a genesis, which cannot take over.
+  // A successor without a genesis has not begun a move, and may never do so.
   if (places.next?.addresses === undefined) return;
   const { anchor } = places.next;
   throw new SwarmkeepError(`the mesh is moving to other contracts, with the trust anchor ${anchor}`, {
@@ -143,6 +143,22 @@ export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
     code: "mesh-moving",
     advice: "Try again after the move; `swarmkeep mesh status` shows its state.",
     details: { anchor },
+  });
+}
+
+/**
+ * @param action completes "contracts cannot"
+ * @param meanwhile a sentence with what these contracts offer instead
+ * @throws SwarmkeepError `contracts-too-old`
+ */
+export async function expectRemedies(ledger: MeshLedger, action: string, meanwhile: string): Promise<void> {
+  const release = await ledger.release();
+  if (RELEASES[release].hasRemedies) return;
+  throw new SwarmkeepError(`the mesh has contracts of release ${release}, which cannot ${action}`, {
+    kind: "refused",
+    code: "contracts-too-old",
+    advice: `Its operator moves it to the current contracts with \`swarmkeep mesh migrate\`. ${meanwhile}`,
+    details: { release },
   });
 }
 

@@ -34,7 +34,9 @@ async function validatorOffers({ contracts: { registry } }: MeshLedger): Promise
   const offers: Offer[] = [];
   for (const account of await registry.candidates()) {
     const { tlsPin, endpoint, stake, operator } = await registry.validator(account);
-    if (endpoint !== "") offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, stake, operator });
+    // A removed validator has no operator.
+    if (endpoint !== "" && BigInt(operator) !== 0n)
+      offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, stake, operator });
   }
   return offers;
 }

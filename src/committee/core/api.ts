@@ -5,7 +5,7 @@
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, entry, list, map, text, tuple, uint, uint64 } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import { type ContractStatement, STATEMENTS, isForContract } from "../../base/statements/eip712.js";
+import { type ContractStatement, STATEMENTS, isApprovable } from "../../base/statements/eip712.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
 /** Paths of the committee's routes. Each other part has its own in `core/paths.ts`. */
@@ -178,7 +178,7 @@ function fieldsOf(name: ContractStatement): { readonly name: string; readonly re
 }
 
 const readStatement = map({
-  name: entry(1, text("a statement for one contract", isForContract)),
+  name: entry(1, text("a statement that operators can approve", isApprovable)),
   values: entry(2, (value: CborValue, field: string) => {
     if (Array.isArray(value)) return value as readonly CborValue[];
     throw malformed(field, "must be an array");

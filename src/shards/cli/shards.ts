@@ -34,7 +34,8 @@ import { parseRetention, warnOfEnding } from "./retention.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../cli/shared/command.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "../../cli/shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../../cli/shared/sessions.js";
-import { DEVICE, YES, confirmDevices, namedDevice } from "../../ca/cli/fleet/named-devices.js";
+import { YES } from "../../cli/shared/terminal.js";
+import { DEVICE, confirmDevices, namedDevice } from "../../ca/cli/fleet/named-devices.js";
 import type { RegistrarFolder } from "../../ca/client/registrar/registrar-folder.js";
 import { registerVerify } from "./verify.js";
 

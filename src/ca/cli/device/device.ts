@@ -45,6 +45,7 @@ import {
   withEvidenceOptions,
 } from "../../../attestation/cli/evidence-options.js";
 import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../../../cli/shared/options.js";
+import { YES, confirmPermanent } from "../../../cli/shared/terminal.js";
 import { nowSeconds, readObject } from "../../../cli/shared/trust.js";
 import { registerCoap } from "./coap.js";
 import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
@@ -58,6 +59,7 @@ import {
   withAnnounceOptions,
   withDiscoverOption,
 } from "./nearby.js";
+import { standingOf } from "./standing.js";
 import { type WithShards, registerShardCommands } from "../../../shards/cli/device.js";
 import { registerSealingCommands } from "../../../sealing/cli/device.js";
 import type { SealingShards } from "../../../sealing/client/device.js";
@@ -156,7 +158,11 @@ export function register(group: Command): void {
 
   registerCoap(group, (context, work) => withDevice(context, {}, work));
 
-  group.command("show").description("show this device and its certificate; needs no passphrase").action(action(show));
+  group
+    .command("show")
+    .description("show this device, its certificate, and whether it is revoked; needs no passphrase")
+    .option("--offline", "do not ask the validators, which takes up to 2 s without a network")
+    .action(action(show));
 
   withDiscoverOption(group.command("prove"))
     .description("answer a challenge with a presentation")
@@ -188,12 +194,16 @@ export function register(group: Command): void {
   withDiscoverOption(group.command("revoke"))
     .description("revoke this device permanently")
     .requiredOption("--reason <reason>", "keyCompromise, cessationOfOperation, superseded, unspecified, ...")
+    .option("--yes", YES)
     .action(
-      action<DiscoverOptions & { reason: string }>(async (context, { reason, ...options }) => {
+      action<DiscoverOptions & { reason: string; yes?: boolean }>(async (context, { reason, yes, ...options }) => {
         const code = parseReason(reason);
         await withDevice(context, discoveryOf(options), async ({ agent }) => {
-          await agent.revoke(code);
           const { index } = agent.provisioning;
+          await confirmPermanent(yes === true, () => [
+            `about to revoke device ${index} permanently: it has to be registered again, with a new index`,
+          ]);
+          await agent.revoke(code);
           context.print(
             { index, revoked: true, reason },
             `device ${index} is revoked; validators submit the revocation to the ledger`,
@@ -390,7 +400,7 @@ function report(context: CommandContext, certificate: Certificate, more = ""): v
   context.print(describeCertificate(certificate), text);
 }
 
-async function show(context: CommandContext): Promise<void> {
+async function show(context: CommandContext, { offline }: { readonly offline?: boolean }): Promise<void> {
   const folder = context.dataFolder("device");
   const { provisioning, bundle, certificate, x509, proof, pendingRequest } = await readDeviceFiles(folder);
   const standard = x509 === undefined ? undefined : derOfPem(x509);
@@ -400,10 +410,12 @@ async function show(context: CommandContext): Promise<void> {
   const committee = list === undefined ? undefined : decodeCommitteeList(list);
   const exclusion = await recordedExclusion(join(folder, EXCLUSION_FILE));
   const state = current === undefined ? "not enrolled" : current.expires > nowSeconds() ? "certified" : "expired";
+  const { listed, checked } = await standingOf(context, index, offline !== true && bundle !== undefined);
   const fields = {
     folder,
     index,
-    state: exclusion === "revoked" ? exclusion : state,
+    state: exclusion === "revoked" ? exclusion : (listed ?? state),
+    revocationChecked: checked === undefined ? "not now" : when(checked),
     exclusion,
     meshId,
     rootFingerprint,

@@ -9,7 +9,11 @@ import { MAXIMUM_INDEXES, MAXIMUM_SCOPES } from "../../../committee/client/propo
 import { expiryOf } from "../../../committee/client/proposals/proposal-kind.js";
 import { giveCode } from "../../client/registrar/enrolment-code.js";
 import { readKeyToCertify } from "../../client/registrar/public-keys.js";
-import { createRegistrarFolder, prepareRegistrarFolder } from "../../client/registrar/registrar-folder.js";
+import {
+  copyRegistrarFolder,
+  createRegistrarFolder,
+  prepareRegistrarFolder,
+} from "../../client/registrar/registrar-folder.js";
 import { writeOutput } from "../../../base/runtime/output.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readMeshFile } from "../../../base/runtime/mesh-file.js";
@@ -31,6 +35,7 @@ import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
 import { registerAcme } from "./acme.js";
 import { batchPath, provisioningContext } from "./batches.js";
 import { registerCoap } from "./coap.js";
+import { registerGrants } from "./grants.js";
 import { registerRegistration } from "./register.js";
 import { registerHostNames } from "./host-names.js";
 import { registerSerials } from "./serials.js";
@@ -50,6 +55,10 @@ export function register(group: Command): void {
         .command("init")
         .description("create a registrar's account, which then needs a grant from the mesh's operators")
         .option("--mesh <file>", "mesh.json of the mesh; required if the mesh exists")
+        .option(
+          "--copy-of <folder>",
+          "to replace a registrar: its folder, whose batches, shards and passphrase are kept",
+        )
         .option("--scope <scope...>", "before the mesh is founded: request a grant for these scopes in its genesis")
         .option("--indexes <number>", "number of devices of that grant")
         .option("--lifetime <time>", "period of that grant", "365d"),
@@ -63,6 +72,7 @@ export function register(group: Command): void {
   registerProvision(group);
   registerInventory(group);
   registerRegistration(group);
+  registerGrants(group);
   registerQuestions(group);
   registerFollow(group);
   registerMetrics(group);
@@ -140,6 +150,7 @@ async function code(
 
 interface InitOptions extends KeystoreOptions, TokenOptions, CustodyOptions {
   readonly mesh?: string;
+  readonly copyOf?: string;
   readonly scope?: readonly string[];
   readonly indexes?: string;
   readonly lifetime: string;
@@ -191,6 +202,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   const mesh = await readMeshFile(options.mesh ?? incomplete());
   const folder = context.dataFolder("registrar");
   const kept = await keptAccount(options, custody, bytesToHex(mesh.meshId).slice(0, 16));
+  if (options.copyOf !== undefined) await copyRegistrarFolder(options.copyOf, folder, await context.passphrase());
   const registrar = await createRegistrarFolder(folder, await context.passphrase(), mesh, keystoreCost(options), kept);
   try {
     context.print(

@@ -3,7 +3,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { visibleText } from "../../../base/statements/text.js";
 import type { CommandContext } from "../../../cli/shared/command.js";
 import { withSharedRegistrar } from "../../../cli/shared/sessions.js";
-import { ownTerminal } from "../../../cli/shared/terminal.js";
+import { confirmPermanent, ownTerminal } from "../../../cli/shared/terminal.js";
 import type { Terminal } from "../../../committee/client/mesh/key-holders.js";
 import {
   type FoundDevice,
@@ -17,7 +17,6 @@ import { safeJson } from "./listing.js";
 
 /** For the help. */
 export const DEVICE = "index, serial number, MAC address, name or certificate serial";
-export const YES = "do not ask for a confirmation at a terminal";
 
 /** Devices that a question lists. */
 const LISTED = 50;
@@ -86,8 +85,8 @@ export function labelsOf(devices: readonly FoundDevice[]) {
 }
 
 /**
- * Shows devices before a permanent change, and asks at a terminal. Indexes of devices without labels need neither, since
- * scripts written for the releases have these, and may run at a terminal.
+ * Shows devices before a permanent change, and asks at a terminal. Without one it shows only devices with labels, since
+ * scripts written for the releases have none.
  * @param change completes "about to", such as `revoke permanently`
  * @throws SwarmkeepError `not-confirmed`
  */
@@ -96,22 +95,16 @@ export async function confirmDevices(
   change: string,
   devices: readonly FoundDevice[],
   isAgreed: boolean,
-  { write, ask }: Terminal = ownTerminal(),
+  terminal: Terminal = ownTerminal(),
 ): Promise<void> {
-  const { labels } = labelsOf(devices);
-  if (labels === undefined && (ask === undefined || devices.every(({ by }) => by === "index"))) return;
-  if (ask === undefined && globals.json === true) return write(`${safeJson({ about: change, labels })}\n`);
   const lines = devices.slice(0, LISTED).map(({ index, device }) => {
     const place = device === undefined ? "" : `, fleet ${device.fleetId}, batch ${device.batch}`;
-    return `  ${deviceInWords({ index, device })}${place}\n`;
+    return `  ${deviceInWords({ index, device })}${place}`;
   });
-  if (devices.length > LISTED) lines.push(`  and ${devices.length - LISTED} more\n`);
-  write(`about to ${change}:\n${lines.join("")}`);
-  if (isAgreed || ask === undefined) return;
-  if (/^y(es)?$/i.test((await ask("This cannot be undone. Continue? [y/N] ")).trim())) return;
-  throw new SwarmkeepError("nothing was changed: the devices were not confirmed", {
-    kind: "refused",
-    code: "not-confirmed",
-    advice: "Check them with `swarmkeep fleet show`, and answer with y, or give --yes.",
-  });
+  if (devices.length > LISTED) lines.push(`  and ${devices.length - LISTED} more`);
+  lines.unshift(`about to ${change}:`);
+  if (terminal.ask !== undefined) return confirmPermanent(isAgreed, () => lines, terminal);
+  const { labels } = labelsOf(devices);
+  if (labels === undefined) return;
+  terminal.write(`${globals.json === true ? safeJson({ about: change, labels }) : lines.join("\n")}\n`);
 }

@@ -20,7 +20,8 @@ import { Places } from "../../client/registrar/inventory/device-list.js";
 import { NEW_BATCH_ROLES, type ImportedList, importInventory } from "../../client/registrar/inventory/import.js";
 import { PackedKeys } from "../../client/registrar/inventory/packed.js";
 import { addPublicKeys } from "../../client/registrar/public-keys.js";
-import { grantedScopes, nextBase } from "../../client/registrar/registrar.js";
+import { grantedScopes } from "../../client/registrar/grants.js";
+import { nextBase } from "../../client/registrar/registrar.js";
 import { batchPath, expectName, provisioningContext } from "./batches.js";
 import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
 

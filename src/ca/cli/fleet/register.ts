@@ -15,6 +15,7 @@ import {
 } from "../../client/registrar/registrar.js";
 import type { RegistrarFolder } from "../../client/registrar/registrar-folder.js";
 import { type MeshLedger, withLedger, withSender } from "../../../committee/client/ledger.js";
+import { GRANT_COUNTING } from "../../../base/ledger/release.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
 import { type CommandContext, LIFETIMES, action } from "../../../cli/shared/command.js";
@@ -134,17 +135,22 @@ async function onLedger(
       await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
       const uploads = await handOver(ledger, registrar, registered);
       const withoutX509 = await x509Problem(ledger, registered.fleetId);
+      const { grantId } = await ledger.contracts.fleets.fleetOf(registered.fleetId);
+      const { remaining } = await ledger.contracts.fleets.grantOf(grantId);
       context.print(
         {
           fleet: registered.fleetId,
           batch: facts.registered?.batch,
           base: facts.base,
           count: facts.count,
+          grant: Number(grantId),
+          left: Number(remaining),
           x509: withoutX509 === undefined,
           uploads,
         },
         [
           `fleet        ${registered.fleetId}, batch ${facts.registered?.batch}, devices ${facts.base} to ${facts.base + facts.count - 1}`,
+          `grant        ${grantId}, ${remaining} devices left; ${GRANT_COUNTING[await ledger.release()]}`,
           `gas          ${registered.receipt?.gasUsed ?? "none: it was already on the ledger"}`,
           `X.509        ${withoutX509 ?? "available to its devices"}`,
           ...uploads.map(({ account, keys, problem }) => `channel keys ${account} ${problem ?? keys}`),

@@ -11,6 +11,7 @@
  * ca.pem              the mesh's own certificate, for software that trusts only this mesh
  * root.pem            the root certificate, for software that trusts everything certified by the root
  * proof.cbor          the newest revocation proof for this device, to be stapled
+ * listed.txt          the last sign that this device is revoked or held (own-listing.ts)
  * request.json        the pending certificate request, stored before it is sent
  * head.json           the newest revocation head seen
  * crl-time.json       time of the newest X.509 revocation list seen

@@ -1,21 +1,12 @@
 /** The policy of a fleet from its registration on the ledger, and its eligibility for X.509. */
 import { checkX509Offered } from "../../core/issuance-rules.js";
-import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
+import { fleetIn, grantsAndFleets } from "./grants.js";
 import type { FleetPolicy } from "./registrar.js";
-import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** @throws SwarmkeepError `no-such-fleet` */
 export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<FleetPolicy> {
-  const registered = (await readMeshState(ledger)).projection.fleets.get(BigInt(fleetId));
-  if (registered === undefined) {
-    throw new SwarmkeepError(`the ledger has no fleet ${fleetId}`, {
-      kind: "usage",
-      code: "no-such-fleet",
-      advice: "Use the number that `swarmkeep fleet register` printed.",
-      details: { fleetId },
-    });
-  }
+  const registered = fleetIn(await grantsAndFleets(ledger), BigInt(fleetId));
   const { scopes, maximumLifetime, quota, joinMethods, graceSeconds } = registered.policy;
   return {
     scopes: [...scopes],

@@ -16,6 +16,9 @@
  * The folder's lock covers batches and the master. The shards of each fleet have a lock of their own, and the other
  * files never change, so commands that need no more than these run beside all others.
  */
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
+
 import { Wallet } from "ethers";
 
 import type { Account } from "../../../base/ledger/account.js";
@@ -23,7 +26,7 @@ import { DigestSigner } from "../../../base/ledger/digest-signer.js";
 import { readAccountKeystore, writeAccountKeystore } from "../../../base/runtime/account-keystore.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../../../base/runtime/data-folder.js";
-import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { SwarmkeepError, fileError, systemCode } from "../../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../../base/runtime/mesh-file.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
 import { type TokenPlace, createTokenSigner } from "../../../base/runtime/pkcs11.js";
@@ -127,6 +130,44 @@ export async function prepareRegistrarFolder(
   }
 }
 
+/**
+ * Copies the batches and shards of another registrar's folder into a new one, without its account. An interrupted copy
+ * can be repeated.
+ * @param passphrase of both: the sealed files are copied as they are
+ * @throws SwarmkeepError `no-registrar`, `wrong-passphrase`, `registrar-exists`, and those of files
+ */
+export async function copyRegistrarFolder(from: string, path: string, passphrase: string): Promise<void> {
+  const seal = await readIfPresent(join(from, FILE.seal));
+  if (seal === undefined || !(await hasDataFolder(from))) throw noRegistrar(from);
+  const source = await openSharedFolder(from, REGISTRAR_ROLE);
+  (await openSealer(source.file(FILE.seal), passphrase)).wipe();
+  const folder = await openDataFolder(path, REGISTRAR_ROLE, isUnderFolderLock);
+  try {
+    const own = (await readIfPresent(folder.file(FILE.seal))) ?? seal;
+    if ((await hasAccount(folder)) || Buffer.compare(own, seal) !== 0) throw registrarExists(folder);
+    await writeAtomically(folder.file(FILE.seal), seal);
+    for (const name of ["batches", "shards"]) {
+      const filter = (one: string): boolean => one !== source.file("shards", "locks");
+      await cp(source.file(name), folder.file(name), { recursive: true, filter }).catch((error: unknown) => {
+        if (systemCode(error) !== "ENOENT" || (error as { path?: string }).path !== source.file(name)) {
+          throw fileError(folder.file(name), error);
+        }
+      });
+    }
+  } finally {
+    await folder.close();
+  }
+}
+
+function registrarExists({ path }: DataFolder): SwarmkeepError {
+  return new SwarmkeepError(`${path} already contains a registrar's account`, {
+    kind: "usage",
+    code: "registrar-exists",
+    advice: "Choose another folder with --data; keys are never overwritten.",
+    details: { path },
+  });
+}
+
 function accessTo(kept: AccountToken | AccountInCustody | undefined) {
   return {
     pin: async (): Promise<string> => (kept && "pin" in kept ? kept.pin : readPin()),
@@ -141,14 +182,7 @@ async function createAccount(
   cost: KdfCost,
   kept: AccountToken | AccountInCustody | undefined,
 ) {
-  if (await hasAccount(folder)) {
-    throw new SwarmkeepError(`${folder.path} already contains a registrar's account`, {
-      kind: "usage",
-      code: "registrar-exists",
-      advice: "Choose another folder with --data; keys are never overwritten.",
-      details: { path: folder.path },
-    });
-  }
+  if (await hasAccount(folder)) throw registrarExists(folder);
   const [token, linked] = kept && "custody" in kept ? [undefined, kept] : [kept, undefined];
   const made = token && (await madeInToken(token));
   const key = await linked?.custody(linked.place, "secp256k1");

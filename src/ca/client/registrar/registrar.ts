@@ -3,11 +3,11 @@
  * keys.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
+import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { type Account, signAsAccount } from "../../../base/ledger/account.js";
 import type { CommitteeMember } from "../../core/committee-list.js";
-import { nameSpaceOfScope } from "../../core/names/name-grants.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
 import { CA_PATH } from "../../core/paths.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
@@ -18,10 +18,11 @@ import { type StatementName, type StatementValues, statementDigest } from "../..
 import type { ContractName } from "../../../base/ledger/contracts.js";
 import type { BatchFolder } from "./batch-folder.js";
 import { channelKeys } from "./factory.js";
+import { expectRoom, grantOf } from "./grants.js";
 import { type MeshLedger, expectSettled } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
 import type { Batch as AppendedBatch } from "../../../base/ledger/projection.js";
-import { grantsOf, readMeshState } from "../../../committee/client/mesh/mesh-state.js";
+import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** Batches begin at multiples of this number, so that no two share a word of the revocation list. */
 const BATCH_ALIGNMENT = 256;
@@ -69,7 +70,7 @@ export interface Registered {
   readonly receipt: Receipt | undefined;
 }
 
-/** Registers a fleet with its first batch. @throws SwarmkeepError `base-moved`, `no-grant`; LedgerError `reverted` */
+/** Registers a fleet with its first batch. @throws SwarmkeepError `base-moved`, `no-grant`, `grant-used-up`; LedgerError `reverted` */
 export async function registerFleet(
   ledger: MeshLedger,
   sender: TransactionSender,
@@ -78,6 +79,7 @@ export async function registerFleet(
 ): Promise<Registered> {
   return registerOnce(ledger, sender, batch, async (place) => {
     const grant = await grantOf(ledger, sender.address, request.grantId);
+    await expectRoom(ledger, grant.grantId, batch.facts.count);
     const { scopes, ...policy } = request.policy;
     const data = ledger.contracts.fleets.interface.encodeFunctionData("registerFleet", [
       grant.grantId,
@@ -97,6 +99,9 @@ export async function appendBatch(
   fleetId: number,
 ): Promise<Registered> {
   return registerOnce(ledger, sender, batch, async (place) => {
+    const { grantId } = await ledger.contracts.fleets.fleetOf(fleetId);
+    // The contract reports an unknown fleet.
+    if (grantId !== 0n) await expectRoom(ledger, grantId, batch.facts.count);
     const data = ledger.contracts.fleets.interface.encodeFunctionData("appendBatch", [fleetId, ...place]);
     return { data, action: "append the batch" };
   });
@@ -151,32 +156,6 @@ async function placeOf(ledger: MeshLedger, batch: BatchFolder): Promise<Register
   const [fleetId, number] = [Number(found.fleetId), Number(found.batch)];
   const saved = await batch.save({ ...facts, registered: { fleetId, batch: number } });
   return { batch: saved, fleetId, receipt: undefined };
-}
-
-/** Returns the scopes in all grants of an account. */
-export async function grantedScopes(ledger: MeshLedger, registrar: string): Promise<readonly string[]> {
-  return (await grantsOf(ledger, registrar)).flatMap(({ scopes }) => scopes);
-}
-
-/** Returns the given grant of the registrar, or its only one for devices. @throws SwarmkeepError `no-grant` */
-export async function grantOf(
-  ledger: MeshLedger,
-  registrar: string,
-  grantId: bigint | undefined,
-): Promise<{ readonly grantId: bigint; readonly scopes: readonly string[] }> {
-  const given = (await grantsOf(ledger, registrar)).filter((grant) =>
-    grantId === undefined ? !grant.scopes.every(nameSpaceOfScope) : grant.grantId === grantId,
-  );
-  const [first, second] = given;
-  if (first !== undefined && second === undefined) return { grantId: first.grantId, scopes: first.scopes };
-  const found = first === undefined ? "no grant" : `the grants ${given.map((grant) => grant.grantId).join(", ")}`;
-  throw new SwarmkeepError(`the account ${registrar} has ${found}`, {
-    kind: "usage",
-    code: "no-grant",
-    advice:
-      first === undefined ? "Ask the mesh's operators for one (`swarmkeep mesh grant`)." : "Select one with --grant.",
-    details: { registrar, grantId },
-  });
 }
 
 /** Signs an EIP-712 statement with the registrar's account: r | s | v, 65 bytes. */
@@ -276,7 +255,8 @@ export async function expectRegistrar(ledger: MeshLedger, indexes: readonly numb
     const registrar = await ledger.contracts.fleets.registrarOf(batch);
     const [index] = own;
     if (registrar === account) continue;
-    throw new LedgerError("reverted", `device ${index} belongs to the registrar ${registrar}, not to ${account}`, {
+    const owner = registrar === ZeroAddress ? "a cancelled grant" : `the registrar ${registrar}`;
+    throw new LedgerError("reverted", `device ${index} belongs to ${owner}, not to ${account}`, {
       index,
     });
   }

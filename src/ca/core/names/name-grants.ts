@@ -55,10 +55,13 @@ interface GivenGrant {
   readonly expiry: bigint;
 }
 
-/** Returns the name spaces of the grants that have not expired, the earliest grant first. */
+/** The registrar of a cancelled grant. */
+const NOBODY = `0x${"0".repeat(40)}`;
+
+/** Returns the name spaces of the grants that are neither expired nor cancelled, the earliest grant first. */
 export function nameGrantsOf(grants: Iterable<GivenGrant>, now: number): NameGrant[] {
   return [...grants]
-    .filter(({ expiry }) => expiry > now)
+    .filter(({ registrar, expiry }) => registrar !== NOBODY && expiry > now)
     .flatMap(({ grantId, registrar, scopes, expiry }) =>
       // A copy: `flatMap` of a list from ethers begins its result with a 0.
       [...scopes]
@@ -104,7 +107,7 @@ function takenBy(name: string, { grantId, registrar, space, expiry }: NameGrant)
   return nameRefused(
     name,
     `grant ${grantId} gives ${space} to another registrar, ${registrar}, until ${when(expiry)}`,
-    "Use another name, or ask that registrar. The validators' operators can grant it again only after that time.",
+    "Use another name, or ask that registrar. The validators' operators can grant it again after that time, or after `swarmkeep mesh cancel-grant`.",
   );
 }
 

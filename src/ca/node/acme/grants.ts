@@ -7,7 +7,7 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshContext, expectOfRegistrar } from "../../../committee/node/published.js";
+import { type MeshContext, expectOfRegistrar, signerCheck } from "../../../committee/node/published.js";
 import type { AcmeAccount } from "../../core/acme/acme.js";
 import { CREDENTIAL_FORM, decodeAcmeKeyId, isAcmeKeyId, isBound } from "../../core/acme/credential.js";
 import { decodeEnrolmentCodes, encodeCodeList } from "../../core/est/enrolment-codes.js";
@@ -17,6 +17,7 @@ import { type Jws, canonicalKey, parseJson, unknownAccount } from "./jws.js";
 export interface Grant {
   /** Its signature, hexadecimal. */
   readonly name: string;
+  readonly credential: Uint8Array;
   readonly fleetId: number;
   /** The device whose quota and revocation apply to the certificates. */
   readonly index: number;
@@ -48,17 +49,26 @@ export function grantOf(credential: Uint8Array): Grant {
     );
   }
   const bound = code.deviceClass === CREDENTIAL_FORM.bound && { bindingKey: code.codeHash };
-  return { name: bytesToHex(signature), fleetId, index: code.index, scope: code.scope, expiry, ...bound };
+  return { name: bytesToHex(signature), credential, fleetId, index: code.index, scope: code.scope, expiry, ...bound };
 }
 
 /** Verifies a credential, also an expired one. @throws the errors of `grantOf` and `expectOfRegistrar` */
 export function expectCredential(credential: Uint8Array, { context, projection }: GrantChecks): Grant {
   const grant = grantOf(credential);
+  expectOfRegistrar(projection, messageOf(credential, context), "credential");
+  return grant;
+}
+
+/** Whether a credential that was verified earlier is that of a former registrar of its fleet. */
+export function isOfFormerRegistrar({ credential }: Grant, { context, projection }: GrantChecks): boolean {
+  return !signerCheck(messageOf(credential, context))(projection);
+}
+
+function messageOf(credential: Uint8Array, context: MeshContext) {
   const { fleetId, expiry, codes, signature } = decodeEnrolmentCodes(credential);
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const digest = statementDigest(context.separators.fleets, "EnrolmentCodes", values);
-  expectOfRegistrar(projection, { fleetId, digest, signature, devices: codes }, "credential");
-  return grant;
+  return { fleetId, digest, signature, devices: codes };
 }
 
 /** Verifies that a credential is for a key. @throws the errors of `expectCredential`; HttpError `account-unknown`, `bad-key`, `bad-jws` */

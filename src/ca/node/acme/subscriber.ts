@@ -8,6 +8,7 @@ import { decodeAcmeAccount } from "../../core/acme/acme.js";
 import { type Grant, type GrantChecks, expectGrant } from "./grants.js";
 import { thumbprintOf, unknownAccount } from "./jws.js";
 import type { AccountBook } from "./records/account-book.js";
+import { isOrphaned } from "./records/account-history.js";
 
 /** A verified account, and what it may do. */
 export interface Subscriber extends Pick<Grant, "index" | "scope"> {
@@ -49,17 +50,21 @@ export function expectSubscriber(account: Uint8Array, checks: SubscriberChecks):
 }
 
 /**
- * Refuses a key that any account has given up. Prevents: a stolen old key with the URL of another credential.
+ * Refuses a key that any account has given up, or whose account a former registrar has admitted. Prevents: a stolen old
+ * key with the URL of another credential.
  * @throws HttpError `account-closed` (401)
  */
 export function expectInUse(key: string, checks: SubscriberChecks): void {
   const closed = checks
     .accounts()
     .withKey(key)
-    .find((one) => one.status !== "valid" || one.key !== key);
+    .find((one) => one.status !== "valid" || one.key !== key || isOrphaned(one, checks));
   if (closed === undefined) return;
   const reasons = {
-    valid: "the account has replaced this key",
+    valid:
+      closed.key === key
+        ? "the account's credential is from a former registrar of its fleet"
+        : "the account has replaced this key",
     deactivated: "the account of this key is deactivated",
     revoked: "the account is revoked, since one of its keys has signed two different successors",
   };

@@ -24,7 +24,14 @@ import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { FileUses } from "../issuing/file-uses.js";
-import { type MeshContext, type SigningStatus, expectOfRegistrar } from "../../../committee/node/published.js";
+import type { Projection } from "../../../base/ledger/projection.js";
+import {
+  type MeshContext,
+  type SignerCheck,
+  type SigningStatus,
+  expectOfRegistrar,
+  signerCheck,
+} from "../../../committee/node/published.js";
 
 /** Maximum number of valid codes for one device; the oldest is dropped first. */
 const CODES_PER_DEVICE = 4;
@@ -38,6 +45,9 @@ export interface OpenCode extends EnrolmentCode {
 /** With the file that contains it. */
 interface KeptCode extends OpenCode {
   readonly path: string;
+  /** Whether the file has further codes. */
+  readonly isShared: boolean;
+  readonly isOfRegistrar: SignerCheck;
 }
 
 export class CodeBook {
@@ -72,8 +82,7 @@ export class CodeBook {
     if (codes.some(({ keyHash }) => keyHash.every((byte) => byte === 0))) {
       throw malformed("codes", "contains the credential of an ACME client, which is not a one-time code");
     }
-    const codesHash = keccak_256(encodeCodeList(codes));
-    const digest = statementDigest(this.#context.separators.fleets, "EnrolmentCodes", { fleetId, codesHash, expiry });
+    const { codesHash, digest } = this.#digestOf(message);
     if (expiry <= now || expiry > now + MAXIMUM_CODE_LIFETIME) {
       throw new SwarmkeepError(`the codes expire at ${when(expiry)}, but the current time is ${when(now)}`, {
         kind: "refused",
@@ -84,19 +93,39 @@ export class CodeBook {
     expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: codes }, "codes");
     const path = join(this.#folder, `${fleetId}-${bytesToHex(codesHash.subarray(0, 16))}${SUFFIX}`);
     await writeAtomically(path, encodeEnrolmentCodes(message));
+    this.#dropFormer(new Set(codes.map(({ index }) => index)), signingStatus.projection, now);
     await this.#keep(path, message, now);
     return codes.length;
+  }
+
+  #digestOf({ fleetId, codes, expiry }: EnrolmentCodes): { codesHash: Uint8Array; digest: Uint8Array } {
+    const codesHash = keccak_256(encodeCodeList(codes));
+    const values = { fleetId, codesHash, expiry };
+    return { codesHash, digest: statementDigest(this.#context.separators.fleets, "EnrolmentCodes", values) };
+  }
+
+  /**
+   * Drops codes of former registrars that could displace those of these devices: their own, and those whose file would
+   * bring back others at the next start.
+   */
+  #dropFormer(devices: ReadonlySet<number>, projection: Projection, now: number): void {
+    for (const [index, kept] of this.#codes) {
+      const valid = kept.filter((one) => !(one.isShared || devices.has(index)) || one.isOfRegistrar(projection));
+      if (valid.length < kept.length) this.#set(index, valid, now);
+    }
   }
 
   /**
    * Keeps the codes of each device that expire last, so that an old message that is sent again replaces no newer code.
    * Deletes files without any of these.
    */
-  async #keep(path: string, { codes, expiry }: EnrolmentCodes, now: number): Promise<void> {
+  async #keep(path: string, message: EnrolmentCodes, now: number): Promise<void> {
+    const { codes, expiry } = message;
+    const isOfRegistrar = signerCheck({ ...message, ...this.#digestOf(message) });
     this.#files.count(path, 0);
     for (const code of codes) {
       const others = (this.#codes.get(code.index) ?? []).filter(({ codeHash }) => !equalBytes(codeHash, code.codeHash));
-      this.#set(code.index, [...others, { ...code, expiry, path }], now);
+      this.#set(code.index, [...others, { ...code, expiry, path, isShared: codes.length > 1, isOfRegistrar }], now);
     }
     // Remove expired codes here, since no further message may arrive for their devices.
     for (const [index, kept] of this.#codes) if (kept.some((one) => one.expiry <= now)) this.#set(index, kept, now);
@@ -112,9 +141,10 @@ export class CodeBook {
     else this.#codes.set(index, after);
   }
 
-  /** Returns the code of a device with these characters, used or not; undefined if it has none. */
-  find(index: number, characters: string, now: number): OpenCode | undefined {
+  /** Returns the code of a device with these characters, used or not; undefined if its registrar gave it none. */
+  find(index: number, characters: string, now: number, projection: Projection): OpenCode | undefined {
     const hash = hashOfCode(characters);
-    return this.#codes.get(index)?.find(({ codeHash, expiry }) => equalBytes(codeHash, hash) && expiry > now);
+    const code = this.#codes.get(index)?.find(({ codeHash, expiry }) => equalBytes(codeHash, hash) && expiry > now);
+    return code?.isOfRegistrar(projection) === true ? code : undefined;
   }
 }

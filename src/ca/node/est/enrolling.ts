@@ -120,7 +120,7 @@ function rulesOf(
     ledger: issuanceLedger(projection, finalised),
     now,
     signatures: checks.device,
-    findCode: (index, characters) => codes.find(index, characters, now),
+    findCode: (index, characters) => codes.find(index, characters, now, projection),
     hostNamesOf,
     nodes,
     serverKey: signer.tlsKey,

@@ -30,7 +30,13 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshContext, type Peers, expectOfRegistrar } from "../../../committee/node/published.js";
+import {
+  type MeshContext,
+  type Peers,
+  type SignerCheck,
+  expectOfRegistrar,
+  signerCheck,
+} from "../../../committee/node/published.js";
 
 /** Seconds until members are asked again about a rule that none had. */
 const SILENCE_SECONDS = 60;
@@ -92,44 +98,62 @@ export class RuleBook<Rule extends Signed> {
   readonly #kind: RuleKind<Rule>;
   readonly #folder: string;
   readonly #context: MeshContext;
-  readonly #newest = new Map<number, SignedRule<Rule>>();
+  readonly #projection: () => Projection;
+  readonly #newest = new Map<number, { readonly signed: SignedRule<Rule>; readonly isOfRegistrar: SignerCheck }>();
   /** Time of the last request to members, by key. */
   readonly #asked = new Map<number, number>();
   /** One at a time, so that an earlier version cannot overwrite a later one. */
   readonly #writes = new WorkQueue(1, () => overloaded(SILENCE_SECONDS));
 
-  private constructor(kind: RuleKind<Rule>, folder: string, context: MeshContext) {
+  private constructor(kind: RuleKind<Rule>, folder: string, context: MeshContext, projection: () => Projection) {
     this.#kind = kind;
     this.#folder = folder;
     this.#context = context;
+    this.#projection = projection;
   }
 
   /** Opens the rules on host names, by fleet. */
-  static ofHostNames(folder: string, context: MeshContext): Promise<RuleBook<HostNameRule>> {
-    return new RuleBook(HOST_NAMES, folder, context).#load();
+  static ofHostNames(
+    folder: string,
+    context: MeshContext,
+    projection: () => Projection,
+  ): Promise<RuleBook<HostNameRule>> {
+    return new RuleBook(HOST_NAMES, folder, context, projection).#load();
   }
 
   /** Opens the serial numbers, by page. */
-  static ofSerials(folder: string, context: MeshContext): Promise<RuleBook<SerialPage>> {
-    return new RuleBook(SERIALS, folder, context).#load();
+  static ofSerials(folder: string, context: MeshContext, projection: () => Projection): Promise<RuleBook<SerialPage>> {
+    return new RuleBook(SERIALS, folder, context, projection).#load();
   }
 
   async #load(): Promise<this> {
-    const { suffix, maximumLength, decode, keyOf } = this.#kind;
+    const { suffix, maximumLength, decode } = this.#kind;
     for (const name of (await readdir(this.#folder)).filter((file) => file.endsWith(suffix))) {
       const encoded = await readLimited(join(this.#folder, name), maximumLength);
-      const rule = decode(encoded);
-      this.#newest.set(keyOf(rule), { rule, encoded });
+      this.#keep({ rule: decode(encoded), encoded });
     }
     return this;
+  }
+
+  #keep(signed: SignedRule<Rule>): void {
+    const { rule } = signed;
+    const isOfRegistrar = signerCheck({ ...rule, digest: this.#digestOf(rule) });
+    this.#newest.set(this.#kind.keyOf(rule), { signed, isOfRegistrar });
+  }
+
+  #digestOf(rule: Rule): Uint8Array {
+    const values = { fleetId: rule.fleetId, ruleHash: keccak_256(this.#kind.signedPart(rule)), issued: rule.issued };
+    return statementDigest(this.#context.separators.fleets, "HostNameRule", values);
   }
 
   get isEmpty(): boolean {
     return this.#newest.size === 0;
   }
 
+  /** Returns the newest rule, unless a former registrar of its fleet has signed it. */
   find(key: number): SignedRule<Rule> | undefined {
-    return this.#newest.get(key);
+    const kept = this.#newest.get(key);
+    return kept?.isOfRegistrar(this.#projection()) === true ? kept.signed : undefined;
   }
 
   /**
@@ -163,7 +187,7 @@ export class RuleBook<Rule extends Signed> {
       const known = this.find(key);
       if (known !== undefined && known.rule.issued >= rule.issued) return known.rule;
       await writeAtomically(join(this.#folder, `${key}${this.#kind.suffix}`), encoded);
-      this.#newest.set(key, { rule, encoded: Uint8Array.from(encoded) });
+      this.#keep({ rule, encoded: Uint8Array.from(encoded) });
       return rule;
     });
   }
@@ -184,11 +208,10 @@ export class RuleBook<Rule extends Signed> {
   }
 
   #verify(encoded: Uint8Array, { projection, now }: RuleChecks): Rule {
-    const { what, decode, signedPart, devicesOf } = this.#kind;
+    const { what, decode, devicesOf } = this.#kind;
     const rule = decode(encoded);
     const { fleetId, issued, signature } = rule;
-    const values = { fleetId, ruleHash: keccak_256(signedPart(rule)), issued };
-    const digest = statementDigest(this.#context.separators.fleets, "HostNameRule", values);
+    const digest = this.#digestOf(rule);
     expectOfRegistrar(projection, { fleetId, digest, signature, devices: devicesOf(rule) }, what);
     if (issued <= now + CLOCK_SKEW_SECONDS) return rule;
     // Until that time, no later rule could replace it.

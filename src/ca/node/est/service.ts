@@ -1,6 +1,7 @@
 /**
  * EST on a validator (docs/protocol.md, section 14): its stored state, its signatures for other members, and its port.
  */
+import type { Projection } from "../../../base/ledger/projection.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Metrics } from "../../../base/runtime/metrics.js";
@@ -94,8 +95,9 @@ export class EstService {
   static async open(options: EstServiceOptions): Promise<EstService> {
     const { folder, context, nowSeconds } = options;
     const codes = await CodeBook.open(await folder.folder("codes"), context, nowSeconds());
-    const hostNames = await RuleBook.ofHostNames(await folder.folder("host-names"), context);
-    const serials = await RuleBook.ofSerials(await folder.folder("host-names"), context);
+    const projection = (): Projection => options.signingStatus.projection;
+    const hostNames = await RuleBook.ofHostNames(await folder.folder("host-names"), context, projection);
+    const serials = await RuleBook.ofSerials(await folder.folder("host-names"), context, projection);
     const uses = await UseBook.open(await folder.folder("uses"));
     const naming = new Naming({ ...options, hostNames, serials, peers: () => options.office().signing.peers });
     return new EstService({ ...options, codes, uses, hostNames, serials, naming, terms: new RecentTerms() });

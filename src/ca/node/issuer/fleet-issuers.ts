@@ -12,7 +12,7 @@ import { overloaded } from "../../../base/net/server-errors.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type Peers, expectOfRegistrar } from "../../../committee/node/published.js";
+import { type Peers, expectOfRegistrar, signerCheck } from "../../../committee/node/published.js";
 import {
   FLEET_ISSUER_PATH,
   type FleetIssuer,
@@ -31,6 +31,8 @@ import { decodeRequest } from "../../core/request.js";
 const LEARN_SECONDS = 300;
 /** The pause after `learnSoon`, which a dishonest member can cause at will. */
 const LEARN_SOON_SECONDS = 15;
+/** Signatures of stored choices that one block has checked; each takes milliseconds. */
+const CHECKS_AT_ONCE = 32;
 /** Maximum number of one registrar's fleets with a choice, so that it cannot use up the places of the others. */
 export const MAXIMUM_OF_REGISTRAR = 250;
 
@@ -50,6 +52,8 @@ export class FleetIssuers {
   #encoded: Uint8Array;
   #learned: { readonly peers: unknown; readonly at: number } | undefined;
   #pauseSeconds = LEARN_SECONDS;
+  /** The registrar of each fleet when its choice was last checked. */
+  readonly #checked = new Map<number, string | undefined>();
   readonly #writes = new WorkQueue(1, () => overloaded(1));
 
   private constructor(options: FleetIssuersOptions, stored: readonly FleetIssuer[]) {
@@ -95,11 +99,30 @@ export class FleetIssuers {
 
   /** Begins to `learn` in each new committee, and then every five minutes. Call it with each block. */
   keepUp(peers: Pick<Peers, "seats" | "get">, signal: AbortSignal): void {
+    // A failed write is repeated with the next block.
+    this.dropFormer().catch(() => undefined);
     const now = this.#options.nowSeconds();
     if (this.#learned?.peers === peers && now < this.#learned.at + this.#pauseSeconds) return;
     this.#learned = { peers, at: now };
     this.#pauseSeconds = LEARN_SECONDS;
     void this.learn(peers, signal);
+  }
+
+  /** Drops choices of former registrars: other members refuse a list that has one. */
+  async dropFormer(): Promise<void> {
+    const { separator, projection } = this.#options;
+    const former: FleetIssuer[] = [];
+    let checks = 0;
+    for (const choice of this.#newest.values()) {
+      const registrar = projection.fleets.get(BigInt(choice.fleetId))?.registrar;
+      if (registrar === this.#checked.get(choice.fleetId)) continue;
+      if (++checks > CHECKS_AT_ONCE) break;
+      const isOfRegistrar = signerCheck({ ...choice, digest: fleetIssuerDigest(separator, choice) });
+      if (isOfRegistrar(projection)) this.#checked.set(choice.fleetId, registrar);
+      else former.push(choice);
+    }
+    if (former.length === 0) return;
+    await this.#writes.run(() => this.#replace(new Map([...this.#newest].filter(([, one]) => !former.includes(one)))));
   }
 
   /** Shortens the current pause of `keepUp`, after a sign that members have different choices. */
@@ -171,11 +194,14 @@ export class FleetIssuers {
     return this.#writes.run(async () => {
       const news = this.#withRoom(choices.filter((choice) => this.#isNew(choice)));
       if (news.length === 0) return;
-      const all = new Map([...this.#newest, ...news.map((choice) => [choice.fleetId, choice] as const)]);
-      const encoded = encodeFleetIssuers([...all.values()]);
-      await writeAtomically(this.#options.path, encoded);
-      [this.#newest, this.#encoded] = [all, encoded];
+      await this.#replace(new Map([...this.#newest, ...news.map((choice) => [choice.fleetId, choice] as const)]));
     });
+  }
+
+  async #replace(all: ReadonlyMap<number, FleetIssuer>): Promise<void> {
+    const encoded = encodeFleetIssuers([...all.values()]);
+    await writeAtomically(this.#options.path, encoded);
+    [this.#newest, this.#encoded] = [all, encoded];
   }
 
   #verified(choice: FleetIssuer): FleetIssuer {

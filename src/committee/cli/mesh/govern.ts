@@ -13,6 +13,7 @@ import { readReplaced, writeOutput } from "../../../base/runtime/output.js";
 import { shellWord } from "../../../base/statements/shell.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { text, withOperator, withValidators } from "../../../cli/shared/sessions.js";
+import { YES, confirmPermanent } from "../../../cli/shared/terminal.js";
 
 export function registerGovernance(group: Command): void {
   for (const kind of PROPOSAL_KINDS) {
@@ -20,6 +21,7 @@ export function registerGovernance(group: Command): void {
     const command = group.command(name).description(description);
     if (alias !== undefined) command.alias(alias);
     for (const option of options) command.option(...option);
+    if (kind.isPermanent) command.option("--yes", YES);
     command
       .option("--out <file>", "file for the proposal", kind.fileName)
       .option("--statement <file>", "a proposal that enough operators have approved")
@@ -30,6 +32,7 @@ export function registerGovernance(group: Command): void {
 interface GovernOptions {
   readonly out: string;
   readonly statement?: string;
+  readonly yes?: boolean;
 }
 
 async function govern(context: CommandContext, options: GovernOptions, kind: AnyProposalKind): Promise<void> {
@@ -38,7 +41,15 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
   await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), async (ledger) => {
       if (statement === undefined) {
-        return propose(context, kind, await kind.propose(ledger, options, read), options.out);
+        const proposal = await kind.propose(ledger, options, read);
+        return propose(context, kind, proposal, await kind.notes(ledger, proposal), options.out);
+      }
+      const { description } = kind.proposed(statement);
+      if (kind.isPermanent) {
+        await confirmPermanent(options.yes === true, async () => {
+          await kind.expectPossible(ledger, statement);
+          return [description, ...(await kind.notes(ledger, statement))];
+        });
       }
       const { receipt, outcome } = await withValidators(ledger, (validators) =>
         withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, statement)),
@@ -46,24 +57,29 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
       const transaction = receipt.transactionHash;
       const { grantId } = outcome;
       const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
-      context.print({ ...outcome, transaction }, `${kind.proposed(statement).description}\n${done}`);
+      const notes = await kind.notes(ledger, statement);
+      context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done].join("\n"));
     }),
   );
 }
+
+const listed = (notes: readonly string[]) => (notes.length === 0 ? {} : { notes });
 
 async function propose(
   context: CommandContext,
   kind: AnyProposalKind,
   proposal: ProposalPlace,
+  notes: readonly string[],
   out: string,
 ): Promise<void> {
   const isReplaced = (await readReplaced(out)) !== undefined;
   await writeOutput(out, kind.format(proposal), PUBLIC_FILE);
   const proposed = kind.proposed(proposal);
   context.print(
-    { statement: out, digest: proposedDigest(proposed) },
+    { statement: out, digest: proposedDigest(proposed), ...listed(notes) },
     [
       proposed.description,
+      ...notes,
       `written to ${out}. To approve it, each operator runs: swarmkeep validator approve --statement ${shellWord(out)}`,
       `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}`)}`,
       ...(isReplaced

@@ -29,10 +29,7 @@ export function registerApprove(group: Command): void {
     .command("approve")
     .description("approve a statement, so that this validator signs it on request; without --yes only show it")
     .requiredOption("--statement <file>", `the proposal, as written by one of: swarmkeep mesh ${COMMANDS}`)
-    .option(
-      "--mesh <file>",
-      "mesh.json, to show the changes by a successor on the same chain, or check the names of a grant",
-    )
+    .option("--mesh <file>", "mesh.json, to check that the ledger would accept it, and show whom it concerns")
     .option("--yes", "approve the statement")
     .action(
       action<ApproveOptions>(async (context, options) => {
@@ -53,8 +50,11 @@ export function registerApprove(group: Command): void {
           options.mesh === undefined ? [] : await kind.changes(proposal, await readMeshFile(options.mesh));
         const digest = proposedDigest(proposed);
         const folder = await approvalsFolder(path);
-        if (options.yes === true) await approve(folder, digest, proposed.request);
-        const approved = await isApproved(folder, digest);
+        let approved = true;
+        for (const request of [proposed.request, ...proposed.further]) {
+          if (options.yes === true) await approve(folder, proposedDigest(proposed, request), request);
+          approved &&= await isApproved(folder, proposedDigest(proposed, request));
+        }
         const verdict = approved ? "Approved." : "Not approved yet: run the command again with --yes to approve.";
         context.print({ digest, approved }, [proposed.description, ...changes, verdict].join("\n"));
       }),

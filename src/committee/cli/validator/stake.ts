@@ -1,11 +1,12 @@
 /** `swarmkeep validator stake | exit | withdraw | unjail`: management of a validator's stake. */
 import type { Command } from "commander";
 
-import { addStake, leaveJail, startExit, withdrawStake } from "../../client/validators/stake.js";
+import { addStake, exitInWords, leaveJail, startExit, withdrawStake } from "../../client/validators/stake.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { when } from "../../../base/statements/time.js";
 import { action, parseAmount } from "../../../cli/shared/command.js";
 import { FORMER, type MemberOptions, asValidator } from "../../../cli/shared/sessions.js";
+import { YES, confirmPermanent } from "../../../cli/shared/terminal.js";
 
 export function registerStake(group: Command): void {
   const command = (words: string, description: string): Command =>
@@ -27,22 +28,25 @@ export function registerStake(group: Command): void {
       }),
     );
   const atFormer = (command: Command): Command => command.option("--former", FORMER);
-  atFormer(command("exit", "leave the mesh permanently; the stake can be withdrawn after the unbonding time")).action(
-    action<MemberOptions>((context, options) =>
-      asValidator(context, options, async (ledger, sender) => {
-        const { withdrawable, receipt } = await startExit(ledger, sender);
-        const { transactionHash: transaction } = receipt;
-        const then =
-          withdrawable === 0
-            ? "the stake is bound by a seat; afterwards, withdraw starts the unbonding time"
-            : `the stake can be withdrawn from ${when(withdrawable)} on`;
-        context.print(
-          { account: sender.address, withdrawable, transaction },
-          `exiting      ${then}, transaction ${transaction}`,
-        );
-      }),
-    ),
-  );
+  atFormer(command("exit", "leave the mesh permanently; the stake can be withdrawn after the unbonding time"))
+    .option("--yes", YES)
+    .action(
+      action<MemberOptions & { readonly yes?: boolean }>((context, options) =>
+        asValidator(context, options, async (ledger, sender) => {
+          await confirmPermanent(options.yes === true, () => exitInWords(ledger, sender));
+          const { withdrawable, receipt } = await startExit(ledger, sender);
+          const { transactionHash: transaction } = receipt;
+          const then =
+            withdrawable === 0
+              ? "the stake is bound by a seat; afterwards, withdraw starts the unbonding time"
+              : `the stake can be withdrawn from ${when(withdrawable)} on`;
+          context.print(
+            { account: sender.address, withdrawable, transaction },
+            `exiting      ${then}, transaction ${transaction}`,
+          );
+        }),
+      ),
+    );
   atFormer(
     command(
       "withdraw",

@@ -88,7 +88,7 @@ export async function newestCrossCertificate(ledger: MeshLedger): Promise<X509Ce
   return equalBytes(facts.meshId, meshId) ? decodeX509Certificate(encoded, "crossCertificate") : undefined;
 }
 
-/** Returns the grants of names that have not expired. */
+/** Returns the grants of names that are neither expired nor cancelled. */
 export async function validNameGrants(ledger: MeshLedger): Promise<NameGrant[]> {
   const [{ projection }, now] = await Promise.all([readMeshState(ledger), blockTime(ledger.endpoint, "latest")]);
   return nameGrantsOf(projection.grants.values(), now);

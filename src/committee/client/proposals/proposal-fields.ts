@@ -56,6 +56,15 @@ export class ProposalFields {
     return this.#fields.bigint(name, "a whole number", maximum, minimum);
   }
 
+  /** 1 to `most` numbers from 1 on, ascending. */
+  numbers(name: string, most: number): readonly bigint[] {
+    const list = this.value(name);
+    const isNext = (one: unknown, i: number, all: readonly number[]): boolean =>
+      Number.isSafeInteger(one) && (one as number) > (all[i - 1] ?? 0);
+    if (Array.isArray(list) && list.length >= 1 && list.length <= most && list.every(isNext)) return list.map(BigInt);
+    throw badStatement(name, list);
+  }
+
   /** Seconds since 1970, within the range of dates. */
   time(name: string): bigint {
     return this.count(name, 253_402_300_799);

@@ -2,7 +2,7 @@
  * Proposals: statements that the swarm signs only if the validators' operators approve them (docs/protocol.md, section 8). A kind of
  * proposal is one definition of its file, description, command and call. `kinds.ts` lists them.
  */
-import { getAddress } from "ethers";
+import { Contract, getAddress } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
@@ -20,14 +20,16 @@ import {
   domainSeparator,
   statementDigest,
   acceptingContract,
+  isForContract,
 } from "../../../base/statements/eip712.js";
-import { type MeshLedger, acceptingAddress, expectSettled } from "../ledger.js";
+import { when } from "../../../base/statements/time.js";
+import { type MeshLedger, acceptingAddress, blockTime, expectSettled, withLedger } from "../ledger.js";
 import { type Validators, gatherSwarmSignature } from "../swarm-signature.js";
 import { ProposalFields, type ProposalPlace, badStatement } from "./proposal-fields.js";
 
-/** A proposal: the mesh, the address of the contract that accepts it, and the fields of its kind. */
+/** A proposal: the mesh, the address of the contract in whose domain it is signed, and the fields of its kind. */
 export type Proposal<Name extends ContractStatement, Fields> = ProposalPlace & {
-  readonly [Contract in AcceptingContract<Name>]: string;
+  readonly [Role in AcceptingContract<Name>]: string;
 } & Fields;
 
 /** The call that submits a proposal: its arguments without the signature, which comes last. */
@@ -59,6 +61,8 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
   readonly command: ProposalCommand;
   /** Whether the current contracts accept this proposal also while the mesh moves to others. */
   readonly whileMoving?: boolean;
+  /** Whether its effect cannot be undone: the command then asks at a terminal before it submits. */
+  readonly isPermanent?: boolean;
   /**
    * Returns the fields from the command's options and the ledger. @param read returns the text of a file named by an
    * option
@@ -68,12 +72,19 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
   read(file: ProposalFields, version: number): Fields;
   /** Returns replacements for fields in the file; by default numbers are written as numbers. */
   write?(proposal: Proposal<Name, Fields>): Readonly<Record<string, unknown>>;
+  /**
+   * Splits a proposal that needs several statements, with a transaction each. `values`, `call` and `expectCurrent` get
+   * one part. An approval is for all parts, and a submission skips those that the ledger has.
+   */
+  parts?(proposal: Proposal<Name, Fields>): readonly Proposal<Name, Fields>[];
   /** Returns values of the statement that are not fields of the same name. */
   values?(proposal: Proposal<Name, Fields>): StatementValues;
   /** Returns the effect of an approval, in lines. */
   describe(proposal: Proposal<Name, Fields>): readonly string[];
-  call(proposal: Proposal<Name, Fields>): ProposalCall;
-  /** Throws if the ledger no longer accepts the proposal. */
+  /** Returns what the ledger adds to the description, for the author, for operators, and after the submission. */
+  notes?(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<readonly string[]>;
+  call(proposal: Proposal<Name, Fields>, ledger: MeshLedger): ProposalCall | Promise<ProposalCall>;
+  /** Throws if the ledger would not accept the proposal: when it is made, approved with a mesh file, and submitted. */
   expectCurrent?(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<void>;
   /** Returns results in addition to the transaction. */
   outcome?(
@@ -87,16 +98,18 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
 
 /** Common content of proposals of all kinds. */
 export interface Proposed extends ProposalPlace {
-  /** Checksummed address of the contract that accepts it. */
+  /** Checksummed address of the contract in whose domain it is signed. */
   readonly contract: string;
   /** The statement in the form in which validators are asked to sign it. */
   readonly request: StatementRequest;
+  /** The statements after the first, if the proposal has several parts. */
+  readonly further: readonly StatementRequest[];
   /** Effect of an approval. */
   readonly description: string;
 }
 
 /** Returns the EIP-712 digest that the swarm signs. */
-export function proposedDigest({ chainId, meshId, contract, request }: Proposed): Uint8Array {
+export function proposedDigest({ chainId, meshId, contract, request: first }: Proposed, request = first): Uint8Array {
   const separator = domainSeparator({ chainId, meshId: fromHex0x(meshId), verifyingContract: fromHex0x(contract) });
   return statementDigest(separator, request.name, request.values);
 }
@@ -105,6 +118,7 @@ export function proposedDigest({ chainId, meshId, contract, request }: Proposed)
 export interface AnyProposalKind {
   readonly fileName: string;
   readonly command: ProposalCommand;
+  readonly isPermanent: boolean;
   isOf(file: ProposalFields): boolean;
   propose(ledger: MeshLedger, options: object, read: (path: string) => Promise<string>): Promise<ProposalPlace>;
   format(proposal: ProposalPlace): string;
@@ -116,11 +130,14 @@ export interface AnyProposalKind {
     sender: TransactionSender,
     proposal: ProposalPlace,
   ): Promise<Submitted>;
+  expectPossible(ledger: MeshLedger, proposal: ProposalPlace): Promise<unknown>;
+  notes(ledger: MeshLedger, proposal: ProposalPlace): Promise<readonly string[]>;
   changes(proposal: ProposalPlace, mesh: MeshFile): Promise<readonly string[]>;
 }
 
 /** Result of a submitted proposal. */
 export interface Submitted {
+  /** Of the last part. */
   readonly receipt: Receipt;
   /** In addition to the transaction, such as the number of a grant. */
   readonly outcome: Readonly<Record<string, bigint>>;
@@ -148,7 +165,11 @@ export class ProposalKind<
     return this.#definition.command;
   }
 
-  /** Creates a proposal for a mesh. @param read returns the text of a file named by an option */
+  get isPermanent(): boolean {
+    return this.#definition.isPermanent === true;
+  }
+
+  /** Creates a proposal for a mesh, if the ledger would accept it. @param read returns the text of a file named by an option */
   async propose(
     ledger: MeshLedger,
     options: Options,
@@ -156,9 +177,11 @@ export class ProposalKind<
   ): Promise<Proposal<Name, Fields>> {
     const { mesh } = ledger;
     const place = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
-    const accepting = { [this.#contractName]: getAddress(acceptingAddress(ledger, this.#contractName)) };
+    const accepting = { [this.#contractName]: this.#domainAddress(ledger) };
     const fields = await this.#definition.propose(ledger, options, read);
-    return { ...place, ...accepting, ...fields } as Proposal<Name, Fields>;
+    const proposal = { ...place, ...accepting, ...fields } as Proposal<Name, Fields>;
+    await this.expectPossible(ledger, proposal);
+    return proposal;
   }
 
   format(proposal: Proposal<Name, Fields>): string {
@@ -186,31 +209,47 @@ export class ProposalKind<
   }
 
   proposed(proposal: Proposal<Name, Fields>): Proposed {
-    const { statements, values, describe } = this.#definition;
-    const name = statements[this.#versionOf(proposal) - 1] as Name;
-    const given: Readonly<Record<string, unknown>> = { ...proposal, ...values?.(proposal) };
-    const labels = STATEMENTS[name].split(",").map((field) => field.split(" ")[1] as string);
-    const signed = labels.map((label) => [
-      label,
-      typeof given[label] === "string" ? fromHex0x(given[label]) : given[label],
-    ]);
+    const [request, ...further] = this.#partsOf(proposal).map((part) => this.#requestOf(part));
     return {
       meshId: proposal.meshId,
       chainId: proposal.chainId,
-      contract: (proposal as Readonly<Record<string, unknown>>)[this.#contractName] as string,
-      request: { name, values: Object.fromEntries(signed) as StatementRequest["values"] },
-      description: describe(proposal).join("\n"),
+      contract: this.#contractOf(proposal),
+      request: request as StatementRequest,
+      further,
+      description: this.#definition.describe(proposal).join("\n"),
     };
   }
 
-  /** Returns the EIP-712 digest that the swarm signs. */
+  /** Returns the EIP-712 digest that the swarm signs, of the first part if there are several. */
   digest(proposal: Proposal<Name, Fields>): Uint8Array {
     return proposedDigest(this.proposed(proposal));
   }
 
   /**
+   * Checks all that the ledger will check, except the signature. @returns the parts that are not on the ledger yet
+   * @throws SwarmkeepError `wrong-mesh`, `proposal-outdated`, `mesh-moving`, and those of its kind
+   */
+  async expectPossible(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<Proposal<Name, Fields>[]> {
+    const { expectCurrent, parts, whileMoving = false } = this.#definition;
+    const open: Proposal<Name, Fields>[] = [];
+    for (const part of this.#partsOf(proposal)) {
+      if (parts !== undefined && (await this.#isSubmitted(ledger, part))) continue;
+      await expectCurrent?.(ledger, part);
+      open.push(part);
+    }
+    if (!whileMoving) expectSettled(ledger);
+    this.#expectMesh(ledger, proposal);
+    if (open.length === 0) throw outdated("it was submitted before");
+    const { expiry } = proposal as { readonly expiry?: bigint };
+    if (expiry !== undefined && expiry < (await blockTime(ledger.endpoint))) {
+      throw outdated(`it expired at ${when(Number(expiry))}`);
+    }
+    return open;
+  }
+
+  /**
    * Collects the swarm's signature over a proposal and submits both.
-   * @throws SwarmkeepError `wrong-mesh`, `too-few-parts`, `proposal-outdated`, `mesh-moving` and those of the ledger
+   * @throws SwarmkeepError `too-few-parts`, those of `expectPossible`, and those of the ledger
    */
   async submit(
     ledger: MeshLedger,
@@ -218,44 +257,79 @@ export class ProposalKind<
     sender: TransactionSender,
     proposal: Proposal<Name, Fields>,
   ): Promise<Submitted> {
-    const { call, expectCurrent, outcome, whileMoving = false } = this.#definition;
-    await expectCurrent?.(ledger, proposal);
-    if (!whileMoving) expectSettled(ledger);
-    const { method, values, action } = call(proposal);
-    const signature = signatureStruct(await this.#signature(ledger, validators, this.proposed(proposal)));
-    const data = INTERFACES[this.#contractName].encodeFunctionData(method, [...values, signature]);
-    const receipt = await sender.send({ to: acceptingAddress(ledger, this.#contractName), data, action });
+    const { call, outcome } = this.#definition;
+    const receipts: Receipt[] = [];
+    for (const part of await this.expectPossible(ledger, proposal)) {
+      const { method, values, action } = await call(part, ledger);
+      const signature = signatureStruct(await swarmSignature(validators, this.proposed(part)));
+      const data = INTERFACES[this.#contractName].encodeFunctionData(method, [...values, signature]);
+      receipts.push(await sender.send({ to: acceptingAddress(ledger, this.#contractName), data, action }));
+    }
+    const receipt = receipts.at(-1) as Receipt;
     return { receipt, outcome: (await outcome?.(ledger, proposal, receipt)) ?? {} };
   }
 
-  /** Returns the changes by a proposal, read from the mesh's chain, for an operator who has to approve it. */
-  async changes(proposal: Proposal<Name, Fields>, mesh: MeshFile): Promise<readonly string[]> {
-    return (await this.#definition.changes?.(proposal, mesh)) ?? [];
+  async notes(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<readonly string[]> {
+    return (await this.#definition.notes?.(ledger, proposal)) ?? [];
   }
 
-  /** Collects the swarm's signature over a proposal for this mesh, 96 bytes. */
-  async #signature(ledger: MeshLedger, validators: Validators, proposed: Proposed): Promise<Uint8Array> {
-    const { meshId, chainId, contract, request } = proposed;
-    const { mesh } = ledger;
-    const contractName = this.#contractName;
-    if (
-      meshId !== toHex0x(mesh.meshId) ||
-      chainId !== mesh.chainId ||
-      contract !== getAddress(acceptingAddress(ledger, contractName))
-    ) {
-      throw new SwarmkeepError(
-        `the proposal is for mesh ${meshId} on chain ${chainId} with ${contractName} at ${contract}, not for this mesh`,
-        {
-          kind: "usage",
-          code: "wrong-mesh",
-          advice: "Use the operator's folder of the proposal's mesh.",
-          details: { meshId, chainId, contract },
-        },
-      );
-    }
-    const body = encodeStatementRequest(request);
-    return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) =>
-      decodePartialAnswer((await client.request({ method: "POST", path: PATH.statement, body, signal })).body),
+  /**
+   * Returns the changes by a proposal, read from the mesh's chain, for an operator who has to approve it.
+   * @throws the errors of `expectPossible`
+   */
+  async changes(proposal: Proposal<Name, Fields>, mesh: MeshFile): Promise<readonly string[]> {
+    const { changes } = this.#definition;
+    if (changes !== undefined) return changes(proposal, mesh);
+    return withLedger(mesh, async (ledger) => {
+      await this.expectPossible(ledger, proposal);
+      return this.notes(ledger, proposal);
+    });
+  }
+
+  #partsOf(proposal: Proposal<Name, Fields>): readonly Proposal<Name, Fields>[] {
+    return this.#definition.parts?.(proposal) ?? [proposal];
+  }
+
+  #requestOf(part: Proposal<Name, Fields>): StatementRequest {
+    const { statements, values } = this.#definition;
+    const name = statements[this.#versionOf(part) - 1] as Name;
+    const given: Readonly<Record<string, unknown>> = { ...part, ...values?.(part) };
+    const labels = STATEMENTS[name].split(",").map((field) => field.split(" ")[1] as string);
+    const signed = labels.map((label) => [
+      label,
+      typeof given[label] === "string" ? fromHex0x(given[label]) : given[label],
+    ]);
+    return { name, values: Object.fromEntries(signed) as StatementRequest["values"] };
+  }
+
+  #contractOf(proposal: Proposal<Name, Fields>): string {
+    return (proposal as Readonly<Record<string, unknown>>)[this.#contractName] as string;
+  }
+
+  /** Returns the address of the contract in whose domain the statement is signed. */
+  #domainAddress(ledger: MeshLedger): string {
+    const { addresses } = isForContract(this.#definition.statements[0]) ? ledger : ledger.places.first;
+    return getAddress(acceptingAddress({ mesh: ledger.mesh, addresses }, this.#contractName));
+  }
+
+  async #isSubmitted(ledger: MeshLedger, part: Proposal<Name, Fields>): Promise<boolean> {
+    const name = this.#contractName;
+    const contract = new Contract(acceptingAddress(ledger, name), INTERFACES[name], ledger.endpoint.provider);
+    return (await contract.getFunction("statementUsed")(this.digest(part))) === true;
+  }
+
+  #expectMesh(ledger: MeshLedger, proposal: Proposal<Name, Fields>): void {
+    const { meshId, chainId } = proposal;
+    const [{ mesh }, contract] = [ledger, this.#contractOf(proposal)];
+    if (meshId === toHex0x(mesh.meshId) && chainId === mesh.chainId && contract === this.#domainAddress(ledger)) return;
+    throw new SwarmkeepError(
+      `the proposal is for mesh ${meshId} on chain ${chainId} with ${this.#contractName} at ${contract}, not for this mesh`,
+      {
+        kind: "usage",
+        code: "wrong-mesh",
+        advice: "Use the operator's folder of the proposal's mesh.",
+        details: { meshId, chainId, contract },
+      },
     );
   }
 
@@ -268,6 +342,14 @@ export class ProposalKind<
   #versionOf(proposal: Fields): number {
     return this.#definition.version?.(proposal) ?? 1;
   }
+}
+
+/** Collects the swarm's signature over a proposal of one statement, 96 bytes. */
+function swarmSignature(validators: Validators, proposed: Proposed): Promise<Uint8Array> {
+  const body = encodeStatementRequest(proposed.request);
+  return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) =>
+    decodePartialAnswer((await client.request({ method: "POST", path: PATH.statement, body, signal })).body),
+  );
 }
 
 /** Option of most kinds: validity of the statement on the ledger. */

@@ -7,7 +7,7 @@ import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js"
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import type { MeshLedger } from "../ledger.js";
-import { grantOf } from "../../../ca/client/registrar/registrar.js";
+import { grantOf } from "../../../ca/client/registrar/grants.js";
 
 export interface PaidIn {
   readonly grantId: bigint;

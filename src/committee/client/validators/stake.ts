@@ -7,6 +7,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { when } from "../../../base/statements/time.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime } from "../ledger.js";
+import { seatNotes } from "./seats.js";
 
 const HOW_TO: Readonly<Record<"active" | "exiting", string>> = {
   active: "A validator is active once `swarmkeep validator run` has registered it, until it exits.",
@@ -42,6 +43,17 @@ export async function addStake(
   const data = contracts.registry.interface.encodeFunctionData("addStake");
   const receipt = await sender.send({ to: addresses.registry, data, value: amount, action: "add stake" });
   return { stake: stake + amount, receipt };
+}
+
+/** Describes what `startExit` will do. @throws SwarmkeepError `wrong-state` */
+export async function exitInWords(ledger: MeshLedger, sender: TransactionSender): Promise<readonly string[]> {
+  const { stake } = await ownEntry(ledger, sender, "active");
+  const { unbondingSeconds } = await ledger.contracts.anchor.parameters();
+  return [
+    `about to end the validator ${sender.address} permanently: this account can never register again`,
+    `Its stake of ${formatEther(stake)} can be withdrawn ${unbondingSeconds} s after its last seat.`,
+    ...(await seatNotes(ledger, sender.address)),
+  ];
 }
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Verifies messages of registrars: they must be signed by the account that registered the fleet, and contain only
+ * Verifies messages of registrars: they must be signed by the account that manages the fleet now, and contain only
  * devices of that fleet.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -43,6 +43,24 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
       );
     }
   }
+}
+
+/** Returns whether a message that was accepted earlier still counts. */
+export type SignerCheck = (projection: Pick<Projection, "fleets">) => boolean;
+
+/**
+ * Returns the check for a stored message. It ends when the fleet's grant is cancelled or the fleet gets another
+ * registrar: the message may be a thief's. The signer is recovered at the first use, since a start reads many messages.
+ */
+export function signerCheck({ fleetId, digest, signature }: Omit<RegistrarMessage, "devices">): SignerCheck {
+  // A copy, since the message may be erased after use.
+  const kept = Uint8Array.from(signature);
+  let signer: string | undefined;
+  return ({ fleets }) => {
+    const registrar = fleets.get(BigInt(fleetId))?.registrar.toLowerCase();
+    // Nothing is issued in a fleet that this validator has not read yet, so its messages need not be dropped.
+    return registrar === undefined || registrar === (signer ??= recover(digest, kept));
+  };
 }
 
 /** Recovering takes milliseconds, and an ACME client sends its credential with every request. */

@@ -1,13 +1,16 @@
 /** Signs proposals (`src/committee/client/proposals`), each only if this validator's operator approved it. */
 import { type PartialAnswer, type StatementRequest, decodeStatementRequest } from "../../core/api.js";
-import { statementDigest, acceptingContract } from "../../../base/statements/eip712.js";
+import { statementDigest, acceptingContract, isForContract } from "../../../base/statements/eip712.js";
 import { expectApproval } from "./approvals.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
 
-/** Returns the digest of a statement for the current contract that accepts it. */
+/** Returns the digest of a statement for the current contract that accepts it, or for the mesh. */
 export function governedDigest(context: MeshContext, { name, values }: StatementRequest): Uint8Array {
-  return statementDigest(context.placeSeparator(acceptingContract(name)), name, values);
+  const separator = isForContract(name)
+    ? context.placeSeparator(acceptingContract(name))
+    : context.separators[acceptingContract(name)];
+  return statementDigest(separator, name, values);
 }
 
 /** @param folder `approvals` of the data folder @throws SwarmkeepError `not-approved`, and those of `SigningStatus` */

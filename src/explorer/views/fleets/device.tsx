@@ -10,7 +10,7 @@ import { AttestationCard } from "../attestation/parts.js";
 import { ReportCards, Text, useReport } from "../inventory/parts.js";
 import { Orderer } from "../revocation/parts.js";
 import { ShardsCard } from "../shards/parts.js";
-import { policyFacts } from "./parts.js";
+import { policyFacts, tenant } from "./parts.js";
 import type { DeviceDetail } from "./view.js";
 
 /** Maximum number of characters of a device's name in the title. */
@@ -127,7 +127,7 @@ export function Device({ index }: { index: string }): JSX.Element {
                         label={`Fleet ${device.fleet.fleetId}`}
                       />,
                     ],
-                    ["Tenant", <Link kind="tenant" value={device.fleet.registrar} />],
+                    ["Tenant", tenant(device.fleet.registrar)],
                     [
                       "Batch",
                       `${device.batch.batch}, of devices ${count(device.batch.base)} to ${count(device.batch.base + device.batch.count - 1)}`,

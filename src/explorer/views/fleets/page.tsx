@@ -7,7 +7,7 @@ import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
 import { ShardsCard } from "../shards/parts.js";
 import { Device } from "./device.js";
-import { policyFacts } from "./parts.js";
+import { policyFacts, tenant } from "./parts.js";
 import type { BatchLine, FleetDetail, FleetLine, FleetTotals, GrantLine, TenantDetail } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
@@ -25,9 +25,7 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
   }
 }
 
-const CHARGED = "A batch takes up a multiple of 256 devices of its tenant's grant.";
-
-const tenant = (account: string): JSX.Element => <Link kind="tenant" value={account} />;
+const CHARGED = "Each device counts once against its grant; contracts of release 2 count a batch as a multiple of 256.";
 
 const GRANTS: readonly Column<GrantLine>[] = [
   { title: "Grant", sort: "", width: 0.6, cell: ({ grantId }) => <Link kind="grant" value={String(grantId)} /> },
@@ -63,7 +61,8 @@ const BATCHES: readonly Column<BatchLine>[] = [
   { title: "Registered by", cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
 ];
 
-function Left({ grant: { left, indexes, deviceScopes } }: { grant: GrantLine }): JSX.Element {
+function Left({ grant: { left, indexes, deviceScopes, cancelledBy } }: { grant: GrantLine }): JSX.Element {
+  if (cancelledBy !== undefined) return <Link kind="transaction" value={cancelledBy} label="cancelled by the swarm" />;
   if (deviceScopes.length === 0) return <span class="quiet">names only</span>;
   return (
     <span class="meter">
@@ -177,6 +176,16 @@ function Fleet({ id }: { id: string }): JSX.Element {
                     </>,
                   ],
                   ["Registered", <From source={fleet.source} />],
+                  fleet.former.length > 0 && [
+                    "Before",
+                    fleet.former.map(({ grantId, registrar, ended }) => (
+                      <div>
+                        {tenant(registrar)} with{" "}
+                        <Link kind="grant" value={String(grantId)} label={`grant ${grantId}`} />, until{" "}
+                        <From source={ended} />
+                      </div>
+                    )),
+                  ],
                 ]}
               />
             </Card>
@@ -243,7 +252,10 @@ function Grant({ id }: { id: string }): JSX.Element {
                   ["Tenant", tenant(grant.registrar)],
                   grant.deviceScopes.length > 0 && ["Scopes", grant.deviceScopes.join(", ")],
                   grant.names.length > 0 && ["Domains and addresses", grant.names.join(", ")],
-                  grant.deviceScopes.length > 0 && ["Budget", <Left grant={grant} />],
+                  (grant.deviceScopes.length > 0 || grant.cancelledBy !== undefined) && [
+                    "Budget",
+                    <Left grant={grant} />,
+                  ],
                   grant.candidates > 0 && ["Candidates for the committee", plural(grant.candidates, "gateway")],
                   ["Expires", <Ends at={grant.expiry} />],
                   ["Given", <From source={grant.source} />],

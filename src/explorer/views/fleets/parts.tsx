@@ -1,5 +1,8 @@
 /** Facts that the pages of a fleet and of a device share. */
+import type { JSX } from "preact";
+
 import { plural, span } from "../../web/format.js";
+import { Link } from "../../web/parts.js";
 import type { Policy } from "./view.js";
 
 export function policyFacts({
@@ -16,4 +19,12 @@ export function policyFacts({
     ["Join methods", joinMethods.join(", ")],
     ["Renewal after expiry", graceSeconds === 0 ? "not possible" : `for ${span(graceSeconds)}`],
   ];
+}
+
+export function tenant(account: string): JSX.Element {
+  return /^0x0+$/.test(account) ? (
+    <span class="quiet">none: grant cancelled</span>
+  ) : (
+    <Link kind="tenant" value={account} />
+  );
 }

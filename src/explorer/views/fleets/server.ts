@@ -18,6 +18,7 @@ import {
   fleetLine,
   fleetTotals,
   forgetFleetsAbove,
+  formerTenants,
   grantLine,
 } from "./table.js";
 import {
@@ -120,7 +121,8 @@ export const view: ViewServer = {
           MOST,
         );
         const refused = countsNow(database, fleetId);
-        return { ...fleetLine(row), ...refused, grant: grantLine(grant), list: batches.map(batchLine) };
+        const former = formerTenants(database, fleetId, MOST);
+        return { ...fleetLine(row), ...refused, grant: grantLine(grant), former, list: batches.map(batchLine) };
       },
     },
     {

@@ -1,4 +1,6 @@
-/** Grants, fleets and batches from their events; they never change. */
+/** Grants, fleets and batches from their events, with cancellations and transfers. */
+import { ZeroAddress } from "ethers";
+
 import { RELEASES } from "../../../base/ledger/release.js";
 import type { Database } from "../../database.js";
 import { field, listOf, numberOf, sourceOf, textOf } from "../../records.js";
@@ -6,13 +8,13 @@ import type { Args } from "../../json.js";
 import type { Source } from "../../lines.js";
 import { splitScopes } from "../../words.js";
 import type { IndexedEvent } from "../../view.js";
-import type { BatchLine, FleetLine, FleetTotals, GrantLine, Policy } from "./view.js";
+import type { BatchLine, FleetLine, FleetTotals, FormerTenant, GrantLine, Policy } from "./view.js";
 
 export const TABLES = `
 CREATE TABLE IF NOT EXISTS grants (
   grantId INTEGER PRIMARY KEY, registrar TEXT NOT NULL, scopes TEXT NOT NULL, indexes INTEGER NOT NULL, candidates INTEGER NOT NULL,
   expiry INTEGER NOT NULL,
-  block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL, remaining INTEGER NOT NULL
+  block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL, remaining INTEGER NOT NULL, cancelledIn INTEGER, cancelledBy TEXT
 );
 CREATE INDEX IF NOT EXISTS grantsByRegistrar ON grants (registrar, grantId);
 CREATE INDEX IF NOT EXISTS grantsByExpiry ON grants (expiry, grantId);
@@ -24,6 +26,10 @@ CREATE TABLE IF NOT EXISTS fleets (
 CREATE INDEX IF NOT EXISTS fleetsByDevices ON fleets (devices, fleetId);
 CREATE INDEX IF NOT EXISTS fleetsByGrant ON fleets (grantId, fleetId);
 CREATE INDEX IF NOT EXISTS fleetsByRegistrar ON fleets (registrar, fleetId);
+CREATE TABLE IF NOT EXISTS fleetChanges (
+  id INTEGER NOT NULL, fleetId INTEGER NOT NULL, formerGrantId INTEGER NOT NULL, formerRegistrar TEXT NOT NULL,
+  block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL, PRIMARY KEY (fleetId, id)
+);
 CREATE TABLE IF NOT EXISTS batches (
   base INTEGER PRIMARY KEY, count INTEGER NOT NULL, fleetId INTEGER NOT NULL, grantId INTEGER NOT NULL, batch INTEGER NOT NULL,
   root TEXT NOT NULL, charged INTEGER NOT NULL, block INTEGER NOT NULL, time INTEGER NOT NULL, hash TEXT NOT NULL,
@@ -35,11 +41,12 @@ CREATE INDEX IF NOT EXISTS batchesByFleet ON batches (fleetId, batch, count);
 
 const JOIN_METHODS = ["identity key", "pre-shared key", "PKCS#10 request", "attestation"];
 
-export function applyToFleets(database: Database, { id, name, args, release, block, time, hash }: IndexedEvent): void {
+export function applyToFleets(database: Database, event: IndexedEvent): void {
+  const { id, name, args, release, block, time, hash } = event;
   switch (name) {
     case "GrantGiven":
       database.run(
-        "INSERT INTO grants VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+        "INSERT INTO grants VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL)",
         numberOf(args, "grantId"),
         textOf(args, "registrar").toLowerCase(),
         JSON.stringify(listOf(args, "scopes")),
@@ -52,6 +59,19 @@ export function applyToFleets(database: Database, { id, name, args, release, blo
         numberOf(args, "indexes"),
       );
       return;
+    case "GrantCancelled": {
+      const grantId = numberOf(args, "grantId");
+      // A move may repeat it.
+      const cancel = "UPDATE grants SET cancelledIn = ?, cancelledBy = ? WHERE grantId = ? AND cancelledIn IS NULL";
+      database.run(cancel, block, hash, grantId);
+      const fleets = database.all<FleetRow>("SELECT * FROM fleets WHERE grantId = ?", grantId);
+      for (const { fleetId } of fleets) changeFleet(database, event, { fleetId, grantId, registrar: ZeroAddress });
+      return;
+    }
+    case "FleetTransferred": {
+      const [fleetId, grantId] = [numberOf(args, "fleetId"), numberOf(args, "grantId")];
+      return changeFleet(database, event, { fleetId, grantId, registrar: textOf(args, "registrar").toLowerCase() });
+    }
     case "FleetRegistered": {
       const grantId = numberOf(args, "grantId");
       const registrar = database.get<{ registrar: string }>(
@@ -99,6 +119,40 @@ export function applyToFleets(database: Database, { id, name, args, release, blo
   }
 }
 
+type Management = Pick<FleetRow, "fleetId" | "grantId" | "registrar">;
+
+/** Keeps the previous grant and registrar, for the fleet's history and for a reorganisation of the chain. */
+function changeFleet(database: Database, { id, block, time, hash }: IndexedEvent, next: Management): void {
+  database.run(
+    `INSERT INTO fleetChanges SELECT ?, fleetId, grantId, registrar, ?, ?, ? FROM fleets
+     WHERE fleetId = ? AND (grantId != ? OR registrar != ?)`,
+    id,
+    block,
+    time,
+    hash,
+    next.fleetId,
+    next.grantId,
+    next.registrar,
+  );
+  setManagement(database, next);
+}
+
+function setManagement(database: Database, { fleetId, grantId, registrar }: Management): void {
+  database.run("UPDATE fleets SET grantId = ?, registrar = ? WHERE fleetId = ?", grantId, registrar, fleetId);
+}
+
+/** Returns the grants and registrars that a fleet had before, the newest first. */
+export function formerTenants(database: Database, fleetId: number, most: number): FormerTenant[] {
+  const rows = database.all<Source & Omit<Management, "fleetId">>(
+    `SELECT formerGrantId AS grantId, formerRegistrar AS registrar, block, time, hash FROM fleetChanges
+     WHERE fleetId = ? AND formerRegistrar != ? ORDER BY id DESC LIMIT ?`,
+    fleetId,
+    ZeroAddress,
+    most,
+  );
+  return rows.map((row) => ({ grantId: row.grantId, registrar: row.registrar, ended: sourceOf(row) }));
+}
+
 interface Sums {
   readonly fleetId: number;
   readonly grantId: number;
@@ -132,7 +186,14 @@ export function forgetFleetsAbove(database: Database, block: number): void {
     block,
   );
   for (const sums of gone) addToSums(database, sums);
-  for (const table of ["grants", "fleets", "batches"]) database.run(`DELETE FROM ${table} WHERE block > ?`, block);
+  const undone = database.all<Management>(
+    "SELECT fleetId, formerGrantId AS grantId, formerRegistrar AS registrar FROM fleetChanges WHERE block > ? ORDER BY id DESC",
+    block,
+  );
+  for (const former of undone) setManagement(database, former);
+  database.run("UPDATE grants SET cancelledIn = NULL, cancelledBy = NULL WHERE cancelledIn > ?", block);
+  for (const table of ["grants", "fleets", "fleetChanges", "batches"])
+    database.run(`DELETE FROM ${table} WHERE block > ?`, block);
 }
 
 export interface GrantRow extends Source {
@@ -144,6 +205,8 @@ export interface GrantRow extends Source {
   readonly expiry: number;
   /** Negative if the last batch was charged less than usual. */
   readonly remaining: number;
+  /** Hash of the transaction. */
+  readonly cancelledBy: string | null;
 }
 
 export interface FleetRow extends Source {
@@ -164,7 +227,7 @@ export interface BatchRow extends Source {
 }
 
 export function grantLine(row: GrantRow): GrantLine {
-  const { grantId, registrar, scopes, indexes, candidates, expiry, remaining } = row;
+  const { grantId, registrar, scopes, indexes, candidates, expiry, remaining, cancelledBy } = row;
   const all = JSON.parse(scopes) as string[];
   return {
     grantId,
@@ -172,9 +235,10 @@ export function grantLine(row: GrantRow): GrantLine {
     scopes: all,
     ...splitScopes(all),
     indexes,
-    left: Math.max(0, remaining),
+    left: cancelledBy === null ? Math.max(0, remaining) : 0,
     candidates,
     expiry,
+    ...(cancelledBy === null ? {} : { cancelledBy }),
     source: sourceOf(row),
   };
 }
@@ -206,10 +270,14 @@ export function fleetTotals(database: Database): FleetTotals {
   };
 }
 
-/** The account that registered a device. */
-export function registrarOfDevice(database: Database, index: number): string | undefined {
+/** The account that managed a device at the time of an event. */
+export function registrarOfDevice(database: Database, index: number, eventId: number): string | undefined {
   const fleetId = batchOfDevice(database, index)?.fleetId ?? 0;
-  return database.get<{ registrar: string }>("SELECT registrar FROM fleets WHERE fleetId = ?", fleetId)?.registrar;
+  const next = "SELECT formerRegistrar FROM fleetChanges WHERE fleetId = ? AND id > ? ORDER BY id LIMIT 1";
+  const former = database.get<{ formerRegistrar: string }>(next, fleetId, eventId)?.formerRegistrar;
+  return (
+    former ?? database.get<{ registrar: string }>("SELECT registrar FROM fleets WHERE fleetId = ?", fleetId)?.registrar
+  );
 }
 
 /** The batch that contains a device. */

@@ -27,6 +27,8 @@ export interface GrantLine {
   readonly candidates: number;
   /** Seconds since 1970. */
   readonly expiry: number;
+  /** The transaction by which the swarm cancelled it. */
+  readonly cancelledBy?: string;
   readonly source: Source;
 }
 
@@ -41,6 +43,7 @@ export interface Policy {
 export interface FleetLine {
   readonly fleetId: number;
   readonly grantId: number;
+  /** Zero while its grant is cancelled. */
   readonly registrar: string;
   readonly policy: Policy;
   readonly devices: number;
@@ -63,8 +66,17 @@ export interface TenantDetail {
   readonly fleets: readonly FleetLine[];
 }
 
+/** A grant under which a fleet was, until a cancellation or a transfer. */
+export interface FormerTenant {
+  readonly grantId: number;
+  readonly registrar: string;
+  readonly ended: Source;
+}
+
 export interface FleetDetail extends FleetLine {
   readonly grant: GrantLine;
+  /** Newest first. */
+  readonly former: readonly FormerTenant[];
   /** Numbers of its devices that are refused. */
   readonly revoked: number;
   readonly held: number;

@@ -7,7 +7,8 @@ import type { ChangeLine, Origin } from "./view.js";
 const ORIGINS: Readonly<Record<Origin, string>> = {
   registrar: "the registrar",
   device: "the device itself",
-  either: "the device or its registrar",
+  proposal: "the validators' operators, or the registrar through another account",
+  either: "the device, its registrar or the validators' operators",
   attestation: "the attestation policy",
   move: "a move of the mesh",
 };

@@ -154,10 +154,11 @@ function originOf(database: Database, row: ChangeRow, by = ""): Pick<ChangeLine,
   // Only holds because of attestation have a reason.
   if (row.kind !== "revoked" && row.reason !== "") return { origin: "attestation" };
   const [first] = entriesOfChange(database, row.id, 1);
-  const registrar = registrarOfDevice(database, WORD_BITS * (first?.word ?? 0));
+  const registrar = registrarOfDevice(database, WORD_BITS * (first?.word ?? 0), row.id);
+  if (row.kind !== "revoked" || by === registrar)
+    return { origin: "registrar", ...(registrar === undefined ? {} : { registrar }) };
   // A device asks only for itself.
-  const isOrdered = row.kind !== "revoked" || row.devices > 1 || by === registrar;
-  if (isOrdered) return { origin: "registrar", ...(registrar === undefined ? {} : { registrar }) };
+  if (row.devices > 1) return { origin: "proposal" };
   const isValidator = database.get("SELECT 1 FROM validators WHERE account = ? LIMIT 1", by) !== undefined;
   return { origin: isValidator ? "device" : "either" };
 }

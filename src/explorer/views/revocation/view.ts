@@ -25,10 +25,11 @@ export interface HeadLine {
 }
 
 /**
- * Who asked for a change. The swarm revokes only for a device's registrar, which sends the transaction itself, or for
- * the device, which hands it to a validator: `either` if another account sent it. `move`: copied from earlier contracts.
+ * Origin of a change, judged by its sender. A registrar sends its transaction itself, and a device hands it to a validator.
+ * From any other account it is a `proposal` of the operators, or `either` if it has one device. `move`: copied from
+ * earlier contracts.
  */
-export type Origin = "registrar" | "device" | "either" | "attestation" | "move";
+export type Origin = "registrar" | "proposal" | "device" | "either" | "attestation" | "move";
 
 export interface ChangeLine {
   readonly id: number;

@@ -111,11 +111,14 @@ type Change = Partial<
 >;
 
 /** Changes of an event; undefined if it does not change a validator. */
-function changeBy({ name, args }: IndexedEvent): Change | undefined {
+function changeBy({ name, args }: IndexedEvent, state: string | undefined): Change | undefined {
   const contact = { endpoint: textOf(args, "endpoint"), scope: textOf(args, "scope"), tlsPin: textOf(args, "tlsPin") };
   switch (name) {
     case "ValidatorAdmitted":
       return { operator: textOf(args, "operator") };
+    case "ValidatorRemoved":
+      // An active one has just begun its exit.
+      return state === "admitted" ? { state: "exited" } : undefined;
     case "ValidatorRegistered":
       return { state: "active", stake: textOf(args, "stake"), ...contact };
     case "ValidatorUpdated":
@@ -137,11 +140,13 @@ function changeBy({ name, args }: IndexedEvent): Change | undefined {
 }
 
 export function applyToValidators(database: Database, event: IndexedEvent): void {
-  const change = event.contract === "registry" ? changeBy(event) : undefined;
-  if (change === undefined) return;
+  if (event.contract !== "registry") return;
   const { id, block, time, hash } = event;
   const account = textOf(event.args, "account").toLowerCase();
-  const before = validatorNow(database, account) ?? {
+  const known = validatorNow(database, account);
+  const change = changeBy(event, known?.state);
+  if (change === undefined) return;
+  const before = known ?? {
     position: id,
     state: "admitted",
     operator: "",

@@ -6,6 +6,7 @@
 import { keccak256 } from "ethers";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
 import { decodeHolders } from "../../core/shard-map.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
@@ -129,7 +130,8 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
     run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, retainSeconds: retentionOf(salt), devices };
     await storeEntries(generator, run);
   } catch (error) {
-    if (error instanceof SwarmkeepError && error.code === "shards-lost") return run;
+    // The ledger accepts any bytes as holders, also from a thief of the previous registrar's key.
+    if (error instanceof Refusal || (error instanceof SwarmkeepError && error.code === "shards-lost")) return run;
     throw error;
   }
   const total = countOf(run);

@@ -38,6 +38,13 @@ export interface TestFleet {
 
 const POLICY: FleetPolicy = { scopes: ["grp:a"], maximumLifetime: 60, quota: 1, joinMethods: 3, graceSeconds: 0 };
 
+/** Applies the events that give a fleet to another registrar, under a new grant. */
+export function transferFleet(projection: Projection, fleetId: number, registrar: string): void {
+  const [apply, grantId] = [applierTo(projection), BigInt(1_000 + projection.grants.size)];
+  apply("fleets", "GrantGiven", { grantId, registrar, scopes: [], indexes: 1n, candidates: 0n, expiry: 1n << 40n });
+  apply("fleets", "FleetTransferred", { fleetId: BigInt(fleetId), grantId, registrar });
+}
+
 /** Applies the events of a fleet's registration. */
 export function registerFleet(projection: Projection, fleet: TestFleet): void {
   const { registrar = `0x${"1".padStart(40, "0")}`, manifestRoot = new Uint8Array(32) } = fleet;

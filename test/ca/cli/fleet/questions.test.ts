@@ -183,7 +183,9 @@ describe("a device on the command line", () => {
     expect(await confirm("SN-0417", "", { isAgreed: true })).to.deep.equal(["done", shown]);
     expect(await confirm("0")).to.deep.equal(["done", shown]);
     expect(await confirm("512")).to.deep.equal(["done", ""]);
-    expect(await confirm("512", "n")).to.deep.equal(["done", ""]);
+    const [code, question] = await confirm("512", "n");
+    expect(code).to.equal("not-confirmed");
+    expect(question).to.contain("about to revoke:\n  device 512");
     const [, line = ""] = await confirm("0", undefined, { json: true });
     expect(JSON.parse(line)).to.have.nested.property("labels[0].serialNumber", "SN-0417");
   });

@@ -17,12 +17,12 @@ import {
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { accountIn } from "../../../../src/ca/node/acme/jws.js";
 import { readHistory } from "../../../../src/ca/node/acme/records/account-history.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { applierTo, transferFleet } from "../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { codeOf } from "../../../errors.js";
 import { NOW } from "../../core/fixtures.js";
-import { BASE } from "../est/est-world.js";
+import { BASE, FLEET } from "../est/est-world.js";
 import { AcmeClient } from "./acme-client.js";
 import { AcmeMesh, DOMAIN, binding } from "./acme-mesh.js";
 import { AcmeUser, send } from "./acme-user.js";
@@ -263,6 +263,15 @@ describe("ACME accounts", function () {
     const { outcome, location, json } = await at(2).register(binding({ index: BASE + 1 }), { contact: [] });
     expect([outcome, location, json["contact"]]).to.deep.equal(["200", at(2).url, contact]);
     expect(await at(3).certificate(NAMES)).to.include("BEGIN CERTIFICATE");
+  });
+
+  it("end when their fleet gets another registrar", async () => {
+    expect((await user.order(NAMES)).outcome).to.equal("201");
+    transferFleet(mesh.world.signingStatus.projection, FLEET, `0x${"12".repeat(20)}`);
+    for (const { outcome, text } of [await user.order(NAMES), await user.register(given)]) {
+      expect([outcome, text.includes("former registrar")]).to.deep.equal(["401 unauthorized", true]);
+    }
+    expect((await computed(given.credential).order(NAMES)).status).to.be.oneOf([401, 403]);
   });
 
   it("of a release work by their URL, and are found after their first order", async () => {

@@ -55,7 +55,7 @@ import type { CertifiedKey } from "../../../../src/base/encoding/certified-key.j
 
 export const BASE = 512;
 export const SCOPE = "grp:city/lamps";
-const FLEET = 1;
+export const FLEET = 1;
 const PERIOD_SECONDS = 3_600;
 export const context = meshContext(meshId, chainId, addresses);
 export const registrar = Wallet.createRandom();

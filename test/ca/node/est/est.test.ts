@@ -540,11 +540,11 @@ describe("one-time codes at a validator", () => {
     expect(await codeOf(book.take(encodeCbor([1, 2, 3]), world.signingStatus, NOW))).to.equal("malformed");
     // The credential of an ACME client would take the place of a code.
     expect(await take([[BASE, "a", "none"]])).to.equal("malformed");
-    expect(book.find(BASE, "a", NOW)).to.equal(undefined);
+    expect(book.find(BASE, "a", NOW, world.signingStatus.projection)).to.equal(undefined);
     expect(await take([code])).to.equal("done");
-    expect(book.find(BASE, "a", NOW)).to.include({ index: BASE, expiry: NOW + 600 });
-    expect(book.find(BASE + 1, "a", NOW), "of another device").to.equal(undefined);
-    expect(book.find(BASE, "a", NOW + 600), "once it has ended").to.equal(undefined);
+    expect(book.find(BASE, "a", NOW, world.signingStatus.projection)).to.include({ index: BASE, expiry: NOW + 600 });
+    expect(book.find(BASE + 1, "a", NOW, world.signingStatus.projection), "of another device").to.equal(undefined);
+    expect(book.find(BASE, "a", NOW + 600, world.signingStatus.projection), "once it has ended").to.equal(undefined);
   });
 
   it("are kept after a restart, and deleted from disk when they have expired; of each device the newest four are valid", async () => {
@@ -554,7 +554,8 @@ describe("one-time codes at a validator", () => {
     for (const [i, name] of names.entries()) {
       await book.take(codesMessage([[BASE, name, first.key]], { expiry: NOW + 600 + i }), world.signingStatus, NOW);
     }
-    const open = (one: CodeBook): string[] => names.filter((name) => one.find(BASE, name, NOW) !== undefined);
+    const open = (one: CodeBook): string[] =>
+      names.filter((name) => one.find(BASE, name, NOW, world.signingStatus.projection) !== undefined);
     expect(open(book)).to.deep.equal(names.slice(1));
     expect(open(await CodeBook.open(folder, context, NOW))).to.have.length(4);
     expect(open(await CodeBook.open(folder, context, NOW + 603))).to.deep.equal(["five"]);
@@ -576,7 +577,9 @@ describe("one-time codes at a validator", () => {
     for (let i = 0; i < 4; i++) await send(i);
     expect(await readdir(folder)).to.have.length(4);
     for (const one of [book, await CodeBook.open(folder, context, NOW)]) {
-      expect(names.filter((name) => one.find(BASE, name, NOW) !== undefined)).to.deep.equal(names.slice(4));
+      expect(
+        names.filter((name) => one.find(BASE, name, NOW, world.signingStatus.projection) !== undefined),
+      ).to.deep.equal(names.slice(4));
     }
   });
 });
@@ -591,7 +594,7 @@ describe("rules on host names at a validator", () => {
 
   it("are accepted from the fleet's registrar, the latest applies, and they are kept after a restart", async () => {
     const folder = await scratchFolder();
-    const book = await RuleBook.ofHostNames(folder, context);
+    const book = await RuleBook.ofHostNames(folder, context, () => world.signingStatus.projection);
     const take = (...message: Parameters<typeof hostNamesMessage>) =>
       codeOf(book.take(hostNamesMessage(...message), { projection: world.signingStatus.projection, now: NOW }));
     const [first, second] = [
@@ -605,7 +608,9 @@ describe("rules on host names at a validator", () => {
     expect(await take(second, { issued: NOW + 1 })).to.equal("done");
     expect(await take(first)).to.equal("done");
     expect(book.find(1)?.rule, "an older one changes nothing").to.deep.include(second);
-    expect((await RuleBook.ofHostNames(folder, context)).find(1)).to.deep.equal(book.find(1));
+    expect((await RuleBook.ofHostNames(folder, context, () => world.signingStatus.projection)).find(1)).to.deep.equal(
+      book.find(1),
+    );
   });
 });
 

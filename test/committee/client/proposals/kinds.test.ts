@@ -61,7 +61,7 @@ async function proposals(mesh: Mesh) {
 function fileOf(kind: AnyProposalKind): string {
   const name = kind.fileName.replace(".json", "");
   const fields: Record<string, unknown> = { kind: `swarmkeep-${name}/1` };
-  const values: readonly unknown[] = [word(7), `0x${"11".repeat(20)}`, 7, ["grp:city"]];
+  const values: readonly unknown[] = [word(7), `0x${"11".repeat(20)}`, 7, ["grp:city"], [7], ["7"], "superseded"];
   for (;;) {
     const text = JSON.stringify(fields);
     try {

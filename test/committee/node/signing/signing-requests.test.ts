@@ -195,7 +195,7 @@ describe("a validator signs or accepts", () => {
     const { signingStatus } = world();
     const scratch = await scratchFolder();
     const sealer = await openSealer(join(scratch, "kdf.json"), "a passphrase of a test", LIGHT_KDF);
-    const store = await PskStore.open(scratch, sealer, context);
+    const store = await PskStore.open(scratch, sealer, context, signingStatus.projection);
     const message = (by: typeof registrar, index: number, expiry = NOW + 60): Uint8Array => {
       const keys = [{ index, key: new Uint8Array(32).fill(5) }];
       const fields = { fleetId: 1, keysHash: keccak_256(encodeKeyList(keys)), expiry };
@@ -239,14 +239,16 @@ describe("a validator signs or accepts", () => {
     const outcomes = new Set<string>();
     for (const order of [messages, messages.toReversed()]) {
       for (const name of await readdir(scratch)) if (name.endsWith(".sealed")) await rm(join(scratch, name));
-      const store = await PskStore.open(scratch, sealer, context);
+      const store = await PskStore.open(scratch, sealer, context, signingStatus.projection);
       for (const body of order) await store.take(body, signingStatus, NOW);
       await store.take(messages[0] as Uint8Array, signingStatus, NOW);
       const [three, ...rest] = keysOf(store);
       expect(three).to.be.oneOf([3, 4]);
       expect(rest).to.deep.equal([1, 5]);
       expect(await files()).to.equal(3);
-      expect(keysOf(await PskStore.open(scratch, sealer, context))).to.deep.equal(keysOf(store));
+      expect(keysOf(await PskStore.open(scratch, sealer, context, signingStatus.projection))).to.deep.equal(
+        keysOf(store),
+      );
       outcomes.add(String(three));
     }
     expect(outcomes.size).to.equal(1);

@@ -3,7 +3,7 @@ import { HttpError } from "../../../../base/net/error-body.js";
 import type { Quorum } from "../../../../base/statements/quorum.js";
 import { RECORD_KIND, RECORD_LIMITS } from "../../../core/acme/records.js";
 import type { GrantChecks } from "../grants.js";
-import { type History, grantsOf, readHistory } from "./account-history.js";
+import { type History, grantsOf, isOrphaned, readHistory } from "./account-history.js";
 import { mergeHistories } from "./account-merging.js";
 import { type Room, Shelf, digestOf } from "./shelf.js";
 
@@ -59,8 +59,10 @@ export class AccountBook extends Shelf<History> {
 
   /** Whether no request of the account can have an effect any more, so that its keys need not be remembered. */
   #isOver(history: History): boolean {
-    const { bitmap } = this.#checks().projection;
-    return grantsOf(history).every(({ index }) => bitmap.isRevoked(index));
+    const checks = this.#checks();
+    return (
+      grantsOf(history).every(({ index }) => checks.projection.bitmap.isRevoked(index)) || isOrphaned(history, checks)
+    );
   }
 
   /** @param isOwed lifts the limit on bytes, as a deactivation does */

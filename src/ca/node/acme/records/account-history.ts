@@ -12,7 +12,7 @@ import {
   encodeAccountRecord,
 } from "../../../core/acme/records.js";
 import { contactsOf } from "../contacts.js";
-import { type Grant, type GrantChecks, credentialIn, expectGrant, grantOf } from "../grants.js";
+import { type Grant, type GrantChecks, credentialIn, expectGrant, grantOf, isOfFormerRegistrar } from "../grants.js";
 import {
   type Jws,
   accountIn,
@@ -168,6 +168,11 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
 export function stepsAt(changes: readonly Change[], position: number): Change[] {
   const steps = changes.filter((one) => one.position === position && one.next !== undefined);
   return steps.filter((one, i) => steps.findIndex(({ next }) => next === one.next) === i);
+}
+
+/** Whether a former registrar has given one of its credentials. Members then refuse the account, and its record. */
+export function isOrphaned(history: History, checks: GrantChecks): boolean {
+  return grantsOf(history).some((grant) => isOfFormerRegistrar(grant, checks));
 }
 
 /** Returns all credentials that an account has had. */

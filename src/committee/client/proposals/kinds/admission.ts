@@ -1,6 +1,7 @@
 /** Admissions: an account may register as a validator. */
 import { when } from "../../../../base/statements/time.js";
 import { parseMember } from "../../mesh/genesis.js";
+import { expectAdmissible } from "../../validators/seats.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface AdmissionFields {
@@ -44,6 +45,7 @@ export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOpt
     `  in mesh   ${meshId}, chain ${chainId}, validator registry ${registry}`,
     "With a stake it can get a seat in the committee, and so a share of the group keys.",
   ],
+  expectCurrent: (ledger, { account, operator }) => expectAdmissible(ledger, account, operator),
   call: ({ account, operator, expiry }) => ({
     method: "admit",
     values: [account, operator, expiry],

@@ -51,7 +51,6 @@ export const ATTESTED_VALIDATORS = new ProposalKind<
     if ((options.fleet === undefined) !== (options.none === true))
       throw optionMissing(NAME, "either --fleet or --none");
     const fleetId = BigInt(options.fleet === undefined ? 0 : parseCount(options.fleet, "--fleet", MAXIMUM, 1));
-    await expectPossible(ledger, fleetId);
     return { fleetId, decision: (await logOf(ledger).decisions()) + 1n, expiry: expiryOf(options) };
   },
   read: (file) => ({

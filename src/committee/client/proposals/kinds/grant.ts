@@ -10,10 +10,11 @@ import { meshNames } from "../../../../ca/client/names/mesh-names.js";
 import { expectGrantable, nameSpaceOfScope, scopeOfNameSpace } from "../../../../ca/core/names/name-grants.js";
 import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import { parseAddress } from "../../../../base/ledger/address.js";
+import { GRANT_COUNTING } from "../../../../base/ledger/release.js";
 import { checkedScope, parseCount } from "../../../../base/runtime/option-values.js";
 import { isScope } from "../../../../base/statements/scope.js";
 import { when } from "../../../../base/statements/time.js";
-import { type MeshLedger, withLedger } from "../../ledger.js";
+import type { MeshLedger } from "../../ledger.js";
 import { badStatement } from "../proposal-fields.js";
 import { type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
@@ -71,7 +72,10 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       ["--registrar <address>", "account of the registrar"],
       ["--scope <scope...>", "scopes, such as geo:u33d or grp:plant/line-2"],
       ["--domain <name...>", "DNS domains and IP ranges that the root CA permits; alone, it needs no --indexes"],
-      ["--indexes <number>", "number of devices that it may register"],
+      [
+        "--indexes <number>",
+        "number of devices that it may register; contracts of release 2 count each batch as a multiple of 256",
+      ],
       [
         "--gateway-candidates <number>",
         "number of gateways among them that may become candidates for the committee",
@@ -80,7 +84,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       ["--lifetime <time>", "period in which it may register them, and has the names", "365d"],
     ],
   },
-  async propose(ledger, options) {
+  propose(_, options) {
     const { scope = [], domain = [], gatewayCandidates } = options;
     // The ledger has no grant without an index.
     const { indexes = scope.length === 0 ? "1" : undefined } = options;
@@ -96,7 +100,6 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       });
     }
     const registrar = parseAddress(options.registrar, "--registrar");
-    await expectNamesFree(ledger, { registrar, scopes });
     return {
       registrar,
       scopes,
@@ -137,11 +140,14 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
     ];
   },
   expectCurrent: expectNamesFree,
-  async changes(grant, mesh) {
-    if (namesIn(grant.scopes).length === 0) return [];
-    await withLedger(mesh, (ledger) => expectNamesFree(ledger, grant));
-    return ["The root CA permits these names, and no other registrar has one of them."];
-  },
+  notes: async (ledger, { scopes }) => [
+    ...(namesIn(scopes).length === 0
+      ? []
+      : ["The root CA permits these names, and no other registrar has one of them."]),
+    ...(namesIn(scopes).length === scopes.length
+      ? []
+      : [`At these contracts, ${GRANT_COUNTING[await ledger.release()]}.`]),
+  ],
   call: ({ registrar, scopes, indexes, candidates, expiry, salt }) => ({
     method: "giveGrant",
     values: [{ registrar, scopes: [...scopes], indexes, candidates, expiry, salt }],

@@ -11,6 +11,7 @@ import {
 } from "../../../../base/statements/quorum.js";
 import { when } from "../../../../base/statements/time.js";
 import type { MeshLedger } from "../../ledger.js";
+import { weightedCandidates } from "../../validators/seats.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
 
 interface ResizeFields {
@@ -48,7 +49,6 @@ export const RESIZE = new ProposalKind<"Resize" | "CommitteeResize", ResizeField
   async propose(ledger, options) {
     if (options.seats === undefined) throw optionMissing("resize", "--seats");
     const seats = parseCount(options.seats, "--seats", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
-    await expectPossible(ledger, seats);
     return { seats: BigInt(seats), decision: await nextDecision(ledger), expiry: expiryOf(options) };
   },
   read: (file, version) => ({
@@ -106,16 +106,4 @@ async function expectPossible({ contracts }: MeshLedger, seats: number): Promise
       details: { seats, candidates },
     },
   );
-}
-
-/** Returns the number of candidates that can be drawn next, counted up to `enough`. */
-async function weightedCandidates({ registry, rotation }: MeshLedger["contracts"], enough: number): Promise<number> {
-  const count = Number(await registry.candidateCount());
-  let found = 0;
-  for (let from = 0; from < count && found < enough; from += MAXIMUM_COMMITTEE) {
-    const ranks = Array.from({ length: Math.min(MAXIMUM_COMMITTEE, count - from) }, (_, i) => from + i);
-    const weights = await Promise.all(ranks.map((rank) => rotation.currentWeightOf(rank)));
-    found += weights.filter(({ weight }) => weight > 0n).length;
-  }
-  return found;
 }

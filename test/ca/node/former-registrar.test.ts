@@ -1,0 +1,102 @@
+/** Messages of a registrar that validators have stored, after its fleet has changed hands. It may have been a thief. */
+import { join } from "node:path";
+
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { expect } from "chai";
+import { Wallet, getBytes } from "ethers";
+
+import { Projection } from "../../../src/base/ledger/projection.js";
+import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
+import { statementDigest } from "../../../src/base/statements/eip712.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../../src/ca/core/issuer/fleet-issuer.js";
+import { encodeKeyList, encodePreSharedKeys } from "../../../src/ca/core/messages.js";
+import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
+import { CodeBook } from "../../../src/ca/node/est/code-book.js";
+import { RuleBook } from "../../../src/ca/node/est/rule-book.js";
+import { FleetIssuers } from "../../../src/ca/node/issuer/fleet-issuers.js";
+import { PskStore } from "../../../src/ca/node/issuing/psk-store.js";
+import { SigningStatus } from "../../../src/committee/node/signing-status.js";
+import { applierTo, registerFleet, transferFleet } from "../../base/ledger/support/events.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { codeOf } from "../../errors.js";
+import { NOW, p256Holder } from "../core/fixtures.js";
+import { BASE, FLEET, codesMessage, context, hostNamesMessage } from "./est/est-world.js";
+
+const [thief, heir] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
+const sign = (by: Wallet, digest: Uint8Array): Uint8Array => getBytes(by.signingKey.sign(digest).serialized);
+
+describe("a former registrar's", () => {
+  let projection: Projection;
+  let status: SigningStatus;
+  let folder: string;
+  const cancel = (): void => applierTo(projection)("fleets", "GrantCancelled", { grantId: BigInt(FLEET) });
+  const transfer = (): void => transferFleet(projection, FLEET, heir.address);
+
+  beforeEach(async () => {
+    projection = new Projection();
+    registerFleet(projection, { fleetId: FLEET, base: BASE, count: 4, registrar: thief.address });
+    [status, folder] = [new SigningStatus(projection), await scratchFolder()];
+  });
+  after(removeScratchFolders);
+
+  it("codes enrol nobody, and displace no code of the next one, also after a restart", async () => {
+    const { key } = p256Holder("device");
+    const book = await CodeBook.open(folder, context, NOW);
+    for (const name of ["a", "b", "c", "d"]) {
+      const codes = [BASE, BASE + 1].map((index) => [index, name, key] as const);
+      await book.take(codesMessage(codes, { by: thief, expiry: NOW + 9_000 }), status, NOW);
+    }
+    const valid = (one: CodeBook): string[] => ["a", "own"].filter((name) => one.find(BASE, name, NOW, projection));
+    expect(valid(book)).to.deep.equal(["a"]);
+    cancel();
+    expect(valid(book)).to.deep.equal([]);
+    transfer();
+    await book.take(codesMessage([[BASE, "own", key]], { by: heir }), status, NOW);
+    expect([valid(book), valid(await CodeBook.open(folder, context, NOW))]).to.deep.equal([["own"], ["own"]]);
+  });
+
+  it("channel keys open no channel, whatever their expiry", async () => {
+    const sealer = await openSealer(join(folder, "kdf.json"), "a passphrase of a test", LIGHT_KDF);
+    const message = (by: Wallet, fill: number, expiry: number): Uint8Array => {
+      const keys = [{ index: BASE, key: new Uint8Array(32).fill(fill) }];
+      const values = { fleetId: FLEET, keysHash: keccak_256(encodeKeyList(keys)), expiry };
+      const signature = sign(by, statementDigest(context.separators.fleets, "PreSharedKeys", values));
+      return encodePreSharedKeys({ fleetId: FLEET, expiry, keys, signature });
+    };
+    const open = (): Promise<PskStore> => PskStore.open(folder, sealer, context, projection);
+    const keyIn = (one: PskStore) => one.find(preSharedKeyIdentity(context.meshId, BASE))?.[0];
+    const store = await open();
+    await store.take(message(thief, 1, 2 * NOW), status, NOW);
+    expect(keyIn(store)).to.equal(1);
+    transfer();
+    expect(keyIn(store)).to.equal(undefined);
+    expect(await codeOf(store.take(message(thief, 1, 2 * NOW), status, NOW))).to.equal("not-registrar");
+    await store.take(message(heir, 2, NOW + 60), status, NOW);
+    expect([keyIn(store), keyIn(await open())]).to.deep.equal([2, 2]);
+  });
+
+  it("rule on host names ends, and gives way to one with an earlier time", async () => {
+    const book = await RuleBook.ofHostNames(folder, context, () => projection);
+    const take = (by: Wallet, issued: number) =>
+      book.take(hostNamesMessage({ allowed: [], dropsOthers: true }, { by, issued }), { projection, now: NOW });
+    await take(thief, NOW + 60);
+    transfer();
+    expect(book.find(FLEET)).to.equal(undefined);
+    await take(heir, NOW);
+    expect(book.find(FLEET)?.rule.issued).to.equal(NOW);
+  });
+
+  it("choice of issuer is dropped, also from the disk", async () => {
+    const separator = context.separators.fleets;
+    const open = () =>
+      FleetIssuers.open({ path: join(folder, "issuers"), separator, projection, nowSeconds: () => NOW });
+    const choice = { fleetId: FLEET, issued: NOW, issuer: "p256", uriName: false } as const;
+    const book = await open();
+    await book.take(encodeFleetIssuer({ ...choice, signature: sign(thief, fleetIssuerDigest(separator, choice)) }));
+    await book.dropFormer();
+    expect(book.ofDevice(BASE)?.issuer).to.equal("p256");
+    transfer();
+    await book.dropFormer();
+    expect([book.ofDevice(BASE), (await open()).ofDevice(BASE)]).to.deep.equal([undefined, undefined]);
+  });
+});
