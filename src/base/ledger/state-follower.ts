@@ -216,7 +216,7 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
       try {
         differs = await stateDifference({ ...this.#options, attestationLog: mesh.attestationLog, maximumWords }, block);
       } catch (error) {
-        if (!isPassing(error)) throw error;
+        if (!isWorthRepeating(error)) throw error;
         this.#report(error, block);
         return false;
       }
@@ -262,6 +262,11 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
   }
 }
 
+/** An invalid proof keeps a validator silent, as at any other time, and the next block may have a valid one. */
+function isWorthRepeating(error: unknown): boolean {
+  return isPassing(error) || (error instanceof LedgerError && error.code === "bad-proof");
+}
+
 function unusable(cause: unknown): Unusable {
   return new Unusable((cause as Error).message, { cause });
 }
@@ -277,7 +282,7 @@ export interface ReadState {
 export async function readState(options: Omit<StateOptions, "onHealth" | "signal">): Promise<ReadState> {
   const stop = new AbortController();
   const onHealth = ({ error }: FollowerHealth): void => {
-    if (isPassing(error) && error?.code !== "rate-limited") stop.abort(error);
+    if (isWorthRepeating(error) && error?.code !== "rate-limited") stop.abort(error);
   };
   const follower = new StateFollower({ ...options, onHealth, signal: stop.signal });
   for await (const { through, upToDate } of follower) {

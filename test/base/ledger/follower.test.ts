@@ -20,6 +20,37 @@ interface Setup {
   take(count: number): Promise<{ events: number[]; cursor: Cursor; batches: Batch<number>[] }>;
 }
 
+describe("a catch-up of five years of 2 s blocks", () => {
+  it("looks at the finalised block at its beginning and its end, lets ranges grow, and stops at a multiple of its stride", async () => {
+    const last = 78_840_100;
+    const header = (number: number) => ({ number, hash: `h${number}`, parentHash: `h${number - 1}` });
+    let [looks, next] = [0, 1];
+    const follower = new Follower({
+      source: {
+        endpoints: [],
+        finalised: async () => (looks++, header(last)),
+        block: async (n: number) => header(n),
+      } as never,
+      async logs(from, to) {
+        expect(from).to.equal(next);
+        next = to + 1;
+        return [];
+      },
+      cursor: { number: 0 },
+      decode: keyOf,
+      stride: 256,
+    });
+    const ends: number[] = [];
+    for await (const { through, upToDate } of follower) {
+      ends.push(through.number);
+      if (upToDate) break;
+    }
+    expect(looks).to.equal(2);
+    expect(ends).to.have.length.below(100);
+    expect(ends.slice(-2)).to.deep.equal([last - (last % 256), last]);
+  });
+});
+
 describe("ledger follower", () => {
   let chain: TestChain;
   let recorder: Recorder;

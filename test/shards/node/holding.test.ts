@@ -96,6 +96,16 @@ describe("shards accepted by a holder", () => {
     expect(kept).to.have.lengthOf(65).and.to.include("1-0-1").and.to.include("1-70-1").and.to.not.include("1-6-1");
   });
 
+  it("are deleted and refused if their version ended so long ago that the ledger's state has dropped it", async () => {
+    await take({ fleetId: 1, subject: 0, version: 1, shards: [row(3)] });
+    for (const version of [1, 2, 3]) rotate(1, version);
+    book.prune({ time: NOW + 31 * 86_400, block: 0, officesFrom: 0 });
+    expect(book.version(1n, 0n, 1)).to.equal(undefined);
+    expect(await holding.deleteExpired()).to.deep.equal(["1-0-1"]);
+    expect(await take({ fleetId: 1, subject: 0, version: 1, shards: [row(3)] })).not.to.equal("taken");
+    expect(await take({ fleetId: 1, subject: 0, version: 7, shards: [row(3)] })).to.equal("taken");
+  });
+
   it("are limited to the registrar's share", async () => {
     const large = Array.from({ length: 4 }, (_, i) => row(300, new Uint8Array(32).fill(i), 8_000));
     expect(await take({ fleetId: 2, subject: 0, version: 1, shards: large })).to.equal("taken");
