@@ -49,7 +49,11 @@ export const VALIDATOR = {
   scope: ["scope", REQUIRED, "location, such as `geo:u33` or `grp:city/north`"],
   stakeWei: ["digits as text", "the mesh's minimum", "stake of its registration"],
   maximumFeeGwei: ["number", 500, "highest price for a unit of gas, 1 to 1,000,000"],
-  postEvery: ["number", 1, "posts every n-th scheduled revocation head to the ledger; 0 for none"],
+  postEvery: [
+    "number or `auto`",
+    1,
+    "posts every n-th scheduled revocation head to the ledger; 0 for none. `validator init` writes `auto` for a new validator",
+  ],
   sidePort: ["number", NONE, "loopback port of `/health` and `/metrics`; 0 for any free one"],
   crlListen: [ADDRESS, NONE, "address for revocation lists over plain HTTP"],
   estListen: [ADDRESS, NONE, "address for EST and ACME"],
