@@ -16,6 +16,7 @@ export * from "../base/encoding/cose-key.js";
 export * from "../ca/core/certificate.js";
 export * from "../ca/core/drl-tree.js";
 export * from "../ca/core/drl.js";
+export { type GraceUsed, MAXIMUM_GRACE_SECONDS } from "../ca/core/grace.js";
 export * from "../ca/core/head-memory.js";
 export * from "../ca/core/presentation.js";
 export * from "../ca/core/verify.js";

@@ -28,8 +28,9 @@ import {
   nowSeconds,
   readObject,
 } from "../../cli/shared/trust.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
-interface VerifyOptions extends TrustOptions {
+interface VerifyOptions extends TrustOptions, GraceOption {
   readonly challenge?: string;
   readonly audience?: string;
   readonly scope?: string;
@@ -62,6 +63,7 @@ export function register(group: Command): void {
     .option("--exact-scope", "require exactly this scope")
     .option("--proof <file>", "revocation proof of a certificate; a presentation contains its own")
     .option("--no-revocation", "verify a certificate without a revocation proof: a revoked one is accepted")
+    .addOption(graceOption())
     .action(
       action<VerifyOptions>(async (context, options, file) => {
         const encoded = await readObject(file as string);
@@ -114,11 +116,12 @@ function judgePresentation(encoded: Uint8Array, { trust, checks, memory }: Comma
     scope: checkedScope(needed(options.scope, "--scope", "a certificate is valid within its scope only")),
     scopeRule: options.exactScope === true ? "equal" : "overlap",
     now: nowSeconds(),
+    graceSeconds: graceOf(options),
     memory,
     checks,
   });
   if (!result.accepted) throw result.refusal;
-  return { ...describeCertificate(result), head: describeHead(result.head) };
+  return { ...describeCertificate(result), head: describeHead(result.head), ...describeGrace(result.grace) };
 }
 
 /** Verifies a device's X.509 certificate. Possession of its key is proven by TLS, not here. */
@@ -156,7 +159,7 @@ async function judgeRevocation(index: number, { trust, checks, memory }: Command
     "--no-revocation",
   );
   const proof = decodeDrlProof(await readObject(file));
-  verifyDrlHead(proof, trust, nowSeconds(), memory, checks);
+  const grace = verifyDrlHead(proof, trust, nowSeconds(), memory, checks, graceOf(options));
   checkNotRevoked(proof, index);
-  return { head: describeHead(proof.head), possession: "not proven" };
+  return { head: describeHead(proof.head), ...describeGrace(grace), possession: "not proven" };
 }

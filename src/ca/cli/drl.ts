@@ -16,6 +16,7 @@ import { describeHead, describeProof } from "../../cli/shared/describe-objects.j
 import { collectValidator, parseAlgorithm } from "../../cli/shared/options.js";
 import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../../cli/shared/trust.js";
 import { fetchProof } from "./fetch-proof.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
 interface ProofOptions extends TrustOptions {
   readonly device?: string;
@@ -36,18 +37,19 @@ export function register(group: Command): void {
   withTrustOptions(group.command("show"))
     .description("show the newest head of the revocation list, or the one in a file")
     .argument("[file]", "a head as a validator returns it; - is the standard input")
+    .addOption(graceOption())
     .action(
-      action<TrustOptions>(async (context, options, file) => {
+      action<TrustOptions & GraceOption>(async (context, options, file) => {
         const { trust, checks, memory, endpoints } = await commandTrust(context, options);
+        const graceSeconds = graceOf(options);
         const read = (body: Uint8Array) => {
           const signed = decodeSignedDrlHead(body);
           const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
-          verifyDrlHead(bls, trust, nowSeconds(), memory, checks);
-          return signed;
+          return { head: signed.head, grace: verifyDrlHead(bls, trust, nowSeconds(), memory, checks, graceSeconds) };
         };
-        const { head } =
+        const { head, grace } =
           file === undefined ? await fetchFromAny(endpoints, CA_PATH.drlHead, read) : read(await readObject(file));
-        context.print(describeHead(head));
+        context.print({ ...describeHead(head), ...describeGrace(grace) });
       }),
     );
 

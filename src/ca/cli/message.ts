@@ -26,6 +26,7 @@ import { interruptible } from "./device/device.js";
 import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "./device/nearby.js";
 import { withTrustOptions } from "./drl.js";
 import { fetchNewestProof } from "./fetch-proof.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
 interface SignOptions extends DiscoverOptions {
   readonly audience: string;
@@ -33,7 +34,7 @@ interface SignOptions extends DiscoverOptions {
   readonly out?: string;
 }
 
-interface VerifyOptions extends TrustOptions {
+interface VerifyOptions extends TrustOptions, GraceOption {
   readonly audience: string;
   readonly scope: string;
   readonly exactScope?: boolean;
@@ -63,6 +64,7 @@ export function register(group: Command): void {
     .option("--received-at <date>", "when it arrived by your own clock, such as 2027-01-15T08:00:00Z; by default now")
     .option("--max-age <time>", "longest time from signing to receipt", "24h")
     .option("--proof <file>", "revocation proof of the device, in place of that in the message")
+    .addOption(graceOption())
     .option("--out <file>", "write the content of an accepted message to this file")
     .action(action(verify));
 }
@@ -94,6 +96,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
     scopeRule: options.exactScope === true ? "equal" : "overlap",
     receivedAt: options.receivedAt === undefined ? undefined : timeOfReceipt(options.receivedAt),
     maximumAgeSeconds: parseDuration(options.maxAge, "--max-age"),
+    graceSeconds: graceOf(options),
   } as const;
   const message = await readObject(file, MAXIMUM_MESSAGE_FILE);
   const setting = await commandTrust(context, options);
@@ -107,7 +110,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
   if (!result.accepted) throw result.refusal;
   const { content, replayKey, head } = result;
   if (options.out !== undefined) await writeOutput(options.out, content);
-  const facts = { ...describeMessage(result), replayKey, ...describeCertificate(result), head: describeHead(head) };
+  const facts = { ...describeMessage(result), replayKey, ...describeCertificate(result), head: describeHead(head), ...describeGrace(result.grace) };
   context.print({ accepted: true, ...facts, content }, `accepted\n${describe(facts, "  ")}`);
 }
 

@@ -16,6 +16,7 @@ import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type GroupKeys, type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
 import { when } from "../../base/statements/time.js";
 import { type FormerKeys, isHandover } from "../../committee/core/succession.js";
+import { type GraceUsed, checkedGrace, graceUsed } from "./grace.js";
 
 /** Devices in a word of the list. */
 export const WORD_BITS = 256;
@@ -243,7 +244,9 @@ function countsUnder(
 /**
  * Checks a head's validity, its order after earlier ones, and its signature; then stores it.
  * @param clock seconds since 1970, or undefined on a device without a clock
- * @throws Refusal `head-stale`, `head-future`, `head-rollback` or `bad-signature`
+ * @param graceSeconds for which an expired head is accepted, at most a day
+ * @returns a report if the head has expired
+ * @throws Refusal `head-stale`, `head-future`, `head-rollback` or `bad-signature`; SwarmkeepError `bad-grace`
  * @example
  * ```ts
  * const memory = new HeadMemory(undefined, () => undefined);
@@ -257,10 +260,12 @@ export function verifyDrlHead(
   clock: number | undefined,
   memory: HeadMemory,
   checks: SignatureChecks,
-): void {
+  graceSeconds = 0,
+): GraceUsed | undefined {
   const now = memory.lowerBound(clock);
+  const grace = graceUsed(head.expires, now, checkedGrace(graceSeconds));
   // This form of the comparison also refuses NaN.
-  if (now !== undefined && !(now < head.expires)) {
+  if (now !== undefined && !(now < head.expires + graceSeconds)) {
     throw new Refusal("head-stale", `the head expired at ${when(head.expires)}, and the current time is ${when(now)}`);
   }
   if (clock !== undefined && !(head.issued <= clock + CLOCK_SKEW_SECONDS)) {
@@ -274,7 +279,7 @@ export function verifyDrlHead(
   const signers = countsUnder(former, head, clock) ? [trust.keys, former.keys] : [trust.keys];
   const digest = drlHeadDigest(head, trust.revocations);
   const statements = signers.map(({ bls, ed25519 }) => concatBytes(digest, bls, ed25519, signature));
-  if (statements.some((statement) => memory.isVerified(statement))) return;
+  if (statements.some((statement) => memory.isVerified(statement))) return grace;
   const message = drlHeadToSign(algorithm, head, trust);
   const by = signers.findIndex((keys) => verifyByGroup(algorithm, keys, message, signature, checks));
   const statement = statements[by];
@@ -285,4 +290,5 @@ export function verifyDrlHead(
     );
   }
   memory.remember(head, statement);
+  return grace;
 }

@@ -19,11 +19,12 @@ import {
   checkCertificateSignature,
   decodeCertificate,
 } from "./certificate.js";
-import { type DrlHead, type HeadTrust, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "./drl.js";
+import { type HeadTrust, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "./drl.js";
 import { HeadMemory } from "./head-memory.js";
 import { type ScopeRequirement, checkScope } from "./required-scope.js";
 import { type MessageClaims, type SignedMessage, decodeSignedMessage, messageToSign } from "./signed-message.js";
 import type { Accepted, Refused } from "./verify.js";
+import { checkedGrace } from "./grace.js";
 
 /** Default of `maximumAgeSeconds`. */
 export const DEFAULT_MESSAGE_AGE_SECONDS = 86_400;
@@ -45,6 +46,11 @@ export interface MessageVerification extends ScopeRequirement {
   readonly maximumAgeSeconds?: number | undefined;
   /** The verifier's own revocation proof for the device, which replaces the message's. It may be newer than the receipt. */
   readonly drlProof?: Uint8Array | undefined;
+  /**
+   * Seconds, at most a day, for which an expired revocation head is accepted, counted up to the receipt;
+   * 0 by default. Revocations since that head are not seen. Certificates get no grace.
+   */
+  readonly graceSeconds?: number | undefined;
   readonly checks: SignatureChecks;
 }
 
@@ -100,12 +106,12 @@ function judge(request: MessageVerification, receivedAt: number): AcceptedMessag
   checkSigner(message, certificate, request);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
   checkTime(message, certificate, receivedAt, maximumAgeSeconds);
-  const head = checkRevocation(request.drlProof ?? message.drlProof, certificate.index, receivedAt, request);
+  const revocation = checkRevocation(request.drlProof ?? message.drlProof, certificate.index, receivedAt, request);
 
   const { algorithm: _algorithm, signature: _signature, payload: _payload, ...fields } = certificate;
   const { content, audience, signedAt, id } = message;
   const replayKey = `${certificate.index}-${bytesToHex(id)}`;
-  return { accepted: true, ...fields, head, content, audience, signedAt, id, replayKey };
+  return { accepted: true, ...fields, ...revocation, content, audience, signedAt, id, replayKey };
 }
 
 function checkSigner(message: SignedMessage, { serial, key }: Certificate, request: MessageVerification): void {
@@ -153,12 +159,12 @@ function checkRevocation(
   encoded: Uint8Array | undefined,
   index: number,
   receivedAt: number,
-  { trust, now, checks }: MessageVerification,
-): DrlHead {
+  { trust, now, checks, graceSeconds }: MessageVerification,
+): Pick<Accepted, "head" | "grace"> {
   if (encoded === undefined) throw new Refusal("proof-missing", `there is no revocation proof for device ${index}`);
   const proof = decodeDrlProof(encoded);
   const { issued, expires } = proof.head;
-  if (expires <= receivedAt) {
+  if (expires + checkedGrace(graceSeconds) <= receivedAt) {
     const problem = `the revocation proof of device ${index} expired at ${when(expires)}, before the message's receipt at ${when(receivedAt)}`;
     throw new Refusal("head-stale", problem, {
       advice:
@@ -167,7 +173,7 @@ function checkRevocation(
   }
   // A queue has messages in any order, so a head is not compared with those of other messages.
   const memory = new HeadMemory(undefined, () => undefined);
-  verifyDrlHead(proof, trust, Math.max(receivedAt, Math.min(issued, now)), memory, checks);
+  const grace = verifyDrlHead(proof, trust, Math.max(receivedAt, Math.min(issued, now)), memory, checks, graceSeconds);
   checkNotRevoked(proof, index);
-  return proof.head;
+  return { head: proof.head, ...(grace && { grace }) };
 }

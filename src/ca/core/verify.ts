@@ -16,6 +16,7 @@ import { type ScopeRequirement, checkScope } from "./required-scope.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
+import type { GraceUsed } from "./grace.js";
 
 export interface VerificationRequest extends ScopeRequirement {
   /** A verified trust bundle (`verifyBundle`), or the same data from another source. */
@@ -29,6 +30,11 @@ export interface VerificationRequest extends ScopeRequirement {
    * Seconds since 1970; undefined on a device without a clock, which then uses the time of the newest revocation head.
    */
   readonly now: number | undefined;
+  /**
+   * Seconds, at most a day, for which an expired revocation head is accepted, as it has to be while the chain is away;
+   * 0 by default. Revocations since that head are not seen. Certificates get no grace.
+   */
+  readonly graceSeconds?: number | undefined;
   readonly memory: HeadMemory;
   readonly checks: SignatureChecks;
 }
@@ -38,6 +44,8 @@ export interface Accepted extends CertificateFields {
   readonly accepted: true;
   /** The revocation head under which it was accepted. */
   readonly head: DrlHead;
+  /** Set only if that head had expired. */
+  readonly grace?: GraceUsed;
 }
 
 export interface Refused {
@@ -47,7 +55,7 @@ export interface Refused {
 
 /**
  * Verifies a presentation with at most three signature checks. Any input gives either the device's data or a refusal.
- * @throws only errors of `memory` when it cannot store a newer head
+ * @throws only `bad-grace`, and errors of `memory` when it cannot store a newer head
  * @example
  * ```ts
  * const memory = new HeadMemory(undefined, () => undefined);
@@ -79,12 +87,12 @@ function judge(request: VerificationRequest): Accepted {
 
   checkAnswerSignature(answer, certificate.key, trust.externalAad, checks.device);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
-  verifyDrlHead(proof, trust, now, memory, checks);
+  const grace = verifyDrlHead(proof, trust, now, memory, checks, request.graceSeconds);
   if (now === undefined) checkValidity({ ...certificate, notBefore: 0 }, proof.head.issued);
 
   const { notBefore, expires, serial, key, scope, generation, index, deviceClass } = certificate;
   const fields = { notBefore, expires, serial, key, scope, generation, index, deviceClass };
-  return { accepted: true, ...fields, head: proof.head };
+  return { accepted: true, ...fields, head: proof.head, ...(grace && { grace }) };
 }
 
 function checkAddressee(answer: Answer, request: VerificationRequest, certificate: Uint8Array): void {

@@ -38,6 +38,7 @@ import {
   readNumber,
 } from "../../../base/encoding/x509/x509-extensions.js";
 import { when } from "../../../base/statements/time.js";
+import { type GraceUsed, checkedGrace, graceUsed } from "../grace.js";
 
 /** Maximum length of a list in bytes. */
 export const MAXIMUM_CRL_LENGTH = 1 << 26;
@@ -309,6 +310,7 @@ export function readListExtensions(encoded: Uint8Array, field: string, further?:
  * of them and they are untrusted before the signature is verified: use `decodeCrl`.
  * @param groupKey Ed25519, 32 bytes
  * @param now seconds since 1970
+ * @param graceSeconds for which an expired list is accepted, at most a day; the result then has `grace`
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `head-stale`, `head-future` or `bad-signature`
  * @example
  * ```ts
@@ -320,12 +322,13 @@ export function verifyCrl(
   { authority, groupKey }: { readonly authority: MeshAuthority; readonly groupKey: Uint8Array },
   now: number,
   signatures: DeviceSignatures,
-): Omit<RevocationListFile, "entries"> {
+  graceSeconds = 0,
+): Omit<RevocationListFile, "entries"> & { readonly grace?: GraceUsed } {
   const { encodedEntries: _, ...list } = readCrlFrame(encoded);
   if (list.authority.label !== authority.label) {
     throw new Refusal("wrong-mesh", "the revocation list belongs to another mesh", { field: "crl.issuer" });
   }
-  if (!(now < list.nextUpdate)) {
+  if (!(now < list.nextUpdate + checkedGrace(graceSeconds))) {
     throw new Refusal(
       "head-stale",
       `the revocation list expired at ${when(list.nextUpdate)}, and the current time is ${when(now)}`,
@@ -338,5 +341,6 @@ export function verifyCrl(
     );
   }
   checkSignedBySwarm(list, groupKey, signatures, "revocation list");
-  return list;
+  const grace = graceUsed(list.nextUpdate, now, graceSeconds);
+  return grace === undefined ? list : { ...list, grace };
 }
