@@ -110,7 +110,13 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
   if (!result.accepted) throw result.refusal;
   const { content, replayKey, head } = result;
   if (options.out !== undefined) await writeOutput(options.out, content);
-  const facts = { ...describeMessage(result), replayKey, ...describeCertificate(result), head: describeHead(head), ...describeGrace(result.grace) };
+  const facts = {
+    ...describeMessage(result),
+    replayKey,
+    ...describeCertificate(result),
+    head: describeHead(head),
+    ...describeGrace(result.grace),
+  };
   context.print({ accepted: true, ...facts, content }, `accepted\n${describe(facts, "  ")}`);
 }
 

@@ -120,16 +120,24 @@ describe("presentation", () => {
   it("is accepted under an expired head only within the verifier's grace, which the result reports", async () => {
     const [presentation, { expires }] = [await present(), decodeDrlProof(listProof()).head];
     const late = { now: expires + 59, graceSeconds: 60 };
-    expect(verify(presentation, { graceSeconds: 60 })).to.include({ accepted: true }).and.not.to.have.property("grace");
+    expect(verify(presentation, { graceSeconds: 60 }))
+      .to.include({ accepted: true })
+      .and.not.to.have.property("grace");
     const memory = new HeadMemory(undefined, () => {});
     for (const round of ["first", "remembered"]) {
-      expect(verify(presentation, { ...late, memory }), round).to.deep.include({ grace: { expiredSeconds: 59, limitSeconds: 60 } });
+      expect(verify(presentation, { ...late, memory }), round).to.deep.include({
+        grace: { expiredSeconds: 59, limitSeconds: 60 },
+      });
     }
     expectRefused(presentation, "head-stale", { ...late, now: expires + 60 });
     expectRefused(presentation, "expired", { now: expires + 86_000, graceSeconds: 86_400 });
-    expectRefused(presentation, "head-rollback", { ...late, memory: new HeadMemory({ number: 1_000_001, issued: NOW }, () => {}) });
+    expectRefused(presentation, "head-rollback", {
+      ...late,
+      memory: new HeadMemory({ number: 1_000_001, issued: NOW }, () => {}),
+    });
     expectRefused(await present({ drlProof: listProof({ listed: [70_000] }) }), "revoked", late);
-    for (const graceSeconds of [-1, 86_401, Infinity, NaN]) expect(() => verify(presentation, { graceSeconds })).to.throw(/a grace must be/);
+    for (const graceSeconds of [-1, 86_401, Infinity, NaN])
+      expect(() => verify(presentation, { graceSeconds })).to.throw(/a grace must be/);
   });
 
   it("is refused with a list that its head does not contain", async () => {

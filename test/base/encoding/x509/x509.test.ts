@@ -206,7 +206,10 @@ describe("certificate revocation lists", () => {
     const list = crl(entries);
     expectRefusal(() => verifyCrl(list, group, NOW + 900, checks.device), "head-stale");
     const { nextUpdate } = decodeCrl(list);
-    expect(verifyCrl(list, group, nextUpdate + 9, checks.device, 10).grace).to.deep.equal({ expiredSeconds: 9, limitSeconds: 10 });
+    expect(verifyCrl(list, group, nextUpdate + 9, checks.device, 10).grace).to.deep.equal({
+      expiredSeconds: 9,
+      limitSeconds: 10,
+    });
     expectRefusal(() => verifyCrl(list, group, nextUpdate + 10, checks.device, 10), "head-stale");
     expectRefusal(() => verifyCrl(list, group, NOW - 400, checks.device), "head-future");
     const elsewhere = { ...group, authority: { ...authority, label: "00000000" } };
