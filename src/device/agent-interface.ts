@@ -72,6 +72,8 @@ export interface ProveOptions {
   readonly audience?: string;
   /** `false` uses the stored revocation proof while its head is valid, without a connection. */
   readonly fresh?: boolean;
+  /** If no valid revocation proof is to be had, uses one that expired at most this long ago, for a verifier with a grace. */
+  readonly graceSeconds?: number;
   readonly signal?: AbortSignal;
 }
 
@@ -80,6 +82,8 @@ export interface MessageOptions {
   readonly audience: string;
   /** Makes no connection. If the stored revocation proof has expired, the message has none, and the verifier needs its own. */
   readonly offline?: boolean;
+  /** If no valid revocation proof is to be had, uses one that expired at most this long ago, for a verifier with a grace. */
+  readonly graceSeconds?: number;
   readonly signal?: AbortSignal;
 }
 
@@ -127,7 +131,12 @@ export interface Agent {
   /** Provides the files of the P-256 issuer (experimental); the code is loaded on first use. */
   twins(): Promise<DeviceTwins>;
   /** Returns an encoded and verified revocation proof for an index, by default this device's. */
-  drlProof(options?: { index?: number; algorithm?: GroupAlgorithm; signal?: AbortSignal }): Promise<Uint8Array>;
+  drlProof(options?: {
+    index?: number;
+    algorithm?: GroupAlgorithm;
+    graceSeconds?: number;
+    signal?: AbortSignal;
+  }): Promise<Uint8Array>;
   /** Answers a verifier's challenge (16 to 64 bytes) with an encoded presentation. */
   prove(challenge: Uint8Array, options?: ProveOptions): Promise<Uint8Array>;
   /**

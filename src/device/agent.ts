@@ -36,7 +36,7 @@ import type { DeviceKeystore } from "../ca/client/device/keystore.js";
 import { Mesh } from "../ca/client/device/mesh.js";
 import { finalEnrolment } from "../ca/client/device/early-delivery.js";
 import { tooFewAnswers } from "../ca/client/device/refusals.js";
-import { CRL_LIMITS, proofPath, revocationReaders } from "../ca/client/device/revocation-data.js";
+import { CRL_LIMITS, proofPath, proofWithin, revocationReaders } from "../ca/client/device/revocation-data.js";
 import { LISTING_FILE, clearListing, recordListing } from "../ca/client/device/own-listing.js";
 import { revokeSelf } from "../ca/client/device/revocation.js";
 import type { SealingShards } from "../sealing/client/device.js";
@@ -146,6 +146,13 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       ? stored
       : undefined;
   };
+  const ownProof = (algorithm: GroupAlgorithm, grace: number | undefined, signal: AbortSignal | undefined) =>
+    proofWithin(
+      grace,
+      (graceSeconds) => agent.drlProof({ algorithm, graceSeconds, ...(signal && { signal }) }),
+      (graceSeconds) => storedProof(algorithm, () => -graceSeconds),
+      signal,
+    );
   /** Returns the key of an unfinished request of this kind, so that a restart continues with it. */
   const newKeyFor = async (
     kind: IssuanceOptions["kind"],
@@ -315,9 +322,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return (twins ??= new DeviceTwins(context));
     },
 
-    async drlProof({ index = provisioning.index, algorithm = COSE_ALG.bls, signal } = {}) {
+    async drlProof({ index = provisioning.index, algorithm = COSE_ALG.bls, graceSeconds, signal } = {}) {
       await mesh.ensureCurrent([], signal);
-      const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm);
+      const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm, graceSeconds);
       const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal));
       try {
         checkNotRevoked(decodeDrlProof(proof), index);
@@ -335,11 +342,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       return proof;
     },
 
-    async prove(challenge, { audience, fresh = true, signal } = {}) {
+    async prove(challenge, { audience, fresh = true, graceSeconds, signal } = {}) {
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof =
         (fresh ? undefined : await storedProof(algorithm, proofMargin)) ??
-        (await agent.drlProof({ algorithm, ...(signal && { signal }) }));
+        (await ownProof(algorithm, graceSeconds, signal));
       const holder = await keystore.find(key);
       return makePresentation({
         certificate: encoded,
@@ -352,12 +359,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       });
     },
 
-    async signMessage(content, { audience, offline = false, signal }) {
+    async signMessage(content, { audience, offline = false, graceSeconds = 0, signal }) {
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof = offline
-        ? await storedProof(algorithm, () => 0)
-        : ((await storedProof(algorithm, quarterOfLifetime)) ??
-          (await agent.drlProof({ algorithm, ...(signal && { signal }) })));
+        ? await storedProof(algorithm, () => -graceSeconds)
+        : ((await storedProof(algorithm, quarterOfLifetime)) ?? (await ownProof(algorithm, graceSeconds, signal)));
       const holder = await keystore.find(key);
       return signMessage({
         content,

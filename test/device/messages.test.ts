@@ -78,6 +78,27 @@ describe("messages of a device's agent", () => {
     await agent.close();
   });
 
+  it("have an expired proof only with a grace and while there is no valid one, as presentations do", async () => {
+    const { mesh, agent, now, verdict } = await enrolled();
+    const { expires } = verify.decodeDrlProof(await agent.drlProof()).head;
+    mesh.clock.milliseconds = 1000 * (expires + 5);
+    const graceSeconds = 60;
+    for (const offline of [false, true]) {
+      const message = await agent.signMessage("late", { audience, offline, graceSeconds });
+      const verdicts = [verdict(message), verdict(message, { graceSeconds: 5 }), verdict(message, { graceSeconds })];
+      expect(verdicts).to.deep.equal(["head-stale", "head-stale", "late"]);
+    }
+    const shownEnd = async (grace: number): Promise<number> => {
+      const { drlProof } = verify.decodePresentation(await agent.prove(new Uint8Array(16), { graceSeconds: grace }));
+      return verify.decodeDrlProof(drlProof).head.expires;
+    };
+    expect(await shownEnd(graceSeconds)).to.equal(expires);
+    expect(await shownEnd(5).catch(() => "refused")).to.equal("refused");
+    mesh.nextHead();
+    expect(await shownEnd(graceSeconds)).to.be.above(now());
+    await agent.close();
+  });
+
   it("end with a revocation, whose reason has a name", async () => {
     const { mesh, agent } = await enrolled();
     await expectFailure(agent.revoke("stolen" as never), "bad-reason");

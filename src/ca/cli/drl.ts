@@ -15,10 +15,10 @@ import { action, describe } from "../../cli/shared/command.js";
 import { describeHead, describeProof } from "../../cli/shared/describe-objects.js";
 import { collectValidator, parseAlgorithm } from "../../cli/shared/options.js";
 import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../../cli/shared/trust.js";
-import { fetchProof } from "./fetch-proof.js";
+import { fetchNewestProof, fetchProof } from "./fetch-proof.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
-interface ProofOptions extends TrustOptions {
+interface ProofOptions extends TrustOptions, GraceOption {
   readonly device?: string;
   readonly alg: string;
   readonly out?: string;
@@ -57,13 +57,21 @@ export function register(group: Command): void {
     .description("fetch a device's revocation proof")
     .option("--device <index>", "index of the device; by default this device")
     .option("--alg <name>", "signature on the head: bls or ed25519", "bls")
+    .addOption(graceOption("use"))
     .option("--out <file>", "write the proof to this file")
     .action(
       action<ProofOptions>(async (context, options) => {
         const setting = await commandTrust(context, options);
         const index = options.device === undefined ? setting.index : parseCount(options.device, "--device");
         if (index === undefined) throw indexMissing();
-        const proof = await fetchProof(setting, index, parseAlgorithm(options.alg));
+        const graceSeconds = graceOf(options);
+        // One validator must not get an expired head accepted while others have a valid one.
+        const proof = await (graceSeconds > 0 ? fetchNewestProof : fetchProof)(
+          setting,
+          index,
+          parseAlgorithm(options.alg),
+          graceSeconds,
+        );
         if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
         const fields = describeProof(proof, index);
         context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${bytesToHex(proof)}`);

@@ -6,14 +6,19 @@ import { proofPath } from "../client/device/revocation-data.js";
 import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../core/drl.js";
 
 /** Returns the first valid proof that a validator has for the device, also one that shows its revocation. */
-export function fetchProof(setting: CommandTrust, index: number, algorithm: GroupAlgorithm): Promise<Uint8Array> {
+export function fetchProof(
+  setting: CommandTrust,
+  index: number,
+  algorithm: GroupAlgorithm,
+  graceSeconds = 0,
+): Promise<Uint8Array> {
   const { trust, checks, memory, endpoints, signal } = setting;
   const read = (body: Uint8Array): Uint8Array => {
     const decoded = decodeDrlProof(body);
     if (decoded.algorithm !== algorithm) {
       throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);
     }
-    verifyDrlHead(decoded, trust, nowSeconds(), memory, checks);
+    verifyDrlHead(decoded, trust, nowSeconds(), memory, checks, graceSeconds);
     checkShowsDevice(body, index);
     return body;
   };
@@ -28,9 +33,10 @@ export async function fetchNewestProof(
   setting: CommandTrust,
   index: number,
   algorithm: GroupAlgorithm,
+  graceSeconds = 0,
 ): Promise<Uint8Array> {
   const asked = setting.endpoints.map((endpoint) =>
-    fetchProof({ ...setting, endpoints: [endpoint] }, index, algorithm),
+    fetchProof({ ...setting, endpoints: [endpoint] }, index, algorithm, graceSeconds),
   );
   const [newest] = (await Promise.allSettled(asked))
     .flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []))

@@ -28,7 +28,7 @@ import { withTrustOptions } from "./drl.js";
 import { fetchNewestProof } from "./fetch-proof.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
-interface SignOptions extends DiscoverOptions {
+interface SignOptions extends DiscoverOptions, GraceOption {
   readonly audience: string;
   readonly offline?: boolean;
   readonly out?: string;
@@ -50,6 +50,7 @@ export function register(group: Command): void {
     .argument("<file>", "the content, at most 1 MiB; - is the standard input")
     .requiredOption("--audience <text>", "receiver and purpose, which the verifier requires too")
     .option("--offline", "make no connection; without a valid stored revocation proof, the verifier needs its own")
+    .addOption(graceOption("use"))
     .option("--out <file>", "write the message to this file, instead of its hexadecimal digits to the standard output")
     .action(action(sign));
 
@@ -71,6 +72,7 @@ export function register(group: Command): void {
 
 async function sign(context: CommandContext, options: SignOptions, file: string): Promise<void> {
   const { audience, offline = false, out } = options;
+  const graceSeconds = graceOf(options);
   const content = await readInput(file, MAXIMUM_CONTENT_LENGTH);
   const folder = context.dataFolder("device");
   const passphrase = await context.passphrase(folder);
@@ -80,7 +82,7 @@ async function sign(context: CommandContext, options: SignOptions, file: string)
     throw error;
   });
   const signer = device?.agent ?? { signMessage: sharedSigner(folder, passphrase, discoveryOf(options)) };
-  const signing = interruptible((signal) => signer.signMessage(content, { audience, offline, signal }));
+  const signing = interruptible((signal) => signer.signMessage(content, { audience, offline, graceSeconds, signal }));
   const message = await signing.finally(() => device?.agent.close());
   if (out === undefined) return context.print({ message }, bytesToHex(message));
   await writeOutput(out, message, PUBLIC_FILE);
@@ -104,7 +106,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
   const drlProof =
     options.proof !== undefined
       ? await readObject(options.proof)
-      : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls));
+      : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls, expected.graceSeconds));
   const { trust, checks } = setting;
   const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), checks });
   if (!result.accepted) throw result.refusal;

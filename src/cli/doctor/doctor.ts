@@ -16,7 +16,7 @@ import { walk } from "../folders/walk.js";
 import { type CommandContext, action, loaded } from "../shared/command.js";
 import { type Finding, attempt, failure, ok, warning } from "./finding.js";
 import { type Examined, checkDisk, checkFiles, checkPassphrase, checkPermissions } from "./folder-checks.js";
-import { checkRole } from "./role-checks.js";
+import { NOT_RUNNING, checkRole } from "./role-checks.js";
 
 interface DoctorOptions extends RoleOption {
   readonly mesh?: string;
@@ -94,7 +94,9 @@ async function examine(
     add(inner, await attempt("files", () => checkFiles(folder)));
     add(inner, await attempt("passphrase", () => checkPassphrase(folder, passphrase)));
     if (inner === "") add(inner, await attempt("disk", () => checkDisk(folder)));
-    add(inner, await attempt("process", () => checkRole(folder)));
+    // `up` starts the processes of the folders inside its own.
+    const ofRole = await attempt("process", () => checkRole(folder));
+    add(inner, inner === "" ? ofRole : ofRole.filter(({ message }) => message !== NOT_RUNNING));
   }
   const file =
     meshFile ?? ["mesh.json", "operator/mesh.json"].map((name) => join(root, name)).find((one) => existsSync(one));

@@ -121,7 +121,8 @@ export async function checkFiles({ path, role, entries }: Examined): Promise<Fin
 }
 
 async function checkFile(file: string, { name, path, stats }: Found): Promise<Finding[]> {
-  if (stats?.isFile() !== true) return [];
+  // In a folder of `up`, chain.json is the whole chain or a note in plain text.
+  if (stats?.isFile() !== true || path === "chain.json") return [];
   if (name.endsWith(".journal")) await checkJournal(dirname(file));
   // The keys of sealed data are under the device's shard root, in a format of their own.
   if (name.endsWith(".sealed") && name !== "retained-keys.sealed")

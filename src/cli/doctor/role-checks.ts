@@ -15,6 +15,7 @@ import { type Check, type Finding, attempt, expiry, ok, problem, warning } from 
 import type { Examined } from "./folder-checks.js";
 import { SYNCHRONISE, checkDevice } from "./swarm-checks.js";
 
+export const NOT_RUNNING = "no process uses the folder";
 const TIMEOUT_MILLISECONDS = 10_000;
 /** Commands of the roles that have to run all the time. */
 const DAEMONS: ReadonlyMap<string, string> = new Map([
@@ -36,8 +37,7 @@ export async function checkRole({ path, role }: Examined): Promise<readonly Find
   const [pid, command] = [await lockHolder(path), DAEMONS.get(role)];
   const findings: Finding[] = [];
   if (pid !== undefined) findings.push(ok("process", `process ${pid} uses the folder`));
-  else if (command !== undefined)
-    findings.push(warning("process", "no process uses the folder", `Start it: swarmkeep ${command}`));
+  else if (command !== undefined) findings.push(warning("process", NOT_RUNNING, `Start it: swarmkeep ${command}`));
   if (role === "device") findings.push(...(await attempt("files", () => checkDevice(path))));
   if (role === "operator") findings.push(...(await attempt("certificate", () => checkRoot(path))));
   if (role === "validator") findings.push(...(await attempt("files", () => checkValidator(path, pid !== undefined))));

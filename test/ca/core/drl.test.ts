@@ -118,7 +118,7 @@ describe("proof of non-revocation", () => {
 
 describe("head of the revocation list", () => {
   const memory = (mark?: HeadMark): HeadMemory => new HeadMemory(mark, () => {});
-  const verify = (encoded: Uint8Array, clock: number | undefined = NOW, seen = memory()): void =>
+  const verify = (encoded: Uint8Array, clock: number | undefined = NOW, seen = memory()): unknown =>
     verifyDrlHead(decodeDrlProof(encoded), trust, clock, seen, checks);
 
   it("verifies under either group key", () => {
@@ -200,7 +200,7 @@ describe("head of the revocation list", () => {
 
   it("provides a lower bound of the time to a device without a clock", () => {
     const seen = memory({ number: 5, issued: NOW });
-    const verifyBlind = (encoded: Uint8Array): void =>
+    const verifyBlind = (encoded: Uint8Array): unknown =>
       verifyDrlHead(decodeDrlProof(encoded), trust, undefined, seen, checks);
     expectRefusal(() => verifyBlind(listProof({ ...small, head: { expires: NOW } })), "head-stale");
     verifyBlind(listProof({ ...small, head: { issued: NOW + 50_000, expires: NOW + 51_000 } }));

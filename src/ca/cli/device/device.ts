@@ -63,6 +63,7 @@ import { standingOf } from "./standing.js";
 import { type WithShards, registerShardCommands } from "../../../shards/cli/device.js";
 import { registerSealingCommands } from "../../../sealing/cli/device.js";
 import type { SealingShards } from "../../../sealing/client/device.js";
+import { type GraceOption, graceOf, graceOption } from "../grace-option.js";
 
 type Device = Awaited<ReturnType<typeof openDevice>>;
 
@@ -96,7 +97,7 @@ interface CsrOptions {
   readonly name?: readonly string[];
 }
 
-interface ProveOptions extends DiscoverOptions {
+interface ProveOptions extends DiscoverOptions, GraceOption {
   readonly challengeFile?: string;
   readonly audience?: string;
   readonly stapled?: boolean;
@@ -170,6 +171,7 @@ export function register(group: Command): void {
     .option("--challenge-file <file>", "file with the challenge's bytes; - is the standard input")
     .option("--audience <text>", "the verifier that the answer is for")
     .option("--stapled", "use the stored revocation proof if it is still valid, without a connection")
+    .addOption(graceOption("use"))
     .option(
       "--out <file>",
       "write the presentation to this file, instead of its hexadecimal digits to the standard output",
@@ -456,6 +458,7 @@ async function prove(context: CommandContext, options: ProveOptions, text?: stri
     const presentation = await agent.prove(challenge, {
       ...(audience !== undefined && { audience }),
       fresh: stapled !== true,
+      graceSeconds: graceOf(options),
       signal,
     });
     if (out === undefined) return context.print({ presentation }, bytesToHex(presentation));

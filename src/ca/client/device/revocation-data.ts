@@ -16,6 +16,7 @@ import type { HighMark } from "../../../base/runtime/high-mark.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../../base/statements/cose.js";
 import { when } from "../../../base/statements/time.js";
 import type { IssuanceContext } from "./issuance.js";
+import { checkedGrace } from "../../core/grace.js";
 
 /** The list of a large mesh has several megabytes. */
 export const CRL_LIMITS = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
@@ -28,7 +29,7 @@ export function proofPath(index: number, algorithm: GroupAlgorithm): string {
 export interface RevocationReaders {
   head(body: Uint8Array): SignedDrlHead;
   /** Returns the proof, also one that shows a revocation. */
-  proof(body: Uint8Array, index: number, algorithm: GroupAlgorithm): Uint8Array;
+  proof(body: Uint8Array, index: number, algorithm: GroupAlgorithm, graceSeconds?: number): Uint8Array;
   crl(body: Uint8Array): { readonly body: Uint8Array; readonly time: number };
 }
 
@@ -45,7 +46,7 @@ export function revocationReaders(
       return signed;
     },
 
-    proof(body, index, algorithm) {
+    proof(body, index, algorithm, graceSeconds) {
       const proof = decodeDrlProof(body);
       if (proof.algorithm !== algorithm) {
         const message = `the revocation proof uses algorithm ${proof.algorithm} instead of ${algorithm}`;
@@ -56,7 +57,7 @@ export function revocationReaders(
       } catch (error) {
         if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
       }
-      verifyDrlHead(proof, mesh.trust, seconds(clock), memory, checks);
+      verifyDrlHead(proof, mesh.trust, seconds(clock), memory, checks, graceSeconds);
       return body;
     },
 
@@ -75,4 +76,26 @@ export function revocationReaders(
       return { body, time };
     },
   };
+}
+
+/**
+ * Returns a valid proof. Only if there is none, and a grace is given, it returns one that has expired: a validator's,
+ * else the stored one. A proof that shows a revocation is never replaced by an older one.
+ */
+export async function proofWithin(
+  graceSeconds: number | undefined,
+  fetch: (graceSeconds: number) => Promise<Uint8Array>,
+  stored: (graceSeconds: number) => Promise<Uint8Array | undefined>,
+  signal: AbortSignal | undefined,
+): Promise<Uint8Array> {
+  const grace = checkedGrace(graceSeconds);
+  const unlessFinal = (error: unknown): void => {
+    if (grace === 0 || signal?.aborted === true || (error instanceof Refusal && error.code === "revoked")) throw error;
+  };
+  return fetch(0).catch(async (error: unknown) => {
+    unlessFinal(error);
+    const proof = (await fetch(grace).catch(unlessFinal)) ?? (await stored(grace));
+    if (proof === undefined) throw error;
+    return proof;
+  });
 }
