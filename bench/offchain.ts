@@ -47,6 +47,7 @@ import {
 import { rotationOverCryptography } from "./offchain/rotationOverCryptography.js";
 import { rotationSeconds7 } from "./offchain/rotationSeconds7.js";
 import { start5Years } from "./offchain/start5Years.js";
+import { upIdle } from "./offchain/upIdle.js";
 import { verifyCertificateOverBareBls } from "./offchain/verifyCertificateOverBareBls.js";
 import {
   x509IssuedOverCfssl,
@@ -108,6 +109,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   validatorInstalledMegabytes,
   agentResidentMegabytes,
   ...idleValidator,
+  ...upIdle,
   ...recordsAt1M,
   ...start5Years,
   floodedValidatorCpuPercent,

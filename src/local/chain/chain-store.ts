@@ -10,8 +10,12 @@ import { SqliteStore } from "../../base/runtime/sqlite-store.js";
 import type { KeptBlock, RpcBlock, SavedState } from "./blocks.js";
 import { packHeaders, unpackHeaders } from "./packed-headers.js";
 
-/** Headers in a row of `headers`: reading one of them hashes all. */
-export const SEGMENT = 64;
+/** Headers that are packed together: reading one of them hashes all. */
+export const SEGMENT = 128;
+/** A packed segment is stored in parts, since rows of some kilobytes leave up to half of each page empty. */
+const PART_BYTES = 384;
+/** The id of a part is its segment times this, plus its position. */
+export const PARTS = 1_024;
 const CACHED = { blocks: 64, segments: 64 } as const;
 
 /**
@@ -28,7 +32,7 @@ const SCHEMA = `
   CREATE INDEX IF NOT EXISTS blocksByHash ON blocks (hash);
   CREATE TABLE IF NOT EXISTS transactions (hash BLOB PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS events (number INTEGER, address TEXT, topic TEXT, PRIMARY KEY (number, address, topic)) WITHOUT ROWID;
-  CREATE TABLE IF NOT EXISTS headers (segment INTEGER PRIMARY KEY, content BLOB NOT NULL);
+  CREATE TABLE IF NOT EXISTS headers (id INTEGER PRIMARY KEY, content BLOB NOT NULL);
   CREATE TABLE IF NOT EXISTS state (only INTEGER PRIMARY KEY, number INTEGER NOT NULL, accounts BLOB NOT NULL)`;
 
 export class ChainStore {
@@ -121,12 +125,14 @@ export class ChainStore {
    * @returns false if that segment does not end below block `end`
    */
   async thin(end: number): Promise<boolean> {
-    const segment = (this.#number("SELECT max(segment) AS number FROM headers") ?? -1) + 1;
+    const segment = Math.floor((this.#number("SELECT max(id) AS number FROM headers") ?? -1) / PARTS) + 1;
     if ((segment + 1) * SEGMENT > end) return false;
     const blocks = Array.from({ length: SEGMENT }, (_, i) => this.#whole(segment * SEGMENT + i) as KeptBlock);
     const headers = packHeaders(blocks.map(({ block }) => block));
     await this.#store.write(() => {
-      this.#run("INSERT INTO headers VALUES (?, ?)", segment, headers);
+      for (let at = 0, id = segment * PARTS; at < headers.length; at += PART_BYTES, id++) {
+        this.#run("INSERT INTO headers VALUES (?, ?)", id, headers.subarray(at, at + PART_BYTES));
+      }
       for (const kept of blocks) if (!this.#isLasting(kept)) this.#remove(kept);
     });
     return true;
@@ -165,21 +171,27 @@ export class ChainStore {
   }
 
   #whole(number: number): KeptBlock | undefined {
-    const content = this.#content("SELECT content FROM blocks WHERE number = ?", number);
+    const [content] = this.#contents("blocks WHERE number = ?", number);
     return content && unpacked<KeptBlock>(content);
   }
 
   #segment(segment: number): readonly RpcBlock[] | undefined {
     const known = this.#segments.get(segment);
     if (known !== undefined) return known;
-    const content = this.#content("SELECT content FROM headers WHERE segment = ?", segment);
-    const blocks = content && unpackHeaders(content);
-    if (blocks !== undefined) this.#segments.set(segment, blocks);
+    const parts = this.#contents(
+      "headers WHERE id >= ? AND id < ? ORDER BY id",
+      segment * PARTS,
+      (segment + 1) * PARTS,
+    );
+    if (parts.length === 0) return undefined;
+    const blocks = unpackHeaders(Buffer.concat(parts));
+    this.#segments.set(segment, blocks);
     return blocks;
   }
 
-  #content(sql: string, key: number): Uint8Array | undefined {
-    return (this.#store.statement(sql).get(key) as { content: Uint8Array } | undefined)?.content;
+  #contents(from: string, ...keys: number[]): Uint8Array[] {
+    const rows = this.#store.statement(`SELECT content FROM ${from}`).all(...keys);
+    return rows.map((row) => (row as { content: Uint8Array }).content);
   }
 
   #number(sql: string, ...values: (string | number | Uint8Array)[]): number | undefined {

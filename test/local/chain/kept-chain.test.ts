@@ -130,14 +130,18 @@ describe("a kept chain", () => {
     const early = await client.rpc("eth_sendTransaction", { from, to: STRANGER, value: "0x1", nonce: "0x6" });
     const headers = await Promise.all(Array.from({ length: 10 }, (_, i) => client.source.block(i)));
     const { pid } = node;
-    await eventually("the first head is dropped", async () => {
-      for (let i = 0; i < SEGMENT / 2; i++) {
-        await clock.advance(1_000);
-        await client.mine(1);
-        expect(await client.proven(address, 1n)).to.equal(7n);
-      }
-      return (await client.rpc("eth_getTransactionReceipt", hashes[0])) === null || undefined;
-    });
+    await eventually(
+      "the first head is dropped",
+      async () => {
+        for (let i = 0; i < SEGMENT / 2; i++) {
+          await clock.advance(1_000);
+          await client.mine(1);
+          expect(await client.proven(address, 1n)).to.equal(7n);
+        }
+        return (await client.rpc("eth_getTransactionReceipt", hashes[0])) === null || undefined;
+      },
+      900,
+    );
     expect(node.pid).not.to.equal(pid);
     await client.record(address, 2n, 7n);
     expect(await client.rpc("eth_getTransactionReceipt", early), "waited for a nonce").to.include({ status: "0x1" });
