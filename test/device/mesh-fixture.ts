@@ -403,6 +403,8 @@ export class TestMesh {
   /** Devices of the second word that the attestation log holds, as bits. */
   unattested = 0n;
   headNumber = 100;
+  /** Seconds since 1970 of the last head while the chain is away; otherwise each head is of the present. */
+  lastHeadTime: number | undefined;
   /** Seats of all requests in order, with or without a response. */
   readonly asked: number[] = [];
   #ownCertificate: { readonly bundle: Uint8Array; readonly certificate: Uint8Array } | undefined;
@@ -621,7 +623,7 @@ export class TestMesh {
 
   #head(): { head: DrlHead; signature: Uint8Array; tree: ReturnType<typeof certificates.drlTree> } {
     const tree = certificates.drlTree(1_000, [...this.revoked]);
-    const issued = Math.floor(this.clock.now() / 1000);
+    const issued = this.lastHeadTime ?? Math.floor(this.clock.now() / 1000);
     const number = this.headNumber;
     const head = {
       number,

@@ -80,7 +80,8 @@ describe("messages of a device's agent", () => {
 
   it("have an expired proof only with a grace and while there is no valid one, as presentations do", async () => {
     const { mesh, agent, now, verdict } = await enrolled();
-    const { expires } = verify.decodeDrlProof(await agent.drlProof()).head;
+    const { issued, expires } = verify.decodeDrlProof(await agent.drlProof()).head;
+    mesh.lastHeadTime = issued;
     mesh.clock.milliseconds = 1000 * (expires + 5);
     const graceSeconds = 60;
     for (const offline of [false, true]) {
@@ -94,6 +95,7 @@ describe("messages of a device's agent", () => {
     };
     expect(await shownEnd(graceSeconds)).to.equal(expires);
     expect(await shownEnd(5).catch(() => "refused")).to.equal("refused");
+    mesh.lastHeadTime = undefined;
     mesh.nextHead();
     expect(await shownEnd(graceSeconds)).to.be.above(now());
     await agent.close();
