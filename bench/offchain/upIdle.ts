@@ -106,7 +106,6 @@ export const upIdle: readonly OffchainFigure[] = [
     operation: "upIdleMegabytesPerMonth",
     unit: `MB of the whole folder of \`up\` after 30 idle days, from its growth in ${IDLE_SECONDS / 60} minutes`,
     goal: 200,
-    isUnmeasured: true,
     best: undefined,
     source: undefined,
 

@@ -3,7 +3,7 @@ import { copyFile, stat, truncate } from "node:fs/promises";
 
 import { type Clock, pause, systemClock } from "../base/runtime/clock.js";
 
-export const MAXIMUM_LOG_BYTES = 2 << 20;
+export const MAXIMUM_LOG_BYTES = 1 << 20;
 const LOOK_MILLISECONDS = 60_000;
 
 /**
