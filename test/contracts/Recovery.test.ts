@@ -5,6 +5,7 @@ import { expect } from "chai";
 import { AbiCoder, concat, getBytes, id, keccak256, toUtf8Bytes } from "ethers";
 
 import { recoveryDigest } from "../../src/committee/client/mesh/recovery.js";
+import { RECOVERY_SLOTS, stolenGeneration } from "../../src/base/ledger/storage-layout.js";
 import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory, Recovery__factory } from "../../typechain-types/index.js";
 import { Phase, STAKE, present, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
@@ -261,7 +262,13 @@ describe("a recovery by the root CA", () => {
       .to.be.revertedWithCustomError(recovery, "TooFewDeclarations")
       .withArgs(1n, 2n);
     await declare(present(two, "member"));
+    const stolen = async () =>
+      stolenGeneration(
+        BigInt(await mesh.chain.networkHelpers.getStorageAt(await recovery.getAddress(), RECOVERY_SLOTS.standing)),
+      );
+    expect(await stolen()).to.equal(undefined);
     await recovery.beginRecovery(1);
+    expect(await stolen(), "as validators prove it").to.equal(1n);
     // A holder of the keys can no longer start a re-key, and a handover is abandoned.
     const rekey = { generation: 2n, ceremony: await mesh.ceremony.current(), expiry: 5_000_000_000n };
     await expect(

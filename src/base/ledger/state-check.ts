@@ -10,7 +10,7 @@ import type { Projection } from "./projection.js";
 import type { LedgerSource } from "./source.js";
 import type { VerifiedHeader } from "./state-proof.js";
 import { ATTESTATION_SLOTS } from "./attestation-slots.js";
-import { FLEET_SLOTS, REVOCATION_SLOTS, bitsOf } from "./storage-layout.js";
+import { FLEET_SLOTS, RECOVERY_SLOTS, REVOCATION_SLOTS, bitsOf, stolenGeneration } from "./storage-layout.js";
 
 /** geth proves at most 1,024 slots in one request. */
 const SLOTS_AT_ONCE = 512;
@@ -40,14 +40,21 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
   const { addresses } = places.at(block.number);
   const highest = [...projection.fleets.keys()].reduce((most, id) => (id > most ? id : most), 0n);
   const ids = Array.from({ length: Number(highest) + 1 }, (_, i) => BigInt(i + 1));
-  const slots = [FLEET_SLOTS.nextIndex, ...ids.map(FLEET_SLOTS.fleet)];
-  const [next = 0n, ...fleets] = await provenWords(source, addresses.fleets, slots, block);
+  const used = new Set([...projection.fleets.values()].map(({ grantId }) => grantId));
+  const grants = [...projection.grants.values()].filter(({ grantId }) => used.has(grantId));
+  const grantSlots = grants.map(({ grantId }) => FLEET_SLOTS.grant(grantId));
+  const slots = [FLEET_SLOTS.nextIndex, ...ids.map(FLEET_SLOTS.fleet), ...grantSlots];
+  const [next = 0n, ...records] = await provenWords(source, addresses.fleets, slots, block);
   const fleetId = ids.find((id, i) => {
-    const [fleet, word = 0n] = [projection.fleets.get(id), fleets[i]];
-    const batches = BigInt(fleet?.batches.length ?? 0);
-    return bitsOf(word, 0n, 192n) !== BigInt(fleet?.policyHash ?? 0) || bitsOf(word, 224n, 32n) !== batches;
+    const { policyHash = 0, grantId = 0n, batches = [] } = projection.fleets.get(id) ?? {};
+    return records[i] !== (BigInt(policyHash) | (grantId << 192n) | (BigInt(batches.length) << 224n));
   });
   if (fleetId !== undefined) return `fleet ${fleetId}`;
+  // Members obey a registrar's signature, so a hidden cancellation would leave a stolen key its rights.
+  const grant = grants.find(
+    ({ registrar }, i) => bitsOf(records[ids.length + i] ?? 0n, 0n, 160n) !== BigInt(registrar),
+  );
+  if (grant !== undefined) return `the registrar of grant ${grant.grantId}`;
   if (bitsOf(next, 0n, 64n) !== projection.nextIndexAt(block.number)) return "the number of devices";
 
   const count = projection.wordCountAt(block.number);
@@ -66,6 +73,15 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
     if (word !== undefined) return `word ${word} of the revocation list`;
   }
   return undefined;
+}
+
+/** Whether the root CA and over a third of the committee have declared the keys in office stolen. @throws LedgerError */
+export async function areKeysStolen({ source, places }: Pick<StateCheck, "source" | "places">): Promise<boolean> {
+  const block = await source.finalised();
+  const { recovery } = places.at(block.number).addresses;
+  const [standing = 0n] = await source.storage(recovery, [RECOVERY_SLOTS.standing], block);
+  const stolen = stolenGeneration(standing);
+  return stolen !== undefined && stolen === (await new MeshReader(source, places).groupKeys(block)).generation;
 }
 
 export async function provenWords(

@@ -19,11 +19,12 @@ import {
   type EncodedSnapshot,
   type OpenedSnapshot,
   SNAPSHOT_BLOCKS,
+  SNAPSHOT_FILE,
   type SnapshotScope,
   readSnapshotFile,
   writeSnapshotFile,
 } from "./snapshot.js";
-import { stateDifference } from "./state-check.js";
+import { areKeysStolen, stateDifference } from "./state-check.js";
 import type { VerifiedHeader } from "./state-proof.js";
 import { whenReachable } from "./when-reachable.js";
 
@@ -139,6 +140,12 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
     }
     let opened: OpenedSnapshot | undefined;
     if (origin === "swarm") {
+      // The members of the recovery would carry the thief's state into the next generation, and sign it.
+      if (await areKeysStolen(this.#options)) {
+        throw new Unusable(
+          `the keys in office were declared stolen: copy ${SNAPSHOT_FILE} from a member that you trust`,
+        );
+      }
       opened = await fetchSnapshot({ ...this.#options, scope: this.#scope }).catch((error: unknown) => {
         throw error instanceof SwarmkeepError && error.code === "no-snapshot" ? unusable(error) : error;
       });

@@ -28,6 +28,8 @@ export const ANCHOR_SLOTS = {
 export const FLEET_SLOTS = {
   /** uint64 nextIndex, from bit 0. */
   nextIndex: 1n,
+  /** address registrar from bit 0; zero if the grant was cancelled. */
+  grant: (grantId: bigint): bigint => mappingSlot(grantId, 3n),
   /** bytes24 policyHash from bit 0, uint32 grantId from bit 192, uint32 batches from bit 224. */
   fleet: (fleetId: bigint): bigint => mappingSlot(fleetId, 4n),
   batchHash: (fleetId: bigint, batch: bigint): bigint => mappingSlot(batch, mappingSlot(fleetId, 2n)),
@@ -37,6 +39,18 @@ export const REVOCATION_SLOTS = {
   revoked: (word: number): bigint => mappingSlot(BigInt(word), 1n),
   held: (word: number): bigint => mappingSlot(BigInt(word), 2n),
 } as const;
+
+export const RECOVERY_SLOTS = {
+  /** The newest request: uint64 generation from bit 64, bool isCompromised from bit 192, uint8 stage from bit 200. */
+  standing: 2n,
+} as const;
+
+/** Returns the generation whose keys a begun recovery has declared stolen, from the word `standing`. */
+export function stolenGeneration(standing: bigint): bigint | undefined {
+  const begun = 3n;
+  const isStolen = bitsOf(standing, 192n, 8n) === 1n && bitsOf(standing, 200n, 8n) === begun;
+  return isStolen ? bitsOf(standing, 64n, 64n) : undefined;
+}
 
 /** The keys of the generation, and two terms: the committee in office and the previous one. */
 export const OFFICE_SLOTS = {

@@ -3,11 +3,13 @@ import { expect } from "chai";
 import fc from "fast-check";
 
 import { AttestationBook } from "../../../src/attestation/ledger/attestation-book.js";
+import { toHex0x } from "../../../src/base/encoding/hex.js";
 import { RevocationBitmap } from "../../../src/base/ledger/bitmap.js";
 import type { LedgerEvent } from "../../../src/base/ledger/events.js";
+import { MeshRecords } from "../../../src/base/ledger/mesh-records.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
 import { type SnapshotSources, beginSnapshot, restoreSnapshot } from "../../../src/base/ledger/snapshot-making.js";
-import { type EncodedSnapshot, decodeSnapshot } from "../../../src/base/ledger/snapshot.js";
+import { type EncodedSnapshot, SNAPSHOT_FORMAT, decodeSnapshot } from "../../../src/base/ledger/snapshot.js";
 import { decodeLedgerState, encodeLedgerState } from "../../../src/base/ledger/state-codec.js";
 import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
 import { ledgerEvent, registerFleet } from "./support/events.js";
@@ -26,8 +28,7 @@ const [ACCOUNT = ""] = MADE_UP_ACCOUNTS;
 const timeOf = (block: number): number => RATES.start + BLOCK_SECONDS * block;
 const fresh = (): Projection => new Projection().register(ShardBook).register(AttestationBook);
 
-function founded(): Projection {
-  const projection = fresh();
+function founded(projection = fresh()): Projection {
   const parameters = { headSeconds: 600n, headLifetimeSeconds: 3_600n, minimumStake: 1n };
   projection.apply(ledgerEvent("anchor", "GenesisAccepted", { meshId: SCOPE.meshId, parameters }));
   registerFleet(projection, { fleetId: 1, base: 0, count: 512 });
@@ -90,6 +91,16 @@ describe("snapshot", function () {
       applyMadeUp(projection, event);
     }
     expect((await snapshotOf(projection, endOf(DAYS), last)).hash).to.deep.equal(snapshot.hash);
+  });
+
+  it("keeps the bytes of its format, which members of different versions sign together", async () => {
+    const projection = founded(fresh().register(MeshRecords));
+    for (const event of eventsOf(20)) applyMadeUp(projection, event);
+    const { hash } = await snapshotOf(projection, endOf(20));
+    expect([SNAPSHOT_FORMAT, toHex0x(hash)], "other bytes need another SNAPSHOT_FORMAT").to.deep.equal([
+      1,
+      "0xef9ee517313d381de46577141228c803e1e273ff32f476e26deee6e3f232d5e2",
+    ]);
   });
 
   it("does not grow with time", async () => {

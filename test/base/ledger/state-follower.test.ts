@@ -24,15 +24,16 @@ import {
   statementOf,
   writeSnapshotFile,
 } from "../../../src/base/ledger/snapshot.js";
-import { LedgerSource } from "../../../src/base/ledger/source.js";
+import { type LedgerLog, LedgerSource } from "../../../src/base/ledger/source.js";
 import { type StateOptions, readState } from "../../../src/base/ledger/state-follower.js";
+import { RECOVERY_SLOTS } from "../../../src/base/ledger/storage-layout.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { HistoryMark } from "../../../src/committee/node/chain/history-mark.js";
 import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
 import { deployLog } from "../../contracts/attestation-log-fixture.js";
 import { GROUP_SECRET, type Mesh, officeOf, openMesh, secretOf, word } from "../../contracts/mesh.js";
-import { move, revoke, use } from "../../contracts/move-fixture.js";
+import { cancelGrant, giveGrant, move, revoke, transferFleet, use } from "../../contracts/move-fixture.js";
 import { release1 } from "../../contracts/releases.js";
 import { errorOf } from "../../errors.js";
 import { endpointOf } from "./support/chain.js";
@@ -200,6 +201,44 @@ describe("the start of a reader of the ledger", function () {
     expect(message).to.include("an older member: its version has no snapshots");
     expect(message).to.match(/the node's history: the ledger endpoint \S+ lacks the history of block 1/);
     expect(await start({ members: [await serving(first, secretOf(8n))] })).to.include({ origin: "swarm" });
+  });
+
+  it("takes no snapshot under keys that were declared stolen, until they are replaced", async () => {
+    const { recovery } = (await placesOf(await mesh.anchor.getAddress(), mesh.on.ethers.provider)).current.addresses;
+    // The ceremony of this mesh creates no Recovery; Recovery.test.ts compares the word with that contract.
+    const begin = async (isCompromised: bigint): Promise<void> => {
+      const standing = 1n | (1n << 64n) | (isCompromised << 192n) | (3n << 200n);
+      await mesh.on.networkHelpers.setNonce(recovery, 1);
+      await mesh.on.networkHelpers.setStorageAt(recovery, RECOVERY_SLOTS.standing, word(standing));
+      await mesh.on.networkHelpers.mine();
+      await rm(path);
+    };
+    const members = [await serving(first)];
+    await begin(0n);
+    expect(await start({ members }), "lost keys").to.include({ origin: "swarm" });
+    await begin(1n);
+    expect((await errorOf(start({ members }))).message).to.include("the keys in office were declared stolen");
+    await mesh.ceremony.install(officeOf(mesh, 2n, 2n, secretOf(8n)));
+    expect(await start({ members: [await serving(first, secretOf(8n))] })).to.include({ origin: "swarm" });
+  });
+
+  it("finds by proofs that a node has omitted the transfer of a fleet or the cancellation of a grant", async () => {
+    const next = await move(mesh);
+    await giveGrant(next, next.stranger.address);
+    const grantId = await next.fleets.grantCount();
+    await transferFleet(next, 2n, grantId);
+    await cancelGrant(next, 1n);
+    for (const [name, what] of [
+      ["FleetTransferred", "fleet 2"],
+      ["GrantCancelled", "the registrar of grant 1"],
+    ] as const) {
+      const { topicHash } = next.fleets.interface.getEvent(name);
+      proxy.lie = ({ method }, result) =>
+        method === "eth_getLogs" ? (result as LedgerLog[]).filter(({ topics }) => topics[0] !== topicHash) : result;
+      expect((await errorOf(start())).message).to.include(`${what} differs from the proven state`);
+    }
+    proxy.lie = (_, result) => result;
+    expect(await start()).to.include({ origin: "file" });
   });
 
   it("reads the history if no member has a snapshot", async () => {
