@@ -39,6 +39,20 @@ describe("SQLite as WebAssembly, for a Node without SQLite", () => {
     again.close();
   });
 
+  it("copies a database and drops a table after a query for one row", () => {
+    const portable = openWebAssembly(join(folder, "other.sqlite"));
+    portable.exec("CREATE TABLE t (a); CREATE TABLE u (a); INSERT INTO t VALUES (1), (2)");
+    const first = portable.prepare("SELECT a FROM t ORDER BY rowid");
+    for (const sql of [`VACUUM INTO '${join(folder, "copy.sqlite")}'`, "DROP TABLE u"]) {
+      expect(first.get()).to.include({ a: 1 });
+      portable.exec(sql);
+    }
+    portable.close();
+    const copy = openWebAssembly(join(folder, "copy.sqlite"));
+    expect(copy.prepare("SELECT a FROM t").all()).to.have.length(2);
+    copy.close();
+  });
+
   it("opens a file whose last process was killed", () => {
     mkdirSync(`${path}.lock`);
     const database = openWebAssembly(path);

@@ -46,27 +46,38 @@ export function openWebAssembly(path: string): Sqlite {
   database.exec("PRAGMA locking_mode = EXCLUSIVE");
   type Prepared = ReturnType<WebAssemblyDatabase["prepare"]>;
   const statements = new Set<Prepared>();
+  /** Each ends a statement that `get` has left open, which would block `DROP TABLE` and `VACUUM`. */
+  const unfinished = new Set<() => void>();
   return {
-    exec: (sql) => database.exec(sql),
+    exec(sql) {
+      for (const finish of unfinished) finish();
+      unfinished.clear();
+      database.exec(sql);
+    },
     prepare(sql) {
       let statement: Prepared | undefined;
       const prepared = (): Prepared => {
         statements.add((statement ??= database.prepare(sql)));
         return statement;
       };
+      function discard(): void {
+        const one = statement;
+        if (one === undefined) return;
+        statements.delete(one);
+        statement = undefined;
+        try {
+          one.finalize();
+        } catch {
+          // The error of its last use.
+        }
+      }
       /** After a failure the package can neither reset a statement nor finalise it without repeating the error. */
       function use<T>(work: (one: Prepared) => T): T {
         const one = prepared();
         try {
           return work(one);
         } catch (error) {
-          statements.delete(one);
-          statement = undefined;
-          try {
-            one.finalize();
-          } catch {
-            // The same error.
-          }
+          discard();
           throw error;
         }
       }
@@ -74,7 +85,10 @@ export function openWebAssembly(path: string): Sqlite {
       return {
         run: (...values) => use((one) => one.run(values)),
         all: (...values) => use((one) => one.all(values)),
-        get: (...values) => use((one) => one.get(values)) ?? undefined,
+        get(...values) {
+          unfinished.add(discard);
+          return use((one) => one.get(values)) ?? undefined;
+        },
       };
     },
     close() {
