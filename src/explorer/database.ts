@@ -1,6 +1,6 @@
 /**
- * An SQLite database in one file with a write-ahead log: the index, or the record of certificate requests. The index can
- * be rebuilt from the chain, so a file with another format, mesh or chain is emptied.
+ * An SQLite database in one file with a write-ahead log: the index, or the record of certificate requests. An index
+ * with another format, mesh or chain is copied (`kept-index.ts`) and emptied.
  */
 import { BoundedMap } from "../base/collections/bounded-map.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -17,11 +17,15 @@ const LOG_PAGES = 16_384;
 /** Page cache: 64 MB of the file are kept in memory. */
 const CACHE_KIB = 65_536;
 
+export const IN_MEMORY = ":memory:";
+
 export class Database {
+  readonly path: string;
   readonly #database: Sqlite;
   readonly #statements = new BoundedMap<string, SqliteStatement>(MAXIMUM_STATEMENTS);
 
-  private constructor(database: Sqlite) {
+  private constructor(path: string, database: Sqlite) {
+    this.path = path;
     this.#database = database;
   }
 
@@ -29,17 +33,17 @@ export class Database {
   static async open(path: string): Promise<Database> {
     try {
       const database = await openSqlite(path);
-      // The index can be rebuilt from the chain, so it must be consistent, but the latest changes may be lost.
+      // The index must be consistent, but the latest changes may be lost: they are read from the chain again.
       database.exec(
         `PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -${CACHE_KIB}; PRAGMA temp_store = MEMORY; PRAGMA wal_autocheckpoint = ${LOG_PAGES}`,
       );
-      return new Database(database);
+      return new Database(path, database);
     } catch (cause) {
       throw new SwarmkeepError(`${path} cannot be used as a database of the explorer`, {
         kind: "environment",
         code: "index-unusable",
         advice:
-          "Delete it, or give another data folder. The index is rebuilt from the chain; the record of certificate requests starts again.",
+          "Move it away, or give another data folder. The index is rebuilt as far as the node has history; the record of certificate requests starts again.",
         details: { path },
         cause,
       });

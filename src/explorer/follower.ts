@@ -16,6 +16,7 @@ import type { CompanionAddresses } from "../base/runtime/mesh-file.js";
 import type { Database } from "./database.js";
 import { Decoder, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
+import { keepCopy } from "./kept-index.js";
 import { ROOT_KEY, readRootKey } from "./root-key.js";
 import { CORE_TABLES, INDEX_FORMAT, readMeta, writeMeta, eventsFrom } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
@@ -176,6 +177,7 @@ export class Follower {
     const before = knownIn(database);
     // The index lacks earlier events of contracts that were unknown at the time.
     if (before !== undefined && !isDeepStrictEqual(identifying(before), identifying(known))) {
+      keepCopy(database);
       database.clear();
       prepare(database, `${endpoint.chainId}/${anchor.toLowerCase()}`, views);
     }
@@ -265,12 +267,13 @@ function meshOf({ addresses, first, others, releases }: KnownContracts, views: r
   };
 }
 
-/** Creates the tables; an index of another format, mesh or set of views is emptied first. */
+/** Creates the tables; an index of another format, mesh or set of views is copied and emptied first. */
 function prepare(database: Database, subject: string, views: readonly ViewServer[]): void {
   const identity = `${INDEX_FORMAT}/${subject}/${views.map(({ manifest }) => manifest.name).join(",")}`;
   database.exec(CORE_TABLES);
   const found = readMeta(database, "identity");
   if (found !== undefined && found !== identity) {
+    keepCopy(database);
     database.clear();
     database.exec(CORE_TABLES);
   }

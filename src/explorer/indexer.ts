@@ -11,6 +11,7 @@ import { loadWasmKeccak } from "../base/runtime/wasm-keccak.js";
 import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";
 import type { Decoder, Mention } from "./decoding.js";
+import { keepCopy } from "./kept-index.js";
 import { DEPLOYMENT, purposeOf } from "./purposes.js";
 import { forgetAbove, rowNumber, EVENTS_FROM, eventsFrom, writeMeta } from "./schema.js";
 import type { Value } from "../base/runtime/sqlite.js";
@@ -52,6 +53,8 @@ export interface Advance {
 const MAXIMUM_RANGE = 512;
 /** Old rows are removed in this many steps, by one of which the index exceeds its limit. */
 const TRIMS = 8;
+/** More blocks than a reorganisation replaces. */
+const DEEP = 1_000;
 const SECONDS_PER_DAY = 86_400;
 
 export class Indexer {
@@ -79,6 +82,7 @@ export class Indexer {
       return this.#addEvent(rows, { number: log.blockNumber, time: timeOf(log.blockNumber) }, log);
     });
     this.#requested = undefined;
+    keepCopy(database);
     database.transaction(() => {
       this.#forgetAbove(-1);
       database.insert("INTO events", rows.events);
@@ -154,9 +158,11 @@ export class Indexer {
       "SELECT min(number) AS low, max(number) AS high FROM blocks",
     );
     let [low, high] = [bounds?.low ?? 0, bounds?.high ?? -1];
+    const tip = high;
     let common = -1;
-    while (low <= high) {
-      const middle = low + ((high - low) >> 1);
+    // Growing steps from the tip, until a common block is found: the node may have dropped the old ones.
+    for (let step = 1; low <= high; step *= 2) {
+      const middle = common < 0 ? Math.max(low, high + 1 - step) : low + ((high - low) >> 1);
       // Old blocks without activity were removed.
       const sql = "SELECT number, hash FROM blocks WHERE number <= ? ORDER BY number DESC LIMIT 1";
       const known = database.get<{ number: number; hash: string }>(sql, middle);
@@ -165,6 +171,7 @@ export class Indexer {
         low = middle + 1;
       } else high = middle - 1;
     }
+    if (common < 0 || tip - common > DEEP) keepCopy(database);
     database.transaction(() => this.#forgetAbove(common));
     return common;
   }

@@ -4,7 +4,7 @@
  */
 import type { Database } from "./database.js";
 
-/** Increased when tables change: an index in another format is rebuilt from the chain. */
+/** Increased when tables change: an index in another format is copied, and rebuilt from the chain. */
 export const INDEX_FORMAT = 15;
 
 /**

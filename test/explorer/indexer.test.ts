@@ -1,13 +1,18 @@
 /** An index does not depend on the number of blocks that it reads at once. */
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+
 import { expect } from "chai";
 
 import { Chain } from "../../src/explorer/chain.js";
 import { Database } from "../../src/explorer/database.js";
 import { Decoder } from "../../src/explorer/decoding.js";
+import { Follower } from "../../src/explorer/follower.js";
 import { Indexer } from "../../src/explorer/indexer.js";
-import { CORE_TABLES } from "../../src/explorer/schema.js";
+import { CORE_TABLES, writeMeta } from "../../src/explorer/schema.js";
 import { loadViews } from "../../src/explorer/views/index.js";
 import { endpointOf, startChain } from "../base/ledger/support/chain.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { ADDRESSES } from "./large-chain.js";
 import { StagedMesh } from "./staged.js";
 
@@ -70,6 +75,70 @@ describe("an index", () => {
     expect(names.filter((name) => name === "HeadPosted")).to.have.length(8);
     expect(names).to.include.members(["GenesisAccepted", "OfficeTaken", "BatchAppended", "Revoked"]);
     for (const [table, rows] of young) expect(old.get(table), table).to.have.length(rows.length);
+  });
+
+  describe("of blocks that the node has dropped", () => {
+    let [folder, end] = ["", 0];
+    let [database, indexer, events] = [] as unknown as [Database, Indexer, unknown[]];
+    /** The node has the blocks from `first` on, and others than the index from `forked` on. */
+    let node = { first: 0, forked: Infinity };
+
+    beforeEach(async () => {
+      const mesh = new StagedMesh().found(T).handOver(T + 10);
+      for (let i = 0; i < 200; i++) mesh.at(mesh.time + 1);
+      [folder, end, node] = [await scratchFolder(), await mesh.chain.head(), { first: 0, forked: Infinity }];
+      const hashOf = async (number: number) =>
+        number < node.first ? undefined : number >= node.forked ? "0x" : mesh.chain.hashOf(number);
+      database = await Database.open(join(folder, "index.sqlite"));
+      database.exec(CORE_TABLES);
+      const chain = { ...mesh.chain, hashOf, head: async () => end };
+      indexer = new Indexer({ chain, database, decoder: new Decoder(ADDRESSES), views: [], firstBlock: 1 });
+      while ((await indexer.advance()).blocks > 0);
+      events = database.all("SELECT * FROM events");
+      expect(events).not.to.be.empty;
+    });
+    afterEach(async () => {
+      database.close();
+      await removeScratchFolders();
+    });
+
+    const copies = async (): Promise<string[]> => (await readdir(folder)).filter((name) => name.startsWith("index-"));
+
+    it("loses only the replaced blocks in a reorganisation", async () => {
+      for (const depth of [1, 2, 3, 7, 12]) {
+        const tip = indexer.tip()?.number ?? 0;
+        node = { first: tip - 30, forked: tip + 1 - depth };
+        end = tip;
+        expect((await indexer.advance()).wentBackTo).to.equal(tip - depth);
+      }
+      expect(database.all("SELECT * FROM events")).to.deep.equal(events);
+      expect(await copies()).to.deep.equal([]);
+    });
+
+    for (const [cause, replace] of Object.entries({
+      "a snapshot": () => indexer.startAt({ block: end + 1_000, logs: [], timeOf: () => T }),
+      "another chain"() {
+        node.forked = 0;
+        return indexer.advance();
+      },
+      "a newer format"() {
+        writeMeta(database, "identity", `13/31337/${ADDRESSES.anchor}/`);
+        const endpoint = endpointOf("http://127.0.0.1:1");
+        const { anchor } = ADDRESSES;
+        new Follower({ endpoint, anchor, database, views: [], firstBlock: 1, pollMs: 1, onChange() {} }).close();
+        endpoint.close();
+      },
+    })) {
+      it(`is copied before ${cause} replaces it`, async () => {
+        await replace();
+        expect(database.all("SELECT * FROM events")).to.deep.equal([]);
+        const [name = expect.fail("no copy")] = await copies();
+        const copy = await Database.open(join(folder, name));
+        const kept = copy.all("SELECT * FROM events");
+        copy.close();
+        expect(kept).to.deep.equal(events);
+      });
+    }
   });
 
   it("waits if its newest block is on the chain, and the node's next one does not follow it", async () => {

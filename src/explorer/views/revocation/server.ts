@@ -85,7 +85,7 @@ function treeOf(
       kind: "environment",
       code: "index-incomplete",
       advice:
-        "Wait until the index has caught up. If the error persists, delete the index: it is rebuilt from the chain.",
+        "Wait until the index has caught up. If the error persists, move the index away: a new one is built.",
     });
   }
   const made = { key, tree, signature: signatureOf(args) };
