@@ -107,10 +107,14 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
     options.proof !== undefined
       ? await readObject(options.proof)
       : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls, expected.graceSeconds));
-  const { trust, checks } = setting;
+  const { trust, checks, memory } = setting;
   const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), checks });
   if (!result.accepted) throw result.refusal;
   const { content, replayKey, head } = result;
+  // A newer head from before the receipt shows that the chain was not away.
+  if (result.grace !== undefined && (memory.mark?.issued ?? Infinity) <= (expected.receivedAt ?? Infinity)) {
+    memory.checkOrder(head, trust.former?.since);
+  }
   if (options.out !== undefined) await writeOutput(options.out, content);
   const facts = {
     ...describeMessage(result),
