@@ -19,7 +19,9 @@ const LIMITS: HttpLimits = {
 const MAXIMUM = { requestBytes: 4 << 20, batch: 10_000, subscriptions: 256, unsentBytes: 64 << 20 } as const;
 /** Longer than clients keep an idle connection, so that no request meets a closing one. */
 const KEEP_ALIVE_MILLISECONDS = 600_000;
-/** As anvil's, for explorers and wallets in a browser. */
+/** Pages on loopback, and extensions of a browser. Any other page could rewrite the revocation list by `anvil_setStorageAt`. */
+const OWN_ORIGIN = /^(https?:\/\/(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d{1,5})?|[a-z-]+-extension:\/\/[\w-]+)$/;
+/** For explorers and wallets in a browser. */
 const HEADERS = {
   "content-type": "application/json",
   "access-control-allow-origin": "*",
@@ -42,7 +44,8 @@ export async function startRpcServer(port: number, handle: Handler): Promise<Rpc
   http.server.keepAliveTimeout = KEEP_ALIVE_MILLISECONDS;
   const sockets = new Map<WebSocket, Subscriptions>();
   const upgrades = new WebSocketServer({ noServer: true, maxPayload: MAXIMUM.requestBytes });
-  http.server.on("upgrade", (request, connection, head) =>
+  http.server.on("upgrade", (request, connection, head) => {
+    if (isForeign(request)) return void connection.destroy();
     upgrades.handleUpgrade(request, connection, head, (socket) => {
       const subscriptions: Subscriptions = new Map();
       const handleHere = withSubscriptions(subscriptions, handle);
@@ -52,8 +55,8 @@ export async function startRpcServer(port: number, handle: Handler): Promise<Rpc
       socket.addEventListener("message", ({ data }) => {
         void respond(String(data), handleHere).then((text) => send(socket, text));
       });
-    }),
-  );
+    });
+  });
   const listener = await http.listen("127.0.0.1", port);
   return {
     port: listener.port,
@@ -82,7 +85,15 @@ function send(socket: WebSocket, text: string): void {
   else socket.send(text);
 }
 
+function isForeign({ headers: { origin } }: IncomingMessage): boolean {
+  return origin !== undefined && !OWN_ORIGIN.test(origin);
+}
+
 function serve(request: IncomingMessage, response: ServerResponse, handle: Handler): void {
+  if (isForeign(request)) {
+    const refusal = failure(null, RPC_ERROR.request, "a kept chain answers only pages on loopback");
+    return void response.writeHead(403, { "content-type": HEADERS["content-type"] }).end(JSON.stringify(refusal));
+  }
   if (request.method !== "POST")
     return void response.writeHead(request.method === "OPTIONS" ? 204 : 405, HEADERS).end();
   const chunks: Buffer[] = [];

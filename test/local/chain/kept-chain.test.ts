@@ -1,5 +1,6 @@
 import { EventEmitter, once } from "node:events";
 import { type FileHandle, copyFile, open, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { request as httpRequest } from "node:http";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -277,5 +278,26 @@ describe("a kept chain", () => {
     const tooLarge = [" ".repeat(5 << 20), JSON.stringify(Array.from({ length: 10_001 }, () => 0))];
     const codes = await Promise.all([...bodies, ...tooLarge].map(codeOf));
     expect(codes).to.deep.equal([-32_700, -32_600, -32_602, -32_602, -32_005, -32_005]);
+  });
+
+  it("answers no page of another site, also over WebSocket", async () => {
+    const { node } = await start();
+    const upgrade = { connection: "upgrade", upgrade: "websocket", "sec-websocket-version": "13" };
+    const statusOf = (method: string, headers: Record<string, string>): Promise<unknown> =>
+      new Promise((resolve) => {
+        const request = httpRequest(node.url, { method, headers, agent: false });
+        request.on("response", (response) => resolve(response.resume().statusCode));
+        request.on("upgrade", ({ statusCode }, socket) => resolve(socket.destroy() && statusCode));
+        request.on("error", () => resolve("closed")).end();
+      });
+    for (const [origins, statuses] of [
+      [["http://localhost:5100", "http://127.0.0.1", "chrome-extension://abc"], [200, 101]],
+      [["https://example.com", "http://localhost.example.com", "null"], [403, "closed"]],
+    ] as const) {
+      for (const origin of origins) {
+        const opening = { ...upgrade, origin, "sec-websocket-key": Buffer.alloc(16).toString("base64") };
+        expect([await statusOf("POST", { origin }), await statusOf("GET", opening)], origin).to.deep.equal(statuses);
+      }
+    }
   });
 });
