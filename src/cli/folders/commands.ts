@@ -98,7 +98,9 @@ export function registerPassphrase(group: Command): void {
           ...(CUSTODY_LINKS.some((name) => existsSync(join(folder, name)))
             ? ["Its keys are in custody: give the folder of `swarmkeep keys` the same passphrase."]
             : []),
-          ...(hasOwn ? [] : ["Put it into the file from which this folder's passphrase is read."]),
+          change.former === undefined
+            ? "Put it into the file from which this folder's passphrase is read."
+            : `Folders elsewhere that used its passphrase still need the old one, now in ${change.former}: change them too, then remove it.`,
           "Earlier backups still open with the old one: replace them.",
         ];
         context.print({ folder, ...change }, lines.join("\n"));

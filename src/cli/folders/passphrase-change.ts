@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join, posix } from "node:path";
 
-import { makeFolder, replaceErasing } from "../../base/runtime/atomic-file.js";
+import { makeFolder, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { type FolderContent, writeTogether } from "../../base/runtime/file-group.js";
@@ -35,6 +35,8 @@ export type PassphraseChange = {
   readonly files: number;
   /** Files and folders that the old passphrase does not open, such as deliveries under a passphrase of their own. */
   readonly unchanged: readonly string[];
+  /** File with the earlier passphrase of a folder of `up`. */
+  readonly former?: string;
 };
 
 /**
@@ -93,9 +95,21 @@ async function changeAll(
     opened++;
   }
   if (opened === 0) throw refusal ?? noPassphrase(root);
+  if (!isWholeMesh(roles.get("") ?? "")) return { files, unchanged };
+  const former = await keepFormer(root, await old(root));
   // Last, since a repeated call reads the old passphrase from it.
-  if (isWholeMesh(roles.get("") ?? "")) await replaceErasing(join(root, "passphrase"), Buffer.from(`${next}\n`));
-  return { files, unchanged };
+  await replaceErasing(join(root, "passphrase"), Buffer.from(`${next}\n`));
+  return { files, unchanged, former };
+}
+
+/** `up` has drawn its passphrase, so nobody knows it; but devices and deliveries outside its folder may be sealed under it. */
+async function keepFormer(root: string, passphrase: string): Promise<string> {
+  for (let number = 1; ; number++) {
+    const path = join(root, `former-${number}.passphrase`);
+    if (existsSync(path)) continue;
+    await writeAtomically(path, `${passphrase}\n`);
+    return path;
+  }
 }
 
 /** The keys of one salt. */

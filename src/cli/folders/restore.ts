@@ -58,6 +58,7 @@ export async function restore(
     failpoint("restore.before-rename");
     if (isTaken) {
       await expectRole(folder, manifest.role);
+      await carryRevocations(folder, draft);
       aside = await setAside(folder);
     }
     if (isFilled) await moveContent(draft, folder);
@@ -99,6 +100,16 @@ async function unpackChecked(
     ...[...walk(draft, ({ name: one }) => !isTransient(one))].map(({ path }) => join(draft, path)),
   ]);
   return manifest;
+}
+
+/** Validators keep their record of revocations, so that they repeat those which a restored chain lacks. */
+async function carryRevocations(folder: string, draft: string): Promise<void> {
+  for (const [inner, role] of await rolesWithin(draft)) {
+    if (role !== "validator") continue;
+    const { SEEN_REVOCATIONS_FILE: name, SeenRevocations } =
+      await import("../../ca/node/revocation/seen-revocations.js");
+    await SeenRevocations.carry(join(folder, inner, name), join(draft, inner, name));
+  }
 }
 
 async function expectRole(folder: string, wanted: string): Promise<void> {

@@ -32,7 +32,6 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
   ],
   holder: CUSTODY,
   keys: [{ path: /^recovery$/, reason: "recovery files, which may be unencrypted and belong to their keepers" }],
-  explorer: [{ path: /^index\.sqlite/, reason: "the index, which is rebuilt from the chain" }],
   [OWN_MESH]: [LOGS],
   "local-mesh": [LOGS],
 };
@@ -56,7 +55,7 @@ export function omissionOf(role: string, path: string, withShares: boolean): str
 }
 
 const WHOLE_MESH =
-  "The chain is back at the time of the backup. Repeat all revocations since then before devices reach the validators.";
+  "The chain is back at the time of the backup. The validators repeat later revocations only if --replace has found their earlier folders: otherwise repeat them before devices reach the validators.";
 const CUSTOMERS = "For a key in custody that was created or rotated since, its owner has to replace this custodian.";
 
 const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {

@@ -113,6 +113,9 @@ function pass(
     if (before.identity === known?.identity && before.size === known.size) continue;
     const isCopied = stats !== undefined && unlessGone(from, () => copyEntry(from, to, stats));
     onCopied?.(path);
+    // A log that is used again changes without growing, and an older copy of it would undo parts of a checkpoint.
+    const log = copied.get(`${path}-wal`);
+    if (log !== undefined) copied.set(`${path}-wal`, { ...log, size: -1n });
     // Secrets are overwritten with zeros after they were replaced, so a file that was replaced meanwhile is not whole.
     const isValid = isCopied === true && versionOf(from, statsOf(from), isLastSegment).identity === before.identity;
     copied.set(path, isValid ? before : { identity: "torn", size: 0n });

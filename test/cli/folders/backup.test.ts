@@ -6,6 +6,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { expect } from "chai";
 import { type TarEntry, packTar } from "modern-tar";
 
+import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import type { Backup } from "../../../src/cli/folders/backup.js";
 import type { Restored } from "../../../src/cli/folders/restore.js";
@@ -95,6 +96,33 @@ describe("backup and restore", () => {
       const use = (path: string): unknown => ROLES[role]?.use(join(path, name), PASSPHRASE);
       expect(await use(target)).to.deep.equal(await use(folder));
     }
+  });
+
+  it("include an explorer's index, which a node without history cannot give back", async () => {
+    await plant("explorer", ["index.sqlite"]);
+    await backUp();
+    await json(restoring());
+    expect(await filesOf(target)).to.include.keys("index.sqlite");
+  });
+
+  it("keep the revocations that the validators of a replaced mesh have seen since the backup", async () => {
+    const word = (fill: number): Uint8Array => new Uint8Array(32).fill(fill);
+    const sighting = (block: number) => [block, word(block), [[1, 256, word(9), word(block), word(0)]]] as const;
+    const record = (number: number): string => join(folder, `validators/${number}/revocations.cbor`);
+    await plant("own-mesh", []);
+    for (const number of [1, 2]) {
+      await plant("validator", [], join(record(number), ".."));
+      await writeFile(record(number), encodeCbor([sighting(1)]));
+    }
+    await backUp();
+    await writeFile(record(1), encodeCbor([sighting(3)]));
+    await writeFile(record(2), "damaged");
+    await json(["restore", file, "--data", folder, "--replace"]);
+    const blocks = async (number: number): Promise<unknown> => {
+      const limits = { maximumLength: 4_096, maximumDepth: 4 };
+      return (decodeCbor(await readFile(record(number)), "record", limits) as [number][]).map(([block]) => block);
+    };
+    expect([await blocks(1), await blocks(2)]).to.deep.equal([[1, 3], [1]]);
   });
 
   it("mark the folder of a validator as old if it was running, and only then", async () => {

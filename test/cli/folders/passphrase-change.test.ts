@@ -79,7 +79,11 @@ describe("passphrase change", () => {
     const before = await uses(PASSPHRASE);
     // As after a crash between two folders.
     await json([...words, "--data", join(folder, "operator")]);
-    expect((await json<PassphraseChange>(words, "not used")).unchanged).to.deep.equal([]);
+    const { unchanged, former = "" } = await json<PassphraseChange>(words, "not used");
+    expect(unchanged).to.deep.equal([]);
+    // A second change leaves it, since devices outside the folder may still need it.
+    await json(words);
+    expect(await readFile(former, "utf8")).to.equal(`${PASSPHRASE}\n`);
     expect(await readFile(join(folder, "passphrase"), "utf8")).to.equal(`${NEXT}\n`);
     expect(await uses(NEXT)).to.deep.equal(before);
   });

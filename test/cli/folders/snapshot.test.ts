@@ -72,6 +72,24 @@ describe("a snapshot of a folder in use", () => {
     expect(await readdir(root)).not.to.include(`a.sqlite${COPYING_SUFFIX}`);
   });
 
+  it("has a whole database although its log is used again, and so does not grow", async () => {
+    const sqlite = await openSqlite(join(root, "a.sqlite"));
+    closedLater({ close: async () => sqlite.close() });
+    sqlite.exec(`PRAGMA journal_mode = WAL; ${SCHEMA}`);
+    const insert = (bytes: number): void => sqlite.exec(`INSERT INTO rows VALUES (zeroblob(${bytes}))`);
+    insert(200_000);
+    sqlite.exec("PRAGMA wal_checkpoint(RESTART)");
+    insert(9_000);
+    const checkpoint = (): void => {
+      insert(9_000);
+      sqlite.exec("PRAGMA wal_checkpoint(PASSIVE)");
+    };
+    await snapshot(once("a.sqlite-wal", checkpoint));
+    const store = closedLater(await SqliteStore.open(join(copy, "a.sqlite"), SCHEMA));
+    expect(store.statement("PRAGMA integrity_check").all()).to.deep.equal([{ integrity_check: "ok" }]);
+    expect(store.statement("SELECT count(*) AS count FROM rows").all()).to.deep.equal([{ count: 3 }]);
+  });
+
   it("postpones the checkpoints of a database, but not for a backup that was killed", async () => {
     const path = join(root, "a.sqlite");
     const store = closedLater(await SqliteStore.open(path, SCHEMA));

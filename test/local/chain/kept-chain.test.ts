@@ -291,8 +291,14 @@ describe("a kept chain", () => {
         request.on("error", () => resolve("closed")).end();
       });
     for (const [origins, statuses] of [
-      [["http://localhost:5100", "http://127.0.0.1", "chrome-extension://abc"], [200, 101]],
-      [["https://example.com", "http://localhost.example.com", "null"], [403, "closed"]],
+      [
+        ["http://localhost:5100", "http://127.0.0.1", "chrome-extension://abc"],
+        [200, 101],
+      ],
+      [
+        ["https://example.com", "http://localhost.example.com", "null"],
+        [403, "closed"],
+      ],
     ] as const) {
       for (const origin of origins) {
         const opening = { ...upgrade, origin, "sec-websocket-key": Buffer.alloc(16).toString("base64") };

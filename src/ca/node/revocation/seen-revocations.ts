@@ -84,6 +84,16 @@ export class SeenRevocations {
     }
   }
 
+  /** Adds the record at `from` to that at `to`, for a folder that a backup replaces. A damaged record is left behind. */
+  static async carry(from: string, to: string): Promise<void> {
+    const read = (path: string): Promise<Sighting[]> =>
+      readIfPresent(path, MAXIMUM.bytes)
+        .then((content) => (content === undefined ? [] : sightingsOf(content)))
+        .catch(() => []);
+    const later = await read(from);
+    if (later.length > 0) await writeAtomically(to, encoded([...(await read(to)), ...later].slice(-MAXIMUM.sightings)));
+  }
+
   /** Compares the earlier runs with the projection at `block`. */
   lacking(block: number): Lacking {
     const [words, withBatch] = [new Map<number, Bits>(), new Map<number, Bits>()];

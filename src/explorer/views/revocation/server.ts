@@ -84,8 +84,7 @@ function treeOf(
       status: 503,
       kind: "environment",
       code: "index-incomplete",
-      advice:
-        "Wait until the index has caught up. If the error persists, move the index away: a new one is built.",
+      advice: "Wait until the index has caught up. If the error persists, move the index away: a new one is built.",
     });
   }
   const made = { key, tree, signature: signatureOf(args) };
