@@ -3,7 +3,7 @@
  * without an operator's approval. The ledger enforces the grant's number of candidates; the same checks here save the
  * gas of a refused transaction.
  */
-import { getAddress } from "ethers";
+import { ZeroAddress, getAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { verifyCandidacy } from "../core/candidacy.js";
@@ -79,10 +79,12 @@ function expectAllowed(projection: Projection, index: number, account: string, t
       "Run the validator that has this account.",
     );
   }
-  if (taken >= Number(grant.candidates)) {
+  // A cancelled grant keeps its terms in the projection.
+  const permitted = grant.registrar === ZeroAddress ? 0 : Number(grant.candidates);
+  if (taken >= permitted) {
     throw refused(
       "no-candidate-left",
-      `grant ${grantId} permits ${grant.candidates} candidates among its devices, and ${taken} have been admitted`,
+      `grant ${grantId} permits ${permitted} candidates among its devices, and ${taken} have been admitted`,
       "Ask the operators for a grant with more candidates: `swarmkeep mesh grant --gateway-candidates`.",
     );
   }

@@ -82,6 +82,12 @@ describe("a member admits gateways as candidates", () => {
     expect(signed).to.deep.equal([]);
   });
 
+  it("unless their grant was cancelled", async () => {
+    const { options, signingStatus } = world(1n);
+    applierTo(signingStatus.projection)("fleets", "GrantCancelled", { grantId: 1n });
+    expect(await ask(options, BASE)).to.equal("no-candidate-left");
+  });
+
   it("unless the device is revoked, the connection another one, the expiry too late, or the member may not sign", async () => {
     const { options, signingStatus, signed, revoked } = world(1n);
     revoked.add(BASE);

@@ -11,6 +11,9 @@ import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { encodeFleetIssuer, fleetIssuerDigest } from "../../../src/ca/core/issuer/fleet-issuer.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../../src/ca/core/messages.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
+import { grantOf } from "../../../src/ca/node/acme/grants.js";
+import { AccountBook } from "../../../src/ca/node/acme/records/account-book.js";
+import type { History } from "../../../src/ca/node/acme/records/account-history.js";
 import { CodeBook } from "../../../src/ca/node/est/code-book.js";
 import { RuleBook } from "../../../src/ca/node/est/rule-book.js";
 import { FleetIssuers } from "../../../src/ca/node/issuer/fleet-issuers.js";
@@ -19,8 +22,9 @@ import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { applierTo, registerFleet, transferFleet } from "../../base/ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf } from "../../errors.js";
-import { NOW, p256Holder } from "../core/fixtures.js";
-import { BASE, FLEET, codesMessage, context, hostNamesMessage } from "./est/est-world.js";
+import { NOW, checks, p256Holder } from "../core/fixtures.js";
+import { binding } from "./acme/acme-mesh.js";
+import { BASE, FLEET, codesMessage, context, hostNamesMessage, registrar } from "./est/est-world.js";
 
 const [thief, heir] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
 const sign = (by: Wallet, digest: Uint8Array): Uint8Array => getBytes(by.signingKey.sign(digest).serialized);
@@ -84,6 +88,26 @@ describe("a former registrar's", () => {
     expect(book.find(FLEET)).to.equal(undefined);
     await take(heir, NOW);
     expect(book.find(FLEET)?.rule.issued).to.equal(NOW);
+  });
+
+  it("ACME accounts give up their room, and a request for room checks few signatures", () => {
+    const { credential } = binding();
+    let checked = 0;
+    const account = (n: number, index = BASE): History => {
+      const grant = Object.defineProperty(grantOf(credential), "credential", { get: () => (checked++, credential) });
+      const held = { id: `${n}`, digest: `${n}`, names: [], fleetId: FLEET, index, encoded: new Uint8Array(1) };
+      return { ...held, keys: [], changes: [], status: "valid", origin: grant, grant } as unknown as History;
+    };
+    const room = { fleet: { records: 200, bytes: 200 }, device: { records: 50, bytes: 50 } };
+    const book = new AccountBook(folder, () => ({ context, projection, now: NOW, signatures: checks.device }), room);
+    transferFleet(projection, FLEET, registrar.address);
+    for (let n = 0; n < 100; n++) book.add(account(n, n < 50 ? BASE + 1 : BASE));
+    const attempt = (): [boolean, number] => [book.hasRoomFor(account(100)), checked];
+    expect(attempt()).to.deep.equal([false, 32]);
+    for (let i = 0; i < 5; i++) attempt();
+    expect(attempt(), "each is checked once").to.deep.equal([false, 100]);
+    transfer();
+    expect(attempt()).to.deep.equal([true, 100]);
   });
 
   it("choice of issuer is dropped, also from the disk", async () => {

@@ -7,7 +7,7 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshContext, expectOfRegistrar, signerCheck } from "../../../committee/node/published.js";
+import { type MeshContext, type SignerCheck, expectOfRegistrar, signerCheck } from "../../../committee/node/published.js";
 import type { AcmeAccount } from "../../core/acme/acme.js";
 import { CREDENTIAL_FORM, decodeAcmeKeyId, isAcmeKeyId, isBound } from "../../core/acme/credential.js";
 import { decodeEnrolmentCodes, encodeCodeList } from "../../core/est/enrolment-codes.js";
@@ -59,9 +59,14 @@ export function expectCredential(credential: Uint8Array, { context, projection }
   return grant;
 }
 
+/** Lasts as long as a record: a tenant can have more credentials than the cache of `recover` has places. */
+const signerChecks = new WeakMap<Grant, SignerCheck>();
+
 /** Whether a credential that was verified earlier is that of a former registrar of its fleet. */
-export function isOfFormerRegistrar({ credential }: Grant, { context, projection }: GrantChecks): boolean {
-  return !signerCheck(messageOf(credential, context))(projection);
+export function isOfFormerRegistrar(grant: Grant, { context, projection }: GrantChecks): boolean {
+  const isOfRegistrar = signerChecks.get(grant) ?? signerCheck(messageOf(grant.credential, context));
+  signerChecks.set(grant, isOfRegistrar);
+  return !isOfRegistrar(projection);
 }
 
 function messageOf(credential: Uint8Array, context: MeshContext) {

@@ -2,7 +2,7 @@
 import { HttpError } from "../../../../base/net/error-body.js";
 import type { Quorum } from "../../../../base/statements/quorum.js";
 import { RECORD_KIND, RECORD_LIMITS } from "../../../core/acme/records.js";
-import type { GrantChecks } from "../grants.js";
+import { type GrantChecks, isOfFormerRegistrar } from "../grants.js";
 import { type History, grantsOf, isOrphaned, readHistory } from "./account-history.js";
 import { mergeHistories } from "./account-merging.js";
 import { type Room, Shelf, digestOf } from "./shelf.js";
@@ -11,10 +11,14 @@ import { type Room, Shelf, digestOf } from "./shelf.js";
 const OPEN = { bytes: 65_536, requests: RECORD_LIMITS.requests - 2 } as const;
 /** No time frees room, but clients that get no Retry-After repeat at once. */
 const RETRY_SECONDS = 3_600;
+/** Signatures of stored credentials that one request for room checks; each takes milliseconds. */
+const CHECKS_AT_ONCE = 32;
 
 export class AccountBook extends Shelf<History> {
   readonly kind = RECORD_KIND.account;
   readonly #checks: () => GrantChecks;
+  /** The registrar of an account's fleet when its credential was last checked. */
+  readonly #checked = new WeakMap<History, string | undefined>();
 
   constructor(folder: string, checks: () => GrantChecks, room?: Room) {
     super(folder, room);
@@ -59,10 +63,26 @@ export class AccountBook extends Shelf<History> {
 
   /** Whether no request of the account can have an effect any more, so that its keys need not be remembered. */
   #isOver(history: History): boolean {
+    return this.#isRevoked(history) || isOrphaned(history, this.#checks());
+  }
+
+  #isRevoked(history: History): boolean {
+    const { bitmap } = this.#checks().projection;
+    return grantsOf(history).every(({ index }) => bitmap.isRevoked(index));
+  }
+
+  /** Drops a fleet's accounts of revoked devices, and some of those of a former registrar: first those of this device. */
+  #makeRoom({ fleetId, index }: History): void {
+    for (const one of this.ofFleet(fleetId)) if (this.#isRevoked(one)) this.remove(one.id);
     const checks = this.#checks();
-    return (
-      grantsOf(history).every(({ index }) => checks.projection.bitmap.isRevoked(index)) || isOrphaned(history, checks)
-    );
+    const registrar = checks.projection.fleets.get(BigInt(fleetId))?.registrar;
+    const unchecked = this.ofFleet(fleetId)
+      .filter((one) => this.#checked.get(one) !== registrar)
+      .sort((a, b) => Number(b.index === index) - Number(a.index === index));
+    for (const one of unchecked.slice(0, CHECKS_AT_ONCE)) {
+      if (isOfFormerRegistrar(one.grant, checks)) this.remove(one.id);
+      else this.#checked.set(one, registrar);
+    }
   }
 
   /** @param isOwed lifts the limit on bytes, as a deactivation does */
@@ -79,7 +99,7 @@ export class AccountBook extends Shelf<History> {
       );
     }
     if (this.excess(history) === undefined) return undefined;
-    for (const one of this.ofFleet(fleetId)) if (this.#isOver(one)) this.remove(one.id);
+    this.#makeRoom(history);
     const excess = this.excess(history);
     if (excess === undefined || (excess.unit === "bytes" && (isOwed || status !== "valid"))) return undefined;
     const whose = excess.whose === "fleet" ? `fleet ${fleetId}` : `device ${index}`;
