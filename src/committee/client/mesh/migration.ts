@@ -170,6 +170,8 @@ export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contr
     committee.map(async (account, i) => {
       if (account === ZeroAddress) return `seat ${i + 1} is empty`;
       const { jailedUntil, operator } = await contracts.registry.validator(account);
+      // It keeps its seat, but is not copied.
+      if (BigInt(operator) === 0n) return `${account} was removed`;
       if (jailedUntil !== 0n) return `${account} is jailed`;
       const device = deviceOfOperator(operator);
       const isBarred = device !== undefined && (await contracts.revocations.isRevoked(device));

@@ -17,6 +17,7 @@ import { scopeOfNameSpace } from "../../../../src/ca/core/names/name-grants.js";
 import { type MeshLedger, withSender } from "../../../../src/committee/client/ledger.js";
 import { validNameGrants } from "../../../../src/committee/client/mesh/certification.js";
 import { readMeshState } from "../../../../src/committee/client/mesh/mesh-state.js";
+import { expectEnoughMembers } from "../../../../src/committee/client/mesh/migration.js";
 import { ADMISSION } from "../../../../src/committee/client/proposals/kinds/admission.js";
 import { GRANT_CANCELLATION } from "../../../../src/committee/client/proposals/kinds/grant-cancellation.js";
 import { GRANT } from "../../../../src/committee/client/proposals/kinds/grant.js";
@@ -252,6 +253,14 @@ describe("remedies at the current contracts", () => {
     await world.decide(REMOVAL, {}, member);
     expect(await world.mesh.registry.candidateOf(word(1))).to.equal(FRESH);
     expect(await codeOf(world.propose(REMOVAL, { account: walletOf(0).address }))).to.equal("not-a-candidate");
+  });
+
+  it("name no successor while removed members have seats that the move needs", async () => {
+    await world.decide(REMOVAL, { account: walletOf(0).address });
+    await expectEnoughMembers(world.ledger);
+    await world.decide(REMOVAL, { account: walletOf(1).address });
+    const { code, message } = await failure(expectEnoughMembers(world.ledger));
+    expect([code, message.includes(`${walletOf(1).address} was removed`)]).to.deep.equal(["committee-cannot-move", true]);
   });
 
   it("tell an exiting member if too few candidates would remain", async () => {
