@@ -81,7 +81,7 @@ async function certifyNames(
   const facts = verifyCrossCertificate(encoded, decodeX509Certificate(mesh.rootCertificate, "root"), nativeSignatures);
   const hosts = permittedHosts(encoded);
   const dns = hosts.dns.filter((host) => host !== meshDomain(meshLabel(mesh.meshId)));
-  return (await postCertificate(ledger, root, sender, { facts, hosts: () => ({ ...hosts, dns }), ...content })).receipt;
+  return (await postCertificate(ledger, root, sender, { facts, hosts: { ...hosts, dns }, ...content })).receipt;
 }
 
 /** @param names canonical name spaces. @throws SwarmkeepError `bad-shared-name` */

@@ -7,7 +7,12 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshContext, type SignerCheck, expectOfRegistrar, signerCheck } from "../../../committee/node/published.js";
+import {
+  type MeshContext,
+  type SignerCheck,
+  expectOfRegistrar,
+  signerCheck,
+} from "../../../committee/node/published.js";
 import type { AcmeAccount } from "../../core/acme/acme.js";
 import { CREDENTIAL_FORM, decodeAcmeKeyId, isAcmeKeyId, isBound } from "../../core/acme/credential.js";
 import { decodeEnrolmentCodes, encodeCodeList } from "../../core/est/enrolment-codes.js";

@@ -198,10 +198,10 @@ function certify(context: CommandContext, { crlUrl, again, yes = false }: Certif
         certifyGroupKeys(ledger, operator.root, sender, {
           crlUrl,
           again,
-          async confirm() {
+          async confirm(hosts) {
             const holders = await keyHolders(ledger, members);
             if (isFounding) expectFounders(holders, members);
-            await confirmHolders(holders, isFounding ? strictTerminal() : ownTerminal(), yes);
+            await confirmHolders(holders, hosts, isFounding ? strictTerminal() : ownTerminal(), yes);
           },
         }),
       ),

@@ -25,11 +25,10 @@ import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { type NameGrant, nameGrantsOf } from "../../../ca/core/names/name-grants.js";
-import { hostsToName } from "../../../ca/core/names/validator-hosts.js";
+import { hostTexts, hostsToName } from "../../../ca/core/names/validator-hosts.js";
 import { permittedHosts } from "../../../ca/core/x509/x509-authority.js";
 import { type MeshLedger, blockTime } from "../ledger.js";
 import type { RootAuthority } from "./root-ca.js";
-import type { Projection } from "../../../base/ledger/projection.js";
 import { isHistoryMissing } from "../../../base/ledger/pruning.js";
 import { readMeshState } from "./mesh-state.js";
 
@@ -56,8 +55,13 @@ export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promi
   };
 }
 
-/** Returns the hosts at which members were registered by `block`, which their certificates may contain. */
-function memberHosts(projection: Projection, block: number | undefined): MemberHosts {
+/**
+ * Returns the hosts at which members are registered, which their certificates may contain. For a generation's first
+ * certificate they are those of the block with its keys; a later one is created for members that joined or moved.
+ */
+async function memberHosts(ledger: MeshLedger, generation: number, isFirst: boolean): Promise<MemberHosts> {
+  const { projection, records } = await readMeshState(ledger, { contracts: ["registry", "groupKeys"] });
+  const block = isFirst ? records.generationBlocks.get(BigInt(generation)) : undefined;
   // A snapshot does not have the members of old blocks.
   const then = block === undefined ? [] : projection.membersAt(block);
   const members = then.length > 0 ? then : projection.members();
@@ -97,8 +101,8 @@ export async function validNameGrants(ledger: MeshLedger): Promise<NameGrant[]> 
 /** Content of a cross-certificate. */
 export interface CertifiedContent {
   readonly facts: MeshFacts;
-  /** Chooses the hosts of members, given those of the registry; by default all of them. */
-  readonly hosts?: (registered: MemberHosts) => MemberHosts;
+  /** Hosts of members. */
+  readonly hosts: MemberHosts;
   /** DNS names for all members. */
   readonly shared: readonly string[];
   /** Name spaces for registrars. */
@@ -114,10 +118,10 @@ export interface CertifiedContent {
 async function crossCertificate(
   ledger: MeshLedger,
   root: RootAuthority,
-  { facts, hosts: choose = (all) => all, shared, names }: CertifiedContent,
+  { facts, hosts, shared, names }: CertifiedContent,
   earlier: number,
 ): Promise<Uint8Array> {
-  const { projection, records } = await readMeshState(ledger, { contracts: ["registry", "groupKeys"] });
+  const { records } = await readMeshState(ledger, { contracts: ["registry", "groupKeys"] });
   const first = records.generationBlocks.get(BigInt(facts.generation));
   const notBefore = await validFrom(ledger, first);
   const { notAfter } = decodeX509Certificate(root.certificate, "root");
@@ -133,8 +137,6 @@ async function crossCertificate(
     ),
   ).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
-  // A later certificate is created for members that joined or moved after the first one.
-  const hosts = choose(memberHosts(projection, earlier === 0 ? first : undefined));
   return createCrossCertificate({
     root: root.certificate,
     facts,
@@ -172,8 +174,8 @@ export interface CertifyOptions {
   readonly again?: boolean | undefined;
   /** DNS names for all members in the mesh's first certificate; later ones keep those of the last. */
   readonly shared?: readonly string[];
-  /** Called before the root CA signs; a rejection prevents the signature. */
-  readonly confirm?: () => Promise<void>;
+  /** Called before the root CA signs, with the hosts of members that it will certify; a rejection prevents the signature. */
+  readonly confirm?: (hosts: readonly string[]) => Promise<void>;
 }
 
 /** @throws SwarmkeepError `bad-crl-url` */
@@ -204,13 +206,19 @@ export async function certifyGroupKeys(
   const known = posted.at(-1);
   if (known !== undefined && !again) return { facts, certificate: fromHex0x(known), receipt: undefined };
 
-  await confirm?.();
+  // Read once: a member can change its endpoint while the root's owner answers.
+  const registered = await memberHosts(ledger, facts.generation, known === undefined);
   const newest = await newestCrossCertificate(ledger);
-  if (newest === undefined) return postCertificate(ledger, root, sender, { facts, names: [], shared });
-  const [names, grants] = [readOwnNames(newest), await validNameGrants(ledger)];
-  const hosts = (registered: MemberHosts): MemberHosts =>
-    hostsToName(registered, permittedHosts(newest.encoded), grants);
-  return postCertificate(ledger, root, sender, { facts, hosts, names, shared: readSharedNames(newest) });
+  const content =
+    newest === undefined
+      ? { hosts: registered, names: [], shared }
+      : {
+          hosts: hostsToName(registered, permittedHosts(newest.encoded), await validNameGrants(ledger)),
+          names: readOwnNames(newest),
+          shared: readSharedNames(newest),
+        };
+  await confirm?.(hostTexts(content.hosts));
+  return postCertificate(ledger, root, sender, { facts, ...content });
 }
 
 async function certifications(ledger: MeshLedger, generation: number): Promise<readonly string[]> {

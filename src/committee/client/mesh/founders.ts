@@ -10,6 +10,7 @@ import { parseJsonObject } from "../../../base/statements/json.js";
 import { OPEN_ADMISSION, quorumOf } from "../../../base/statements/quorum.js";
 import { decodeText, quotedText } from "../../../base/statements/text.js";
 import { when } from "../../../base/statements/time.js";
+import { nameSpaceOfScope } from "../../../ca/core/names/name-grants.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../ledger.js";
 import { type GenesisDocument, type GenesisMember, parseMember } from "./genesis.js";
 
@@ -77,6 +78,10 @@ export function describeGenesis(plan: GenesisPlan, gas: bigint | undefined): str
     ),
     ...registrars.flatMap(({ account, indexes, scopes, expiry, candidates }) => [
       `registrar    ${account}  ${indexes} devices in ${scopes.join(", ")}`,
+      // Such a scope looks like a group of devices, and the earliest grant has the names.
+      ...scopes
+        .flatMap((scope) => nameSpaceOfScope(scope) ?? [])
+        .map((space) => `             and all names in ${space}, ahead of every later registrar`),
       `             until ${when(Number(expiry))}; ${candidates} of them may become validators`,
     ]),
     `quorum       ${t} of ${n} sign; ${parameters.admission === OPEN_ADMISSION ? "any account can join" : "the committee admits others"}, with a stake of ${stake}`,

@@ -73,15 +73,18 @@ export async function agrees({ ask }: Pick<Terminal, "ask">, question: string): 
 }
 
 /**
- * Prints the holders of the keys and requests a confirmation, unless `isAgreed` is set. @throws SwarmkeepError
- * `not-confirmed`
+ * Prints the holders of the keys and requests a confirmation, unless `isAgreed` is set.
+ * @param hosts of the certificate: also those of reserves, and those that a holder has since left
+ * @throws SwarmkeepError `not-confirmed`
  */
 export async function confirmHolders(
   holders: readonly KeyHolder[],
+  hosts: readonly string[],
   { write, ask }: Terminal,
   isAgreed: boolean,
 ): Promise<void> {
   write(`The root CA is about to certify the group keys of this committee:\n${describeHolders(holders)}\n`);
+  write(`Validators can then get certificates for these hosts, and for all names below them: ${hosts.join(", ")}\n`);
   if (isAgreed || (await agrees({ ask }, "Are these the intended validators?"))) return;
   throw new SwarmkeepError("the group keys were not certified: the committee that holds them was not confirmed", {
     kind: "refused",

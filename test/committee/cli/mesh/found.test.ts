@@ -7,9 +7,11 @@ import { expect } from "chai";
 import { id } from "ethers";
 
 import { expectFounders } from "../../../../src/committee/client/mesh/first-keys.js";
+import { describeGenesis } from "../../../../src/committee/client/mesh/founders.js";
 import { parseMember } from "../../../../src/committee/client/mesh/genesis.js";
 import { describeHolders } from "../../../../src/committee/client/mesh/key-holders.js";
 import { openOperatorFolder } from "../../../../src/committee/client/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS } from "../../../../src/committee/client/mesh/parameters.js";
 import { type TestChain, startChain } from "../../../base/ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { type Outcome, PASSPHRASE, expectSentence } from "../../../cli/command-line.js";
@@ -161,6 +163,15 @@ describe("mesh found and mesh next", () => {
     expect(await next("offline"))
       .to.include("[x] contracts and genesis")
       .and.not.include("openssl");
+  });
+});
+
+describe("the description of a genesis", () => {
+  it("shows the DNS names and addresses that a registrar has put among its scopes", () => {
+    const scopes = ["grp:plant", "grp:-dns/com/bank", "grp:-ip/0a000000/8"];
+    const registrars = [{ account: `0x${"1".repeat(40)}`, scopes, indexes: 1n, candidates: 0n, expiry: 1n }];
+    const text = describeGenesis({ members: [], registrars, parameters: LOCAL_PARAMETERS }, undefined);
+    expect(text.match(/(?<=all names in )[^,]+/g)).to.deep.equal(["bank.com", "10.0.0.0/8"]);
   });
 });
 

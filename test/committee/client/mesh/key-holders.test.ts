@@ -31,7 +31,12 @@ async function answered(answer: string | undefined, isAgreed = false): Promise<{
           shown += question;
           return answer;
         };
-  const code = await confirmHolders(HOLDERS, { write: (text) => (shown += text), ask }, isAgreed).then(
+  const code = await confirmHolders(
+    HOLDERS,
+    ["v1.example", "bank.example"],
+    { write: (text) => (shown += text), ask },
+    isAgreed,
+  ).then(
     () => "certified",
     (error: unknown) => (error as SwarmkeepError).code,
   );
@@ -42,11 +47,12 @@ describe("the owner of a root CA", () => {
   it("sees the holders of the keys, and which of them are not among the first of the genesis list", async () => {
     const { code, shown } = await answered("y");
     expect(code).to.equal("certified");
-    const [, first, second, question] = shown.split("\n");
+    const [, first, second, hosts, question] = shown.split("\n");
     expect(first).to.match(/^seat 1 .*0x1{40}.*0xabab.*v1\.example:7443 .*one of the first: number 3$/);
     expect(second).to.match(
       /^seat 2 .*0x2{40}.*0xcdcd.*stranger\.example:7443 .*a reserve or a later candidate: number 9$/,
     );
+    expect(hosts).to.match(/all names below them: v1\.example, bank\.example$/);
     expect(question).to.match(/\[y\/N\] $/);
   });
 

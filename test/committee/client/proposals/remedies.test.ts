@@ -260,7 +260,10 @@ describe("remedies at the current contracts", () => {
     await expectEnoughMembers(world.ledger);
     await world.decide(REMOVAL, { account: walletOf(1).address });
     const { code, message } = await failure(expectEnoughMembers(world.ledger));
-    expect([code, message.includes(`${walletOf(1).address} was removed`)]).to.deep.equal(["committee-cannot-move", true]);
+    expect([code, message.includes(`${walletOf(1).address} was removed`)]).to.deep.equal([
+      "committee-cannot-move",
+      true,
+    ]);
   });
 
   it("tell an exiting member if too few candidates would remain", async () => {
