@@ -22,8 +22,8 @@ describe("running costs", () => {
     const gas = (name: string): number => rows.find(({ operation }) => operation === name)?.gas ?? NaN;
     for (const seats of [7, 16]) {
       const { heads, epochs } = dailyGas(onEthereum(seats), 1);
-      expect(heads / (144 * (gas("postHead") + gas("postCheckpoint")))).to.be.closeTo(1, 0.05);
-      expect(epochs / (gas(`rotation${seats}`) + gas(`measurement${seats}`))).to.be.closeTo(1, 0.05);
+      expect(heads / (144 * (gas("postHead") + gas("postCheckpoint")))).to.be.within(0.95, 1.05);
+      expect(epochs / (gas(`rotation${seats}`) + gas(`measurement${seats}`))).to.be.within(0.95, 1.05);
     }
   });
 
@@ -41,7 +41,8 @@ describe("running costs", () => {
       const numbers = Array.from({ length: seats }, (_, i) => 20 * i);
       const most = numbers.filter((number) => placeInTurn(seats, number, seats) === 0).length;
       const { heads, epochs } = dailyGas(onEthereum(seats), 1);
-      expect(memberGas(onEthereum(seats), 1), `${seats} seats`).to.be.closeTo((heads * most + epochs) / seats, 1);
+      const expected = (heads * most + epochs) / seats;
+      expect(memberGas(onEthereum(seats), 1), `${seats} seats`).to.be.within(expected - 1, expected + 1);
     }
   });
 

@@ -117,7 +117,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
       [
         `root CA      SHA-256 ${bytesToHex(fingerprint)}`,
         `account      ${operator.address}; fund it: it pays for the deployment`,
-        `parameters   ${parameters}; edit them before the deployment: they cannot be changed later`,
+        `parameters   ${parameters}; edit them before the deployment: afterwards only a move changes them`,
         `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,
         `next         swarmkeep validator init for each of ${committeeSize} validators, then ${context.next("mesh found")}`,
       ].join("\n"),
