@@ -168,6 +168,32 @@ describe("alerts", () => {
       stage.close();
     }
   });
+
+  it("include a request of the root CA for new keys, until it is cancelled", async () => {
+    const [T, mesh] = [1_700_000_000, new StagedMesh()];
+    mesh.found(T);
+    const stage = await openStage(mesh);
+    const after = async (time: number, name?: string, values = {}): Promise<string> => {
+      const events = name === undefined ? [] : [["recovery", name, values] as const];
+      mesh.at(time, { from: accountOf(1), contract: "registry", method: "exit", events });
+      await stage.index();
+      const { context } = stage;
+      const found = conditionsOf(
+        { now: time, status: context.status(), context },
+        new Map([["recovery-requested", {}]]),
+      );
+      return String(found.get("recovery-requested")?.map(({ summary }) => summary));
+    };
+    try {
+      expect(await after(T + 500)).to.equal("");
+      const request = { number: 1, until: T + 1_200, members: [] };
+      expect(await after(T + 600, "RecoveryRequested", request)).to.contain("cancel it within 10 min");
+      expect(await after(T + 1_300)).to.contain("the root's key is stolen");
+      expect(await after(T + 1_400, "RecoveryCancelled", { number: 1 })).to.equal("");
+    } finally {
+      stage.close();
+    }
+  });
 });
 
 describe("the delivery of alerts", () => {

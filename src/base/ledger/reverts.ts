@@ -1,5 +1,5 @@
 /** Converts a contract's custom error to the sentence in its source, with the values of the arguments. */
-import { AbiCoder, type ErrorDescription } from "ethers";
+import { AbiCoder, type ErrorDescription, ZeroAddress } from "ethers";
 
 import { when } from "../statements/time.js";
 import { INTERFACES } from "./contracts.js";
@@ -10,6 +10,8 @@ import { plainFields } from "./events.js";
 /** `Error(string)` and `Panic(uint256)`, which the compiler generates. */
 const ERROR_STRING = "0x08c379a0";
 const PANIC = "0x4e487b71";
+
+const WITHOUT_REGISTRAR = "the grant does not exist, or was cancelled by the operators (NotRegistrar)";
 
 /** Names of states and phases, which contracts encode as numbers, by error and argument. */
 const STATES = ["none", "admitted", "active", "exiting", "exited"];
@@ -87,7 +89,13 @@ export function revertError(data: string | undefined, action: string, cause?: un
     const error = abi.parseError(data);
     if (error === null) continue;
     const args = plainFields(error.fragment.inputs, error.args);
-    return new LedgerError("reverted", message(describe(error, args)), { error: error.name, args }, cause);
+    const isOrphan = error.name === "NotRegistrar" && args["registrar"] === ZeroAddress;
+    return new LedgerError(
+      "reverted",
+      message(isOrphan ? WITHOUT_REGISTRAR : describe(error, args)),
+      { error: error.name, args },
+      cause,
+    );
   }
   return new LedgerError("reverted", message(`unknown error ${data.slice(0, 10)}`), { data }, cause);
 }

@@ -15,8 +15,8 @@ import { fetchFromAny, nowSeconds } from "../shared/trust.js";
 import { type Finding, attempt, expiry, ok, problem, warning } from "./finding.js";
 
 export const SYNCHRONISE = "Synchronise this machine's clock with NTP: timedatectl set-ntp true";
-const ROOT_CERTIFICATES = "the root CA's certificate, or its certificate for the group keys,";
-const CERTIFY = "The mesh's operator has to run `swarmkeep mesh certify --again`; a root that ends needs a new mesh.";
+const ROOT_CERTIFICATES = "the chain from the root CA to the group keys";
+const CERTIFY = "The mesh's founder has to run `swarmkeep mesh certify --again`; a root that ends needs a new mesh.";
 
 /** Returns the seconds by which this clock is ahead of each validator that answers. Nothing depends on who answers. */
 export async function clocksOf(endpoints: readonly string[]): Promise<ReadonlyMap<string, number>> {

@@ -121,6 +121,23 @@ const LEDGER_RULES = {
         path: `/validators/${account}`,
       })),
   },
+  "recovery-requested": {
+    limits: {},
+    // A thief of the root's key needs only that nobody cancels in time.
+    patience: 0,
+    check({ now }, { database }) {
+      const last = database.get<{ name: string; args: string }>(
+        `SELECT name, args FROM events INDEXED BY eventsByName
+         WHERE name IN ('RecoveryRequested', 'RecoveryCancelled', 'RecoveryBegun') ORDER BY id DESC LIMIT 1`,
+      );
+      if (last?.name !== "RecoveryRequested") return [];
+      const left = Number((JSON.parse(last.args) as { until: string }).until) - now;
+      const step =
+        left > 0 ? `cancel it within ${span(left)} with swarmkeep mesh cancel-recovery` : "the root's key is stolen";
+      const summary = `The root CA has requested new group keys. If the founder did not, ${step}.`;
+      return [{ summary, path: "/events?name=RecoveryRequested" }];
+    },
+  },
   "cost-above": {
     limits: { ether: "ether", gas: "number" },
     needsLimit: true,

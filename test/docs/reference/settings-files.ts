@@ -214,6 +214,7 @@ const ALERTS = {
   "head-overdue": "the next revocation head is overdue",
   "validator-silent": "a validator is down or silent",
   "stake-low": "a stake is below the limit, by default the minimum stake",
+  "recovery-requested": "the root CA has requested new group keys, and the request is open",
   "funds-low": "a validator's account is running out of funds for gas",
   "cost-above": "the day's transactions cost more than a limit, of which one is required",
   "index-behind": "the node is unavailable, or the index is too many blocks behind, by default 20",

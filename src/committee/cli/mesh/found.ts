@@ -50,10 +50,7 @@ function withDeployOptions(command: Command): Command {
       "endpoints of the ledger; they are written to mesh.json, so use none with credentials",
     )
     .requiredOption("--chain-id <number>", "id of the endpoints' chain")
-    .requiredOption(
-      "--member <file...>",
-      "member.json of each validator, in the order of seats: committee first, then reserves",
-    )
+    .requiredOption("--member <file...>", "member.json of each validator: the first committee, then its reserves")
     .option("--initial-grant <file...>", "initial-grant.json of each first registrar, as `fleet init --scope` wrote it")
     .option(
       "--fund <amount>",
@@ -154,8 +151,10 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
       confirmations,
       fund,
       onWait: (what) => void (isJson || terminal.write(`${what}\n`)),
-      async confirm(plan) {
-        if (!isJson || (asks && ownTerminal().ask !== undefined)) terminal.write(describeGenesis(plan, fund));
+      async confirm(plan, gasPrice) {
+        const { parameters } = plan;
+        const daily = costOfDay({ chainId, seats: parameters.committeeSize, parameters }, gasPrice).text;
+        if (!isJson || (asks && ownTerminal().ask !== undefined)) terminal.write(describeGenesis(plan, fund, daily));
         if (!asks || (await agrees(terminal, "Found this mesh?"))) return;
         throw new SwarmkeepError("the genesis was not confirmed: nothing was signed", {
           kind: "refused",

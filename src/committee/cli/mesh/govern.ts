@@ -80,6 +80,7 @@ async function propose(
     [
       proposed.description,
       ...notes,
+      "This is a proposal: nothing has changed yet.",
       `written to ${out}. To approve it, each operator runs: swarmkeep validator approve --statement ${shellWord(out)}`,
       `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}`)}`,
       ...(isReplaced

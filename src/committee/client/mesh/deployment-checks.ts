@@ -33,6 +33,8 @@ export async function expectDeployable(endpoint: Endpoint, plan: DeploymentPlan)
   expectTimes(plan, await paceOf(endpoint, plan));
 }
 
+const MILLIETHER = 10n ** 15n;
+
 /**
  * @param members of the genesis; undefined if the deployment has already started: then any funds are sufficient
  * @param payments wei that the account sends to others after the deployment
@@ -50,6 +52,7 @@ export async function expectFunds(
   const price = BigInt(String(await endpoint.send("eth_gasPrice")));
   const cost = gas * price;
   if (balance > 0n && balance >= cost + payments) return;
+  const wanted = ((2n * cost + payments - balance) / MILLIETHER + 1n) * MILLIETHER;
   const has = balance === 0n ? "has no funds" : `has ${formatEther(balance)} ETH`;
   const needs = `${(Number(gas) / 1e6).toFixed(0)} million gas at ${formatUnits(price, "gwei")} gwei`;
   const besides = payments === 0n ? "" : `; --fund needs ${formatEther(payments)} ETH more`;
@@ -58,8 +61,7 @@ export async function expectFunds(
     {
       kind: "environment",
       code: "no-funds",
-      advice:
-        "Send it twice that amount, since prices change, and run the command again. The rest stays in the account.",
+      advice: `Send it ${formatEther(wanted)} ETH, which allows for twice the price of gas, and run the command again. The rest stays in the account.`,
       details: { account, chainId: endpoint.chainId, balance, gas, price },
     },
   );

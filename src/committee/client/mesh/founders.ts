@@ -66,7 +66,7 @@ export function totalPayment({ members, registrars, parameters }: GenesisPlan, g
 }
 
 /** Describes a genesis before the root signs it. A name is last in its line, so that it cannot pose as another column. */
-export function describeGenesis(plan: GenesisPlan, gas: bigint | undefined): string {
+export function describeGenesis(plan: GenesisPlan, gas: bigint | undefined, costOfDay: string): string {
   const { members, registrars, parameters } = plan;
   const { n, t } = quorumOf(parameters.committeeSize);
   const stake = formatEther(parameters.minimumStake);
@@ -85,11 +85,15 @@ export function describeGenesis(plan: GenesisPlan, gas: bigint | undefined): str
       `             until ${when(Number(expiry))}; ${candidates} of them may become validators`,
     ]),
     `quorum       ${t} of ${n} sign; ${parameters.admission === OPEN_ADMISSION ? "any account can join" : "the committee admits others"}, with a stake of ${stake}`,
+    ...(parameters.epochSeconds === 0
+      ? ["rotation     none, since epochSeconds is 0: a member is replaced only after a move to other contracts"]
+      : []),
     ...(gas === undefined
       ? []
       : [
           `payments     ${formatEther(totalPayment(plan, gas))} from your account: the stakes, and ${formatEther(gas)} each for gas`,
         ]),
+    `cost         ${costOfDay}`,
     "Each operator chose its own name: compare the accounts with them over another channel.",
     "",
   ].join("\n");

@@ -72,12 +72,12 @@ function validatorSteps(who: Participant, view: LedgerView | undefined): Step[] 
     step(
       "mesh file",
       view !== undefined,
-      `send ${request} to the mesh's operator; with its mesh.json, run: ${command("mesh next --mesh mesh.json")}`,
+      `send ${request} to the founder; with its mesh.json, run: ${command("mesh next --mesh mesh.json")}`,
     ),
     step(
       "admission",
       own !== undefined || isOpen,
-      `the genesis does not name ${account}: send ${request} to the mesh's operator, for \`swarmkeep mesh admit\``,
+      `the genesis does not name ${account}: send ${request} to the founder, for \`swarmkeep mesh admit\`, or \`mesh remove\` if it replaces a validator`,
     ),
     step(
       "funds",

@@ -36,6 +36,7 @@ import {
 import { type GenesisPlan, totalPayment } from "./founders.js";
 import { firstEndpoint, withSender } from "../ledger.js";
 import { deployCompanions } from "./companions.js";
+import { gasPriceOf } from "./running-costs.js";
 import { type OperatorFolder, parametersPath } from "./operator-folder.js";
 
 export interface FoundingOptions {
@@ -52,7 +53,7 @@ export interface FoundingOptions {
   /** Wei for gas that each founder is paid afterwards (`payFounders`): the account needs these funds from the start. */
   readonly fund?: bigint | undefined;
   /** Called after the checks and before anything is spent or signed; a rejection ends the founding. */
-  readonly confirm?: (plan: GenesisPlan) => Promise<void>;
+  readonly confirm?: (plan: GenesisPlan, gasPrice: bigint) => Promise<void>;
 }
 
 export interface Founded {
@@ -83,7 +84,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     await expectFunds(endpoint, operator.address, begun === undefined ? members.length : undefined, payments);
     if (!isFounded) {
       await expectDeployable(endpoint, { parameters, path: parametersPath(operator), onWait: options.onWait });
-      await options.confirm?.(plan);
+      await options.confirm?.(plan, await gasPriceOf(endpoint));
     }
     const state = begun ?? (await writeDeploymentState(statePath, endpoint));
     const { x, y } = rootCoordinates(operator);

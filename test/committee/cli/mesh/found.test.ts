@@ -137,6 +137,7 @@ describe("mesh found and mesh next", () => {
     const outcome = await found("other");
     expectSentence(outcome, "environment", "no-funds");
     expect(outcome.stderr).to.include("--fund needs 6.5 ETH more");
+    expect(outcome.stderr).to.match(/Send it \d+\.\d{1,3} ETH/);
   });
 
   it("shows the genesis, but deploys and signs nothing without a confirmation", async () => {
@@ -170,7 +171,8 @@ describe("the description of a genesis", () => {
   it("shows the DNS names and addresses that a registrar has put among its scopes", () => {
     const scopes = ["grp:plant", "grp:-dns/com/bank", "grp:-ip/0a000000/8"];
     const registrars = [{ account: `0x${"1".repeat(40)}`, scopes, indexes: 1n, candidates: 0n, expiry: 1n }];
-    const text = describeGenesis({ members: [], registrars, parameters: LOCAL_PARAMETERS }, undefined);
+    const text = describeGenesis({ members: [], registrars, parameters: LOCAL_PARAMETERS }, undefined, "1 ETH a day");
+    expect(text).to.include("cost         1 ETH a day").and.to.include("rotation     none");
     expect(text.match(/(?<=all names in )[^,]+/g)).to.deep.equal(["bank.com", "10.0.0.0/8"]);
   });
 });
