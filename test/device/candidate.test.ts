@@ -6,10 +6,11 @@ import type { SignedAdmission } from "../../src/ca/client/device/candidacy.js";
 import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
 import type { TransactionSender } from "../../src/base/ledger/sender.js";
 import { applyAsCandidate } from "../../src/device/candidate.js";
-import type { MeshLedger } from "../../src/committee/client/ledger.js";
 import { nobleBls } from "../../src/base/crypto/bls.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { deviceOperator } from "../../src/base/statements/device-operator.js";
+import { serve } from "../base/ledger/support/serve.js";
+import { openLedger } from "../committee/client/mesh-ledger.js";
 import { FAR, GROUP_SECRET, type Mesh, SCOPES, connection, opened, word } from "../contracts/mesh.js";
 
 const { loadFixture } = connection.networkHelpers;
@@ -24,7 +25,6 @@ async function withDevices(): Promise<Mesh> {
 }
 
 async function apply(mesh: Mesh, index: number, meshId = mesh.meshId): Promise<unknown> {
-  const { contracts, addresses, file } = ledgerOf(mesh);
   const agent = {
     provisioning: { index, meshId: getBytes(meshId) } as Provisioning,
     async stand(account: Uint8Array): Promise<SignedAdmission> {
@@ -40,16 +40,14 @@ async function apply(mesh: Mesh, index: number, meshId = mesh.meshId): Promise<u
       return { transactionHash: receipt?.hash, blockNumber: receipt?.blockNumber, gasUsed: receipt?.gasUsed };
     },
   };
-  const ledger = { mesh: file, contracts, addresses } as unknown as MeshLedger;
-  return applyAsCandidate(ledger, agent, sender as unknown as TransactionSender);
-}
-
-function ledgerOf(mesh: Mesh) {
-  return {
-    contracts: { fleets: mesh.fleets, registry: mesh.registry },
-    addresses: { registry: mesh.registry.target },
-    file: { meshId: getBytes(mesh.meshId), deployedBlock: 0 },
-  };
+  const served = await serve(mesh.on.provider);
+  const ledger = await openLedger(mesh, [served.url], true);
+  try {
+    return await applyAsCandidate(ledger, agent, sender as unknown as TransactionSender);
+  } finally {
+    ledger.close();
+    await served.close();
+  }
 }
 
 describe("a gateway applies as a candidate", () => {

@@ -119,7 +119,7 @@ async function nameSuccessor(
   await expectEnoughMembers(ledger);
   const proposal = await keptProposal(ledger, addresses.anchor, parameters, proposalPath);
   say(
-    `proposal     ${proposalPath}: the validators' operators approve it with \`swarmkeep validator approve --statement <file> --yes\``,
+    `proposal     ${proposalPath}: the validators' operators approve it with \`swarmkeep validator approve --mesh mesh.json --statement <file> --yes\``,
   );
   await until("enough validators' operators have approved the successor", options, async () => {
     await expectEnoughMembers(ledger);
@@ -252,7 +252,10 @@ async function takeOver(adoption: Adoption, options: MigrationOptions): Promise<
     if ((await next.groupKeys.epoch()) !== 0n) return undefined;
     const missing = await unregistered(ledger, next);
     const { t } = quorumOf((await ledger.contracts.groupKeys.committee()).length);
-    const who = missing.length === 0 ? "" : `not registered there yet: ${missing.join(", ")} (${t} are required)`;
+    const who =
+      missing.length === 0
+        ? ""
+        : `not registered there yet: ${missing.join(", ")} (${t} are required; each has to run, and needs funds for a second stake)`;
     // Also while it waits: members of a new committee can register only once they are copied.
     await adoptAll(adoption);
     if (missing.length > 0 && performance.now() - begun < patience) return who;

@@ -79,7 +79,7 @@ describe("mesh found and mesh next", () => {
   it("tells each participant the next step before the deployment", () => {
     expect(early.get("nobody")).to.include("swarmkeep mesh init").and.include("swarmkeep validator init");
     expect(early.get("operator")).to.match(/\[x\] root CA.*\n.*\[ \] contracts[^]*next +fund 0x.*mesh found/);
-    expect(early.get("v0")).to.include(`send ${memberFile(0)} to the mesh's operator`);
+    expect(early.get("v0")).to.include(`send ${memberFile(0)} to the founder`);
     expect(early.get("registrar")).to.match(/next +send .*initial-grant.json/);
   });
 
