@@ -28,10 +28,6 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     "Node 22 and the parts of it that a validator uses take 63 MB; one minified bundle would save 7, and running without V8's compilers costs 15 % more processor time",
   ],
   [
-    /^upIdleMegabytesPerMonth$/,
-    "half of it is headers, and 34 MB are logs of idle databases, counted at their limit; the logs of processes were since halved, by 9 MB",
-  ],
-  [
     /^idleValidatorCpuPercent$/,
     "a member sends and answers some 40 requests and synchronises nine files for each head; the floor is `idleBareCpuPercent`",
   ],
