@@ -28,8 +28,8 @@ export const ROTATION_FAILPOINTS = [
 ] as const;
 
 /**
- * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts and
- * test/ca/client/registrar/killed-factory.test.ts kill a process at each.
+ * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
+ * test/ca/client/registrar/killed-factory.test.ts and the tests in test/cli/folders kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
   "atomic-file.before-erase",
@@ -42,6 +42,9 @@ export const NOT_IN_A_VALIDATOR = [
   "file-group.after-rename",
   "journal.before-prune",
   "journal.before-truncate",
+  "reseal.before-commit",
+  "reseal.after-file",
+  "restore.before-rename",
   "store.before-sync",
   "uses.before-append",
   "uses.after-append",

@@ -176,8 +176,9 @@ describe("a swarm with outages", () => {
     try {
       await validator.restart({ meshFile: await mesh.meshFileWith([mesh.node.url, proxy.url]) });
       const revocations = mesh.ledger.addresses.revocations.toLowerCase();
-      proxy.lie = ({ method }, result) =>
-        method === "eth_getLogs"
+      // Only from the logs of the mesh, so that a comparison with blooms finds nothing.
+      proxy.lie = ({ method, params }, result) =>
+        method === "eth_getLogs" && "address" in (params[0] as object)
           ? (result as { address: string }[]).filter(({ address }) => address.toLowerCase() !== revocations)
           : result;
       const { index } = agent.provisioning;

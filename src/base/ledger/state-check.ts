@@ -10,7 +10,14 @@ import type { Projection } from "./projection.js";
 import type { LedgerSource } from "./source.js";
 import type { VerifiedHeader } from "./state-proof.js";
 import { ATTESTATION_SLOTS } from "./attestation-slots.js";
-import { FLEET_SLOTS, RECOVERY_SLOTS, REVOCATION_SLOTS, bitsOf, stolenGeneration } from "./storage-layout.js";
+import {
+  ANCHOR_SLOTS,
+  FLEET_SLOTS,
+  RECOVERY_SLOTS,
+  REVOCATION_SLOTS,
+  bitsOf,
+  stolenGeneration,
+} from "./storage-layout.js";
 
 /** geth proves at most 1,024 slots in one request. */
 const SLOTS_AT_ONCE = 512;
@@ -73,6 +80,13 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
     if (word !== undefined) return `word ${word} of the revocation list`;
   }
   return undefined;
+}
+
+/** Whether the genesis is not final yet, as for validators that start right after it was sent. @throws LedgerError */
+export async function isBeforeGenesis(check: StateCheck, block: VerifiedHeader): Promise<boolean> {
+  if (check.projection.genesis !== undefined) return false;
+  const words = await check.source.storage(check.places.first.addresses.anchor, ANCHOR_SLOTS.contracts, block);
+  return words.every((word) => word === 0n);
 }
 
 /** Whether the root CA and over a third of the committee have declared the keys in office stolen. @throws LedgerError */

@@ -24,7 +24,7 @@ import {
   readSnapshotFile,
   writeSnapshotFile,
 } from "./snapshot.js";
-import { areKeysStolen, stateDifference } from "./state-check.js";
+import { areKeysStolen, isBeforeGenesis, stateDifference } from "./state-check.js";
 import type { VerifiedHeader } from "./state-proof.js";
 import { whenReachable } from "./when-reachable.js";
 
@@ -212,16 +212,18 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
     }
   }
 
-  /** @returns false if the node cannot tell at the moment @throws LedgerError `history-missing` */
+  /** @returns false before the genesis, or if the node cannot tell at the moment @throws LedgerError `history-missing` */
   async #isChecked(block: VerifiedHeader, start: Cursor): Promise<boolean> {
     const { source, mesh, log } = this.#options;
     const from = this.#trusted ?? start.number;
     const isShort = block.number - from <= SHORT.blocks;
     if (this.#trusted === undefined || !isShort) {
       const maximumWords = isShort && this.#start?.origin === "file" ? SHORT.words : Infinity;
+      const check = { ...this.#options, attestationLog: mesh.attestationLog, maximumWords };
       let differs: string | undefined;
       try {
-        differs = await stateDifference({ ...this.#options, attestationLog: mesh.attestationLog, maximumWords }, block);
+        if (await isBeforeGenesis(check, block)) return false;
+        differs = await stateDifference(check, block);
       } catch (error) {
         if (!isWorthRepeating(error)) throw error;
         this.#report(error, block);
