@@ -3,7 +3,7 @@
  * export `swarmkeep/verify`.
  *
  * In the examples, `trust` is a result of `verifyBundle`, `checks` is `{ bls: nobleBls, device: nobleSignatures }`, `device`
- * has a device's `key` and its `sign`, `signByGroup` and `signByBls` are the swarm's signatures, and `now` is in seconds.
+ * has a device's `key` and its `sign`, `signByGroup` and `signByBls` are the committee's signatures, and `now` is in seconds.
  * `signedMessage` is a result of `signMessage` for the audience `telemetry`.
  */
 export * from "../base/encoding/refusal.js";

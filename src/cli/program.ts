@@ -55,7 +55,7 @@ const GROUPS: readonly GroupEntry[] = [
   {
     name: "validator",
     role: "operator",
-    summary: "run a member of the swarm",
+    summary: "run a validator, and manage its stake",
     load: () => import("../committee/cli/validator/validator.js"),
   },
   {
@@ -216,7 +216,7 @@ class HelpRequest extends Error {
 /** Creates the command line; a group's commands are loaded when it is called. */
 export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
   const program: Command = new Command("swarmkeep")
-    .description("A trust fabric for swarms of devices: a certificate authority that no single machine holds")
+    .description("Identities and keys for fleets of devices that no single machine controls")
     .option("--json", "print JSON, for programs")
     .option("--data <folder>", "the data folder (SWARMKEEP_DATA)")
     .option("--passphrase-file <file>", "the passphrase of the data folder (SWARMKEEP_PASSPHRASE_FILE)")

@@ -48,7 +48,7 @@ export async function tellAttestationStory(
   await machine.boot("good");
   const agent = await progress.step("policy", async () => {
     const value = await registerKiosk(local, registrar, machine);
-    return { detail: "the tenant registers a kiosk, and on the ledger what its machine has to boot", value };
+    return { detail: "the registrar registers a kiosk, and on the ledger what its machine has to boot", value };
   });
   const shards = await agent.shards();
   const rebuild = (): Promise<void> => shards.withSeed(() => undefined);

@@ -109,7 +109,7 @@ async function revoke(
         }),
       );
     });
-    const detail = `the gate: signed by the swarm in ${seconds(signedAfter)}, ${receipt.gasUsed} gas on the ledger`;
+    const detail = `the gate: signed by the committee in ${seconds(signedAfter)}, ${receipt.gasUsed} gas on the ledger`;
     return { detail, value: undefined };
   });
 

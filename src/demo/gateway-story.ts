@@ -117,7 +117,7 @@ export async function startCandidate(local: LocalMesh, progress: Progress): Prom
       120,
       async () => (await registry.eligibleAmong([address])) === 1n,
     );
-    const how = isNew ? "admitted by its certificate within the tenant's grant, and staked" : "as before";
+    const how = isNew ? "admitted by its certificate within the registrar's grant, and staked" : "as before";
     return { detail: `the gateway runs a validator: ${how}`, value: address };
   });
 }

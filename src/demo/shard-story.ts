@@ -73,7 +73,7 @@ async function generate(generator: Generator, order: ShardOrder, progress: Progr
 
 /** Waits until the members that a device contacts have read a version. */
 async function awaitVersion({ running }: LocalMesh, shards: DeviceShards, version: number): Promise<void> {
-  await until(running, `the swarm signs version ${version} of the shard map`, 60, async () => {
+  await until(running, `the committee signs version ${version} of the shard map`, 60, async () => {
     try {
       return (await shards.map()).version >= version;
     } catch (error) {

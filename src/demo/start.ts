@@ -115,7 +115,7 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
   const command = (role: string, ...words: string[]): string =>
     `  ${program} ${words.join(" ")} --data ${shellWord(folder.file(role))} --passphrase-file ${shellWord(passphraseFile)}`;
   return [
-    `The swarm runs until Ctrl-C. Explorer for a browser: ${running.explorer?.url}`,
+    `The mesh runs until Ctrl-C. Explorer for a browser: ${running.explorer?.url}`,
     "",
     "In another terminal:",
     "",

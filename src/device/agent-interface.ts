@@ -116,7 +116,7 @@ export interface Agent {
    */
   stand(account: Uint8Array, options?: AskOptions): Promise<SignedAdmission>;
   /**
-   * Revokes this device permanently: the swarm signs the revocation, and validators submit it to the ledger. Erases its shards.
+   * Revokes this device permanently: the committee signs the revocation, and validators submit it to the ledger. Erases its shards.
    * @param reason a name such as `"keyCompromise"`, or its number
    */
   revoke(reason: RevocationReasonName | RevocationReason, options?: AskOptions): Promise<void>;

@@ -57,7 +57,7 @@ export function register(group: Command): void {
     .option("--keep <count>", "newest idle blocks, heads and checkpoints to keep of each", String(USUAL_RETAINED))
     .option("--listen <host:port>", "address to listen on", DEFAULT_LISTEN)
     .option("--in-memory", "keep the index in memory only")
-    .option("--labels <file>", "JSON with your names for validators, tenants and fleets")
+    .option("--labels <file>", "JSON with your names for validators, registrars and fleets")
     .option("--metrics <url...>", "metrics of validators: shows which are down, certificate requests and attestations")
     .option("--alerts <file>", "JSON with rules of alerts, and the Alertmanager or webhook that receives them")
     .option("--registrar-data <folder>", "a registrar's data folder: adds its private inventory, only on loopback")

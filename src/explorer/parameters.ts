@@ -82,7 +82,7 @@ function address(about: string, options: Pick<Parameter, "example"> = {}): Param
 }
 
 export const VALIDATOR = address("account of the validator", { example: fromEvent("ValidatorAdmitted", "account") });
-export const TENANT = address("account of the tenant", { example: fromEvent("GrantGiven", "registrar") });
+export const TENANT = address("account of the registrar", { example: fromEvent("GrantGiven", "registrar") });
 export const ADDRESS = address("any address", { example: fromEvent("GrantGiven", "registrar") });
 export const DEVICE = wholeNumber("index of the device", { example: fromEvent("BatchAppended", "base") });
 export const FLEET = wholeNumber("number of the fleet", { example: fromEvent("FleetRegistered", "fleetId") });
@@ -110,7 +110,7 @@ export interface ListOptions {
 const DEFAULT_LIMIT = 50;
 export const MAXIMUM_LIMIT = 200;
 const FILTERS: Readonly<Record<ListFilter, Parameter>> = {
-  account: address("validator or tenant that the entry concerns"),
+  account: address("validator or registrar that the entry concerns"),
   fleet: wholeNumber("fleet that the entry concerns"),
 };
 

@@ -81,7 +81,7 @@ const NOT_BUILT =
 /** Routes that do not belong to a view. */
 const STATUS = { path: "/status", about: "Progress of the index, and the available views" };
 const LIVE = { path: "/live", about: "Server-sent events that announce new blocks and the names of their events" };
-const LABELS = { path: "/labels", about: "The operator's names by address, or by `fleet` and number" };
+const LABELS = { path: "/labels", about: "The names of `--labels` by address, or by `fleet` and number" };
 const SEARCH = {
   path: "/search",
   about: "Anything that has a page, as the search field finds it",

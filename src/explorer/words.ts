@@ -163,19 +163,20 @@ const EVENTS: Readonly<Record<string, Tell>> = {
     say`The members appointed by the root CA started to generate the group keys of generation ${text(args["generation"])}, in ${ceremony(args)}`,
   RecoveryRequested: (args) =>
     say`The root CA requested new group keys to replace those of generation ${text(args["generation"])}, which are ${args["isCompromised"] === true ? "compromised" : "lost"}`,
-  RecoveryCancelled: (args) => say`The swarm refused the root CA's request ${text(args["number"])} for new group keys`,
+  RecoveryCancelled: (args) =>
+    say`The committee refused the root CA's request ${text(args["number"])} for new group keys`,
   CompromiseDeclared: (args) => say`${validator(args)} declared that the group keys are compromised`,
   RecoveryBegun: (args) => say`The members of the root CA's request ${text(args["number"])} were admitted`,
   KeysSucceeded: (args) =>
     say`The group keys of generation ${text(args["generation"])} replaced the previous ones, which signed them`,
   SuccessorNamed: (args) =>
-    say`The swarm named a successor of the mesh: anchor ${text(args["anchor"])} on chain ${text(args["chainId"])}`,
+    say`The committee named a successor of the mesh: anchor ${text(args["anchor"])} on chain ${text(args["chainId"])}`,
   OfficeTaken: (args) =>
     say`A committee of ${present(args["committee"])} took office for ${epoch(args)}, with the keys of generation ${text(args["generation"])}`,
   ProbationBegan: (args) =>
     say`The committee of ${epoch(args)} is on probation until it has made head ${text(args["head"])}; office may return to the previous committee from ${utc(args["until"])} on`,
   ValidatorAdmitted: (args) => say`${validator(args)} was admitted as a validator`,
-  ValidatorRemoved: (args) => say`The swarm removed ${validator(args)}: its operator may have another validator`,
+  ValidatorRemoved: (args) => say`The committee removed ${validator(args)}: its operator may have another validator`,
   ValidatorRegistered: (args) =>
     say`${validator(args)} registered as a validator at ${text(args["endpoint"])} with a stake of ${ether(args["stake"])}`,
   ValidatorUpdated: (args) =>
@@ -214,7 +215,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   GrantGiven: (args) =>
     say`${link("address", text(args["registrar"]))} may ${rights(args)} until ${utc(args["expiry"])} (${grant(args)})`,
   GrantCancelled: (args) =>
-    say`The swarm cancelled ${grant(args)}: ${link("address", text(args["registrar"]))} no longer manages its fleets`,
+    say`The committee cancelled ${grant(args)}: ${link("address", text(args["registrar"]))} no longer manages its fleets`,
   FleetOffered: (args) =>
     BigInt(text(args["registrar"]) || "0") === 0n
       ? say`The offer of ${fleet(args)} was withdrawn`
@@ -229,7 +230,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   Revoked: (args) =>
     isCopy(args)
       ? say`After the move of the mesh, the new contracts list ${devices(args["entries"])} as revoked`
-      : say`The swarm revoked ${devices(args["entries"])} permanently, reason: ${reasonName(args["reason"])}`,
+      : say`The committee revoked ${devices(args["entries"])} permanently, reason: ${reasonName(args["reason"])}`,
   Held: (args) =>
     isCopy(args)
       ? say`After the move of the mesh, the new contracts list ${devices(args["entries"])} as held`
@@ -298,23 +299,24 @@ const CALLS: Readonly<Record<string, Tell>> = {
   submitGenesis: () => say`submitted the genesis document`,
   certifyKeys: (args) =>
     say`published the root CA's certificate for the keys of generation ${text(args["generation"])}`,
-  nameSuccessor: () => say`submitted the swarm's statement with the successor of the mesh`,
-  admitDevice: (args) => say`submitted the swarm's admission of ${link("device", text(args["index"]))} as a candidate`,
-  admit: (args) => say`submitted the swarm's admission of ${validator(args)}`,
+  nameSuccessor: () => say`submitted the committee's statement with the successor of the mesh`,
+  admitDevice: (args) =>
+    say`submitted the committee's admission of ${link("device", text(args["index"]))} as a candidate`,
+  admit: (args) => say`submitted the committee's admission of ${validator(args)}`,
   register: () => say`registered as a validator`,
   update: () => say`changed its address`,
   addStake: () => say`added to its stake`,
   exit: () => say`started to leave`,
   withdraw: () => say`withdrew its stake`,
-  remove: (args) => say`submitted the swarm's removal of ${validator(args)}`,
-  cancelGrant: (args) => say`submitted the swarm's cancellation of ${grant(args)}`,
-  transferFleet: (args) => say`submitted the swarm's transfer of ${fleet(args)} to ${grant(args)}`,
+  remove: (args) => say`submitted the committee's removal of ${validator(args)}`,
+  cancelGrant: (args) => say`submitted the committee's cancellation of ${grant(args)}`,
+  transferFleet: (args) => say`submitted the committee's transfer of ${fleet(args)} to ${grant(args)}`,
   offerFleet: (args) => say`changed the offer of ${fleet(args)}`,
   takeFleet: (args) => say`put ${fleet(args)} under ${grant(args)}`,
-  giveGrant: () => say`submitted a grant of the swarm`,
+  giveGrant: () => say`submitted a grant of the committee`,
   registerFleet: (args) => say`registered a fleet of ${counted(args["count"], "device")} under ${grant(args)}`,
   appendBatch: (args) => say`added ${counted(args["count"], "device")} to ${fleet(args)}`,
-  revoke: (args) => say`submitted a revocation by the swarm, reason: ${reasonName(args["reason"])}`,
+  revoke: (args) => say`submitted a revocation by the committee, reason: ${reasonName(args["reason"])}`,
   hold: () => say`put devices on hold`,
   release: () => say`released devices from hold`,
   postHead: (args) => say`posted head ${number(args["head"])} of the revocation list`,
@@ -329,7 +331,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   allot: (args) => say`allotted the rewards of ${epoch(args)}`,
   payIn: (args) => say`paid into the reward pool for ${grant(args)}`,
   claim: () => say`claimed its rewards`,
-  resize: (args) => say`submitted the swarm's statement that committees have ${text(args["seats"])} seats`,
+  resize: (args) => say`submitted the decision that committees have ${text(args["seats"])} seats`,
   revertOffice: () => say`returned office to the previous committee`,
   reportEquivocation: () => say`reported two contradicting votes of a member`,
   unjail: () => say`left jail`,
@@ -346,7 +348,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   advance: (args) => say`advanced ${ceremony(args)} to its next phase`,
   rotate: (args) => say`published ${shards({ ...args, subject: "0" }, args["map"])}`,
   rotateDevice: (args) => say`published ${shards(subjectOfDevice(args), args["map"])}`,
-  rotateBySwarm: (args) => say`published ${shards(args, args["map"])} for the swarm`,
+  rotateBySwarm: (args) => say`published ${shards(args, args["map"])} for the committee`,
   shorten: (args) => say`shortened ${shards(args)}, which now ends at ${utc(args["validUntil"])}`,
   invalidate: (args) => say`invalidated ${shards(args)}`,
   replaceHolders: (args) => say`set other holders of ${shards(args)}`,
@@ -356,12 +358,12 @@ const CALLS: Readonly<Record<string, Tell>> = {
     say`excluded ${deviceIn(args)} of ${fleetIn(args)} from its shards from ${utc(args["until"])} on`,
   addHolder: (args) =>
     say`offered ${deviceIn(args)} as a holder of shards of ${fleetIn(args)}, at ${text(args["endpoint"])}`,
-  changeRecords: () => say`submitted changed records of keys in custody, which the swarm has signed`,
-  append: (args) => say`submitted batch ${text(args["number"])} of attestation records, which the swarm has signed`,
+  changeRecords: () => say`submitted changed records of keys in custody, which the committee has signed`,
+  append: (args) => say`submitted batch ${text(args["number"])} of attestation records, which the committee has signed`,
   changePolicy: (args) => say`changed the appraisal policy of ${fleet(args)}`,
   enforce: () => say`enforced the deadlines by which devices have to attest`,
   confirmCandidates: () => say`confirmed attested candidates for the draw`,
-  requireAttestedValidators: () => say`submitted the swarm's decision whether validators have to be attested`,
+  requireAttestedValidators: () => say`submitted the committee's decision whether validators have to be attested`,
   removeHolder: (args) => say`removed ${deviceIn(args)} as a holder of shards of ${fleetIn(args)}`,
 };
 

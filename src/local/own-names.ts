@@ -44,7 +44,7 @@ export async function provideOwnNames(
       await giveLocalGrant(local, { registrar, scopes, indexes: 1n, candidates: 0n }, GRANT_SECONDS);
     }
     await untilRead(local);
-    const forTenant = `the roots permit ${permit.join(", ")}, and the swarm grants it to the tenant`;
-    return { detail: permit.length > 0 ? forTenant : `the validators get the name ${LOCALHOST}`, value: names };
+    const forRegistrar = `the roots permit ${permit.join(", ")}, and the committee grants it to the registrar`;
+    return { detail: permit.length > 0 ? forRegistrar : `the validators get the name ${LOCALHOST}`, value: names };
   });
 }

@@ -50,7 +50,7 @@ export async function grantRegistrar(
     await fundFromNode(ledger.endpoint, [registrar.address], ETHER);
     await giveLocalGrant(local, { registrar: registrar.address, scopes, indexes: 1_000_000n, candidates: 2n }, YEAR);
     return {
-      detail: `the swarm permits a tenant to register a million devices within ${scopes.join(", ")}`,
+      detail: `the committee permits a registrar to register a million devices within ${scopes.join(", ")}`,
       value: registrar,
     };
   });

@@ -241,7 +241,7 @@ describe("the explorer over a live swarm", () => {
     expect(await page.locator(`a[href="/transactions/${hash}"]`).count()).to.be.at.least(1);
     await picture(page, "device-revoked");
     await page.locator(`a[href="/transactions/${hash}"]`).first().click();
-    await until(page, "/submitted a revocation by the swarm/.test(document.querySelector('main').innerText)");
+    await until(page, "/submitted a revocation by the committee/.test(document.querySelector('main').innerText)");
     await picture(page, "transaction");
     await page.close();
   });
@@ -351,7 +351,7 @@ describe("the explorer over a live swarm", () => {
           compared.agrees<Health>("/health", ({ level, seats, words }) => {
             const down = seats.filter(({ isDown }) => isDown).map(({ seat }) => seat);
             expect([level, down]).to.deep.equal(["bad", [2, 4]]);
-            expect(words).to.contain("The swarm cannot sign");
+            expect(words).to.contain("The committee cannot sign");
           }),
         );
         for (const [path, name] of [

@@ -146,7 +146,9 @@ describe("governance of a swarm of processes", () => {
     await approve(t, statement);
     await succeed(["mesh", "object", operator(), `--statement=${statement}`]);
     expect(await recovery.queryFilter(recovery.filters.RecoveryCancelled(1))).to.have.length(1);
-    expect((await command(["mesh", "recover", operator()]).ended).stderr).to.include("the swarm cancelled request 1");
+    expect((await command(["mesh", "recover", operator()]).ended).stderr).to.include(
+      "the committee cancelled request 1",
+    );
     const again = await command(["mesh", "object", operator(), `--out=${statement}`]).ended;
     expect(again.stderr).to.include("already cancelled request 1");
     expect(await groupKeys.generation()).to.equal(generation);

@@ -138,7 +138,7 @@ export function ownNameCases(given: () => NamedMesh): void {
     await expectValid(chain, file("root.pem"), "-verify_hostname", `www.${DOMAIN}`);
     const { outcome, text } = await user.order(["www.elsewhere.test"]);
     expect(outcome).to.match(/rejectedIdentifier/);
-    expect(text).to.match(/www\.elsewhere\.test.*the root CA permits.*own\.test.*operator.*mesh names permit/);
+    expect(text).to.match(/www\.elsewhere\.test.*the root CA permits.*own\.test.*founder.*mesh names permit/);
   });
 
   it("no grant gives a part of these names to another registrar, and certifying again keeps them", async () => {

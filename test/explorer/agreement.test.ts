@@ -117,7 +117,7 @@ describe("facts that several pages of the explorer show", () => {
       const health = judged({ 2: away, 4: { refusal: "its clock is slow" }, 6: { withoutShare } });
       expect(health).to.include({ level: "bad", spare: -1 });
       expect(downIn(health)).to.deep.equal([2, 4, 6]);
-      expect(health.words).to.match(/^The swarm cannot sign: only 4 of 7 members are up, and 5 are needed/);
+      expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up, and 5 are needed/);
       expect(downIn(judged({ 6: { withoutShare: { generation: 1, epoch: 0 } } }))).to.deep.equal([]);
     });
 

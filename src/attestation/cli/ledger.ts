@@ -26,7 +26,7 @@ import { wholeNumber } from "../../base/statements/text.js";
 import { type CommandContext, action, describe, readInput } from "../../cli/shared/command.js";
 import { meshFileOf, text, withSharedRegistrar, withValidators } from "../../cli/shared/sessions.js";
 
-const MESH_OPTION = ["--mesh <file>", "the mesh file; by default that of the operator's folder"] as const;
+const MESH_OPTION = ["--mesh <file>", "the mesh file; by default that of the founder's folder"] as const;
 
 export function registerLog(group: Command): void {
   group

@@ -35,7 +35,7 @@ export interface Enrolling {
 
 /** The signed part. */
 export interface AttestationClaim {
-  /** The newest revocation head that the machine knows, with the swarm's signature. */
+  /** The newest revocation head that the machine knows, with the committee's signature. */
   readonly head: SignedDrlHead;
   /** Number of the kind of evidence. */
   readonly kind: number;
@@ -60,7 +60,7 @@ export interface AttestationRequest {
 }
 
 /**
- * Computes the data to which evidence has to be bound, 32 bytes. The swarm's signature of the head is in it, since everybody can
+ * Computes the data to which evidence has to be bound, 32 bytes. The committee's signature of the head is in it, since everybody can
  * guess the contents of future heads, but fewer than t members cannot sign them. Prevents: evidence from before the head, of
  * another machine, key, mesh or policy.
  * @example

@@ -11,7 +11,7 @@ export const ENDORSEMENT_AUTHORITY = "endorsementAuthority";
 
 /** Keys in one piece of hardware. */
 export interface Endorsement {
-  /** The swarm's statement about the attestation key (`tpm/activation.ts`), not verified yet. */
+  /** The committee's statement about the attestation key (`tpm/activation.ts`), not verified yet. */
   readonly activation: Uint8Array;
   /** The hardware's name of the attestation key. */
   readonly attestationKey: Uint8Array;

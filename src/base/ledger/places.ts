@@ -22,7 +22,7 @@ export interface Place {
   readonly move: Move | undefined;
 }
 
-/** A successor on this chain that the swarm has named, and that has not taken over yet. */
+/** A successor on this chain that the committee has named, and that has not taken over yet. */
 export interface NamedSuccessor {
   readonly anchor: string;
   /** Undefined until the anchor has accepted its genesis. */

@@ -116,9 +116,11 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
   }
 
   #nameOf(origin: StateOrigin): string {
-    return { file: `the file ${this.#options.path}`, swarm: "a snapshot of the swarm", history: "the node's history" }[
-      origin
-    ];
+    return {
+      file: `the file ${this.#options.path}`,
+      swarm: "a snapshot of the committee",
+      history: "the node's history",
+    }[origin];
   }
 
   #patiently<T>(work: () => Promise<T>): Promise<T> {

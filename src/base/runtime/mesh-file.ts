@@ -162,7 +162,7 @@ function damaged(path: string, problem: string, field?: string): SwarmkeepError 
   return new SwarmkeepError(`${path} is not a valid mesh file: ${problem}`, {
     kind: "environment",
     code: "mesh-file-damaged",
-    advice: "Correct it in a text editor, or get the file again from the operator of the mesh.",
+    advice: "Correct it in a text editor, or get the file again from the founder.",
     details: field === undefined ? { path } : { path, field },
   });
 }

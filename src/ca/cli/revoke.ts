@@ -78,7 +78,7 @@ async function revoke(context: CommandContext, options: RevokeOptions): Promise<
           [
             ...before,
             `revoked      ${wanted.join(", ")}`,
-            `signed       by the swarm after ${seconds(signedAfter)}`,
+            `signed       by the committee after ${seconds(signedAfter)}`,
             `on ledger    ${seconds(minedAfter)} later, block ${blockNumber}, ${gasUsed} gas`,
             "verifiers    refuse the devices from the next revocation head on",
           ].join("\n"),

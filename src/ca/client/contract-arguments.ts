@@ -60,7 +60,7 @@ export function contractAudience(chainId: bigint | number, address: string): str
 export function certificateArgument(certificate: Uint8Array): CertificateArgument {
   const { key, algorithm, index, scope, deviceClass, ...fields } = decodeCertificate(certificate);
   if (key.type !== KEY_TYPE.p256 || algorithm !== COSE_ALG.bls) {
-    const found = key.type === KEY_TYPE.p256 ? "the swarm's Ed25519 signature" : "an Ed25519 key";
+    const found = key.type === KEY_TYPE.p256 ? "the committee's Ed25519 signature" : "an Ed25519 key";
     throw new SwarmkeepError(`the certificate of device ${index} has ${found}, which contracts cannot verify`, {
       kind: "usage",
       code: "not-for-contracts",

@@ -92,7 +92,7 @@ export class MemberServers {
       if (seen === undefined || now >= seen.until || isReplaced(seen.generation, keys, now)) return;
       throw refused(
         NOT_CERTIFIED,
-        `0x${name} shows a self-issued certificate, although it has had one from the swarm`,
+        `0x${name} shows a self-issued certificate, although it has had one from the committee`,
         name,
       );
     }

@@ -86,7 +86,7 @@ export class EstServers implements EstUpstream {
       // The mesh may have new keys.
       this.#authorities = undefined;
       if (isSignedBy(certificate, (await this.authorities())[0])) return certificate;
-      throw new Error("its certificate is not signed by the swarm");
+      throw new Error("its certificate is not signed by the committee");
     });
   }
 

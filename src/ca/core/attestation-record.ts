@@ -158,7 +158,7 @@ export function decodeAttestationRecord(
 }
 
 /**
- * Returns a record that the swarm signed and that is valid now. Its verdict may be negative, and anybody may have sent it:
+ * Returns a record that the committee signed and that is valid now. Its verdict may be negative, and anybody may have sent it:
  * compare `reason`, `policy` with the digest of the expected one, and `key` with the certified key of the machine.
  * @param now seconds since 1970
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or

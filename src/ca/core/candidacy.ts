@@ -21,7 +21,7 @@ const LIMITS: CborLimits = { maximumLength: 1_024, maximumDepth: 2 };
 export interface Candidacy {
   /** Ledger account that submits the admission, stakes and registers, 20 bytes. */
   readonly account: Uint8Array;
-  /** Expiry of the swarm's signature, seconds since 1970. */
+  /** Expiry of the committee's signature, seconds since 1970. */
   readonly expiry: number;
   /** RFC 9266 `tls-exporter` of the connection, 32 bytes. */
   readonly channelBinding: Uint8Array;

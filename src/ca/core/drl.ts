@@ -79,7 +79,7 @@ export function drlHeadDigest(head: DrlHead, revocations: Uint8Array): Uint8Arra
 }
 
 /**
- * The message that the swarm signs: the EIP-712 digest with BLS, a Sig_structure of type 65001 with Ed25519.
+ * The message that the committee signs: the EIP-712 digest with BLS, a Sig_structure of type 65001 with Ed25519.
  * @example
  * ```ts
  * const signature = signByGroup(drlHeadToSign(-8, head, trust));

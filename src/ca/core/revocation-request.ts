@@ -26,7 +26,7 @@ export interface DeviceRevocation {
   readonly index: number;
   /** CRLReason (`REVOCATION_REASON`). */
   readonly reason: number;
-  /** Expiry of the swarm's signature, seconds since 1970. */
+  /** Expiry of the committee's signature, seconds since 1970. */
   readonly expiry: number;
   /** RFC 9266 `tls-exporter` of the connection, 32 bytes. */
   readonly channelBinding: Uint8Array;

@@ -106,7 +106,7 @@ async function checkSwarm(ledger: MeshLedger, { members, office, signing }: Mesh
       problem(
         "certificate",
         "the root CA has not certified the group keys",
-        "The mesh's operator has to run `swarmkeep mesh certify`.",
+        "The founder has to run `swarmkeep mesh certify`.",
       ),
     ];
   }
@@ -160,7 +160,7 @@ export function standingOf(member: MeshStatus["members"][number] | undefined): F
       warning(
         "registration",
         "it is not a candidate of this mesh",
-        "Send its member.json to the mesh's operator; `swarmkeep mesh next` shows the steps.",
+        "Send its member.json to the founder; `swarmkeep mesh next` shows the steps.",
       ),
     ];
   }

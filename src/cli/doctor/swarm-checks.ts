@@ -120,7 +120,7 @@ function standingOf(proof: Uint8Array, index: number): Finding {
 function noProof(error: unknown): Finding {
   const remedy =
     error instanceof Refusal && error.code === "head-stale"
-      ? "The swarm signs no heads, or this clock is ahead. The mesh's operators have to check their chain and their validators."
+      ? "The committee signs no heads, or this clock is ahead. The mesh's operators have to check their chain and their validators."
       : "If the mesh has new keys, run `swarmkeep device renew`; otherwise ask its operators for `swarmkeep mesh status`.";
   return problem(
     "signing",

@@ -25,7 +25,7 @@ export function registerBackup(group: Command): void {
   withRoleOption(group)
     .description("write a backup of a data folder of any role, also while it is in use; secrets stay sealed")
     .requiredOption("--out <file>", "the archive (tar.gz); - for the standard output")
-    .option("--with-shares", "include a validator's shares of the swarm's keys; destroy this backup within the epoch")
+    .option("--with-shares", "include a validator's shares of the group keys; destroy this backup within the epoch")
     .action(
       action<RoleOption & { out: string; withShares?: boolean }>(async (context, options) => {
         const folder = chosenFolder(context, options);

@@ -25,7 +25,7 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
   validator: [
     {
       path: /^(ceremonies|issuer-keys)$/,
-      reason: "shares of the swarm's keys: a copy would outlast their term; the other members repair them",
+      reason: "shares of the group keys: a copy would outlast their term; the other members repair them",
       isShare: true,
     },
     ...CUSTODY,

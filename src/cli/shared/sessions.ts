@@ -27,7 +27,7 @@ export async function meshFileOf(context: CommandContext, given: string | undefi
     throw new SwarmkeepError(`there is no mesh file at ${path}`, {
       kind: "usage",
       code: "no-mesh-file",
-      advice: "Give one with --mesh, or the operator's folder of a deployed mesh with --data.",
+      advice: "Give one with --mesh, or the founder's folder of a deployed mesh with --data.",
       details: { path },
     });
   }

@@ -32,7 +32,7 @@ export function register(group: Command): void {
   group
     .command("verify")
     .description("verify the whole chain of beacons, from the ledger or, offline, from a file")
-    .option("--mesh <file>", "mesh.json, to read the ledger; by default that of the operator's folder")
+    .option("--mesh <file>", "mesh.json, to read the ledger; by default that of the founder's folder")
     .option("--file <file>", "a chain written by an earlier run; - is the standard input")
     .option(
       "--group-key <hex...>",
@@ -63,7 +63,7 @@ async function verify(context: CommandContext, options: VerifyOptions): Promise<
   const isFileAlone = options.file !== undefined && options.groupKey === undefined;
   const signer = isFileAlone
     ? "the key in the file (compare it with a trust bundle, or give --group-key)"
-    : "the swarm";
+    : "the committee";
   context.print(
     facts,
     last === undefined

@@ -23,14 +23,14 @@ export function register(group: Command): void {
   group
     .command("show")
     .description("show the committee in office, the current rotation, and the weights of candidates")
-    .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
+    .option("--mesh <file>", "mesh.json; by default that of the founder's folder")
     .action(action<ShowOptions>(show));
   group
     .command("explain")
     .description("replay the draw of an epoch, and explain why each candidate was drawn or not")
     .requiredOption("--epoch <number>", "epoch of the drawn committee")
     .option("--account <address>", "explain this validator only")
-    .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
+    .option("--mesh <file>", "mesh.json; by default that of the founder's folder")
     .action(action<ExplainOptions>(explain));
 }
 

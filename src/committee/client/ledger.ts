@@ -102,7 +102,7 @@ export function attestationLogOf({ attestationLog }: MeshFile): string {
   throw new SwarmkeepError("the mesh file names no log of attestation records", {
     kind: "usage",
     code: "no-attestation-log",
-    advice: "Get a newer mesh file. The operator of the mesh adds a log with `swarmkeep mesh attestation-log`.",
+    advice: "Get a newer mesh file. The founder adds a log with `swarmkeep mesh attestation-log`.",
   });
 }
 
@@ -157,7 +157,7 @@ export async function expectRemedies(ledger: MeshLedger, action: string, meanwhi
   throw new SwarmkeepError(`the mesh has contracts of release ${release}, which cannot ${action}`, {
     kind: "refused",
     code: "contracts-too-old",
-    advice: `Its operator moves it to the current contracts with \`swarmkeep mesh migrate\`. ${meanwhile}`,
+    advice: `Its founder moves it to the current contracts with \`swarmkeep mesh migrate\`. ${meanwhile}`,
     details: { release },
   });
 }

@@ -172,7 +172,7 @@ function tooFewParts(error: GatherError<unknown> | CryptoError): SwarmkeepError 
     error instanceof GatherError
       ? error.failures.map(({ error: reason }) => reason).find((reason) => reason instanceof RemoteError)
       : undefined;
-  return new SwarmkeepError(`the swarm did not sign: ${error.message}`, {
+  return new SwarmkeepError(`the committee did not sign: ${error.message}`, {
     kind: remote?.kind ?? "network",
     code: remote?.code ?? "too-few-parts",
     advice: remote?.advice ?? "Check that enough validators are running and reachable, and try again.",

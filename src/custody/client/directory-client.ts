@@ -49,7 +49,7 @@ export interface DirectoryOptions {
   readonly maximumUpdates?: number;
   /** Custodians that keep a copy of the directory. */
   readonly copies?: DirectoryCopies;
-  /** Has the swarm sign an encoded update. */
+  /** Has the committee sign an encoded update. */
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
 
@@ -192,7 +192,7 @@ export class DirectoryClient {
     this.#copied = state.version;
   }
 
-  /** The swarm's epoch. */
+  /** The committee's epoch. */
   async epoch(): Promise<number> {
     return Number(await withLedger(this.#options.mesh, ({ contracts }) => contracts.groupKeys.epoch()));
   }

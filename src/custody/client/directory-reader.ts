@@ -169,7 +169,7 @@ export class DirectoryReader {
   }
 
   /**
-   * The update that listed a record, with the swarm's signature; undefined if the endpoint does not have it, or another contract sent it.
+   * The update that listed a record, with the committee's signature; undefined if the endpoint does not have it, or another contract sent it.
    * @throws LedgerError
    */
   async signedListing(customer: Uint8Array, entry: KeyEntry): Promise<SignedListing | undefined> {

@@ -177,7 +177,7 @@ function expectDirectory(mesh: MeshFile): DirectoryMesh {
   throw new SwarmkeepError("the mesh file names no directory of custody keys", {
     kind: "usage",
     code: "no-directory",
-    advice: "Have the operator of the mesh run `swarmkeep mesh directory`, and use the new mesh file.",
+    advice: "Have the founder run `swarmkeep mesh directory`, and use the new mesh file.",
   });
 }
 

@@ -32,7 +32,7 @@ import {
 export const MAXIMUM_CHANGES = 8;
 export const DIRECTORY_BODY_BYTES = 1 << 20;
 
-/** An earlier update of the same directory with the swarm's signature, 96 bytes, as its transaction has it. */
+/** An earlier update of the same directory with the committee's signature, 96 bytes, as its transaction has it. */
 export interface SignedListing extends Omit<DirectoryChange, "customer"> {
   readonly signature: Uint8Array;
 }
@@ -175,7 +175,7 @@ export function checkDirectoryUpdate(
     else if (previous !== undefined) {
       if (!followsListed(record, listedBy(previous, record))) throw notTheRecord();
       if (!isOfSwarm(directoryDigest(separator, { ...previous, customer }), previous.signature))
-        throw notTheRecord("follows an update that the swarm has not signed with its current key");
+        throw notTheRecord("follows an update that the committee has not signed with its current key");
     }
     checkReceipts(record, receipts, signatures);
   }

@@ -132,7 +132,7 @@ function StatusBar(): JSX.Element {
           The explorer's server has not answered since <Time at={awaySince} />.
         </strong>{" "}
         All data is of that time. This page asks again every few seconds, and continues when an explorer runs at{" "}
-        {location.host}. The swarm does not need the explorer, unless <code>swarmkeep start</code> runs both: then its
+        {location.host}. The mesh does not need the explorer, unless <code>swarmkeep start</code> runs both: then its
         next start creates a new mesh, or continues this one with <code>--persist</code>.
       </div>
     );

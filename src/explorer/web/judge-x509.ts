@@ -65,7 +65,7 @@ function tryLeaf(
   trial.try("Group keys", `generation ${leaf.generation}, the newest`, () =>
     checkGeneration(leaf.generation, mesh.generation),
   );
-  trial.try("Signature", "by the swarm's Ed25519 group key", () =>
+  trial.try("Signature", "by the Ed25519 group key", () =>
     checkSignedBySwarm(leaf.x509, mesh.keys.ed25519, nobleSignatures, "certificate"),
   );
   trial.try("Time", "within the validity period", () => checkValidity(leaf, time));
@@ -84,7 +84,7 @@ async function judgeDevice(device: DeviceCertificate, mesh: Mesh, time: number):
     ["Generation of the keys", String(generation)],
     ...x509Facts(x509),
   ];
-  const words = `Valid: signed by the swarm, and device ${index} is not revoked.`;
+  const words = `Valid: signed by the committee, and device ${index} is not revoked.`;
   return trial.verdict("X.509 certificate of a device", words, facts, index);
 }
 
@@ -101,7 +101,7 @@ async function judgeServer({ holder, leaf, ...decoded }: MeshLeaf, mesh: Mesh, t
     ["Generation of the keys", String(decoded.generation)],
     ...x509Facts(decoded.x509),
   ];
-  const words = "Signed by the swarm. Check a validator's revocation list for its serial.";
+  const words = "Signed by the committee. Check a validator's revocation list for its serial.";
   return trial.verdict("X.509 certificate of a server", words, facts, holder.index);
 }
 
@@ -117,12 +117,12 @@ function judgeMember(member: MemberCertificate, mesh: Mesh, time: number): Verdi
     ["Generation of the keys", String(generation)],
     ...x509Facts(x509),
   ];
-  return trial.verdict("X.509 certificate of a validator", "Valid: signed by the swarm.", facts);
+  return trial.verdict("X.509 certificate of a validator", "Valid: signed by the committee.", facts);
 }
 
 /**
  * Verifies the root's certificate for the group keys, and the mesh's own certificate, which has the same content and is
- * signed by the swarm.
+ * signed by the committee.
  */
 function judgeAuthority(encoded: Uint8Array, trust: Trust, time: number): Verdict {
   const x509 = decodeX509Certificate(encoded, "certificate");
@@ -136,7 +136,7 @@ function judgeAuthority(encoded: Uint8Array, trust: Trust, time: number): Verdic
       throw new Refusal("generation-unknown", `the ledger has no certificate for the keys of generation ${generation}`);
   });
   if (isSelfIssued)
-    trial.try("Signature", "by the swarm, with the content of the root's certificate", () => {
+    trial.try("Signature", "by the committee, with the content of the root's certificate", () => {
       verifyAuthority(encoded, hexToBytes(known ?? ""), nobleSignatures);
     });
   else
@@ -173,7 +173,7 @@ function tryTime(trial: Trial, { notBefore, notAfter }: X509Certificate, time: n
 export function judgeCrl(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
   const { number, base, thisUpdate, nextUpdate, entries } = decodeCrl(encoded);
   const trial = new Trial();
-  trial.try("Signature and time", "by the swarm's Ed25519 group key, and current", () => {
+  trial.try("Signature and time", "by the Ed25519 group key, and current", () => {
     const authority = meshAuthority({ meshId: mesh.meshId, keys: mesh.keys, crlUrl: undefined });
     verifyCrl(encoded, { authority, groupKey: mesh.keys.ed25519 }, time, nobleSignatures);
   });

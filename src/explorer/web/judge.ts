@@ -169,7 +169,7 @@ async function judgeCertificate(certificate: Certificate, mesh: Mesh, time: numb
   trial.try("Group keys", `generation ${certificate.generation}, the newest`, () =>
     checkGeneration(certificate.generation, mesh.generation),
   );
-  trial.try("Signature", "by the swarm of this mesh, chain and contract", () =>
+  trial.try("Signature", "by the committee of this mesh, chain and contract", () =>
     checkCertificateSignature(certificate, mesh, CHECKS),
   );
   trial.try("Time", "within the validity period", () => checkValidity(certificate, time));
@@ -179,7 +179,7 @@ async function judgeCertificate(certificate: Certificate, mesh: Mesh, time: numb
   const facts = certificateFacts(certificate);
   return trial.verdict(
     "certificate",
-    `Valid: signed by the swarm, and device ${certificate.index} is not revoked.`,
+    `Valid: signed by the committee, and device ${certificate.index} is not revoked.`,
     facts,
     certificate.index,
   );
@@ -239,13 +239,13 @@ function judgeProof(proof: DrlProof, mesh: Mesh, time: number, index: number | u
   if (index === undefined)
     trial.open("Device", "a proof does not contain its device: open the device's page to check it");
   else trial.try("Device", `device ${index} is not in the list`, () => checkNotRevoked(proof, index));
-  trial.try("Head", "signed by the swarm, and current", () => verifyDrlHead(proof, mesh, time, memory(), CHECKS));
+  trial.try("Head", "signed by the committee, and current", () => verifyDrlHead(proof, mesh, time, memory(), CHECKS));
   const facts = headFacts(proof.head);
   if (index !== undefined)
     facts.push(["Revocation bit", isListed(proof.word, drlPosition(index).bit) ? "set: refused" : "not set"]);
   return trial.verdict(
     "revocation proof",
-    index === undefined ? "The head is signed by the swarm and current." : `Valid: device ${index} is not revoked.`,
+    index === undefined ? "The head is signed by the committee and current." : `Valid: device ${index} is not revoked.`,
     facts,
     index,
   );
@@ -254,12 +254,12 @@ function judgeProof(proof: DrlProof, mesh: Mesh, time: number, index: number | u
 function judgeHead(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
   const { head, bls, ed25519 } = decodeSignedDrlHead(encoded);
   const trial = new Trial();
-  trial.try("BLS signature", "by the swarm, and the head is current", () =>
+  trial.try("BLS signature", "by the committee, and the head is current", () =>
     verifyDrlHead({ head, algorithm: COSE_ALG.bls, signature: bls }, mesh, time, memory(), CHECKS),
   );
   if (ed25519 === null) trial.open("Ed25519 signature", "not available yet");
   else
-    trial.try("Ed25519 signature", "by the swarm", () =>
+    trial.try("Ed25519 signature", "by the committee", () =>
       verifyDrlHead({ head, algorithm: COSE_ALG.eddsa, signature: ed25519 }, mesh, time, memory(), CHECKS),
     );
   return trial.verdict("revocation head", "Valid and current.", headFacts(head));
@@ -267,7 +267,7 @@ function judgeHead(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
 
 function judgeList(encoded: Uint8Array, list: CommitteeList, mesh: Mesh): Verdict {
   const trial = new Trial();
-  trial.try("Signature", "by the swarm of this mesh", () => void verifyCommitteeList(encoded, mesh, nobleBls));
+  trial.try("Signature", "by the committee of this mesh", () => void verifyCommitteeList(encoded, mesh, nobleBls));
   const facts: Facts = [
     ["Epoch", String(list.epoch)],
     ["Generation of the keys", String(list.generation)],

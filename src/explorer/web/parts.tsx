@@ -118,7 +118,7 @@ export function Folded({ title, children }: { title: string; children: Component
 
 /** Link to the transaction from which a fact was read. */
 export function From({ source }: { source: Source }): JSX.Element {
-  if (isOfSnapshot(source)) return <span class="from quiet">the swarm's snapshot</span>;
+  if (isOfSnapshot(source)) return <span class="from quiet">the committee's snapshot</span>;
   return (
     <span class="from">
       <Link kind="transaction" value={source.hash} /> <span class="quiet">in block</span>{" "}

@@ -26,7 +26,7 @@ export function ProofBox({ index, isRefused }: { index: number; isRefused?: bool
           <p>
             {listed ? <Badge tone="bad">refused</Badge> : <Badge tone="good">not listed</Badge>} A verifier only needs
             these {bytes.length / 2} bytes: the device's word of the list, its Merkle path, and head{" "}
-            {count(head.number)} with the swarm's signature.
+            {count(head.number)} with the committee's signature.
           </p>
           {isRefused === undefined || isRefused === listed ? null : (
             <p>

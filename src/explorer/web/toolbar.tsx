@@ -147,8 +147,8 @@ function Account({ place }: { place: ListPlace }): JSX.Element {
   return (
     <>
       <Typed
-        label="Validator or tenant"
-        hint="Validator or tenant 0x…"
+        label="Validator or registrar"
+        hint="Validator or registrar 0x…"
         value={place.get("account")}
         onValue={(account) => place.set({ account })}
         onText={suggest}

@@ -94,7 +94,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
           `version      ${signer.version}: ${STATUS[signer.status]}`,
           ...(expected.device === undefined && expected.fleetId === undefined
             ? [
-                "not proven   that this is the signer you expect: any tenant's device passes without --device or --fleet",
+                "not proven   that this is the signer you expect: any registrar's device passes without --device or --fleet",
               ]
             : []),
         ];

@@ -27,14 +27,14 @@ export interface VerifierMesh {
   /** Without it, holds because of an attestation are not checked. */
   readonly attestationLog?: string | undefined;
   /**
-   * With the mesh file, the swarm's snapshot replaces old events, which are then read at the file's endpoints. Without it,
+   * With the mesh file, the committee's snapshot replaces old events, which are then read at the file's endpoints. Without it,
    * the provider has to have all events since `deployedBlock`.
    */
   readonly file?: MeshFile | undefined;
 }
 
 export interface SignerOptions {
-  /** The device that has to be the signer. Without it and `fleetId`, any device of any tenant is accepted. */
+  /** The device that has to be the signer. Without it and `fleetId`, any device of any registrar is accepted. */
   readonly device?: number | undefined;
   readonly fleetId?: number | undefined;
   /** Scope in the device's certificate; needed only while a part of its fleet's scopes is limited. */

@@ -1,5 +1,5 @@
 /**
- * A version of a shard map, signed by the swarm for devices, which do not read the ledger (docs/protocol.md, section
+ * A version of a shard map, signed by the committee for devices, which do not read the ledger (docs/protocol.md, section
  * 20.5). It is a deterministic function of the ledger, so all members sign the same bytes. Also the list of holders in
  * it.
  */
@@ -192,7 +192,7 @@ export function decodeShardMap(
 }
 
 /**
- * Returns the map if the swarm signed it. The caller has to check its validity period.
+ * Returns the map if the committee signed it. The caller has to check its validity period.
  * @param now seconds since 1970, to decide whether a map under the previous keys is still accepted
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown` or `bad-signature`
  * @example

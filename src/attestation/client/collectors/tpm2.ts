@@ -40,7 +40,7 @@ export interface WantedActivation extends Endorsing {
   readonly named: readonly Uint8Array[];
 }
 
-/** Obtains the swarm's statement about the attestation key of a TPM (`activation.ts`). */
+/** Obtains the committee's statement about the attestation key of a TPM (`activation.ts`). */
 export type Activate = (wanted: WantedActivation, signal?: AbortSignal) => Promise<Uint8Array>;
 
 export interface Tpm2Options {

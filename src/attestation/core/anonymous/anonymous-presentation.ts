@@ -46,7 +46,7 @@ export interface ContractSession {
 
 /** A credential as its holder stores it. */
 export interface HeldCredential {
-  /** The swarm's statement about key and period. */
+  /** The committee's statement about key and period. */
   readonly period: Uint8Array;
   /** SHA-256 of the appraisal policy. */
   readonly policy: Uint8Array;

@@ -123,7 +123,7 @@ export function verifyClaimDisclosure(
   for (const opening of openings) {
     const commitment = commitmentTo(opening);
     if (commitments.some((one) => equalBytes(one, commitment))) continue;
-    throw new Refusal("bad-signature", `the swarm has not signed this value of ${JSON.stringify(opening.name)}`);
+    throw new Refusal("bad-signature", `the committee has not signed this value of ${JSON.stringify(opening.name)}`);
   }
   return { ...subject, measurements: new Map(openings.map(({ name, value }) => [name, value])) };
 }

@@ -24,7 +24,7 @@ const REGISTER_NAMES = Array.from({ length: REGISTERS }, (_, number) => `pcr${nu
 
 /** Shows that the swarm has activated the attestation key, and that the device's own key is in the same TPM. */
 export interface Tpm2Endorsement {
-  /** The swarm's statement about the attestation key. */
+  /** The committee's statement about the attestation key. */
   readonly activation: Uint8Array;
   /** TPM2B_PUBLIC of the device's key. */
   readonly deviceKey: Uint8Array;

@@ -294,6 +294,6 @@ function noContract(): SwarmkeepError {
   return new SwarmkeepError("the final block has no contract for anonymous credentials at the mesh file's address", {
     kind: "environment",
     code: "credentials-contract-missing",
-    advice: "Wait until its deployment is final, or get the mesh file again from the operator of the mesh.",
+    advice: "Wait until its deployment is final, or get the mesh file again from the founder.",
   });
 }

@@ -12,7 +12,7 @@ export const ROUTES_WITHOUT_CREDENTIALS: readonly CalledRoute[] = [
       throw refused(
         "credentials-off",
         "this validator's mesh file has no contract for anonymous credentials",
-        "Ask the mesh's operator to run `swarmkeep mesh anonymous-credentials`, and to give validators the new mesh file.",
+        "Ask the founder to run `swarmkeep mesh anonymous-credentials`, and to give validators the new mesh file.",
       );
     },
   },

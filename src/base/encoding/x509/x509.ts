@@ -1,4 +1,4 @@
-/** X.509 v3 certificates (RFC 5280) of the root and the swarm: encoding, decoding, and the extensions used. */
+/** X.509 v3 certificates (RFC 5280) of the root and the committee: encoding, decoding, and the extensions used. */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 

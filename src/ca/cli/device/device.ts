@@ -124,7 +124,7 @@ export function register(group: Command): void {
 
   withEndorsementOption(withEvidenceOptions(withCertificateOptions(group.command("enroll"))))
     .alias("enrol")
-    .description("request this device's certificate from the swarm")
+    .description("request this device's certificate from the committee")
     .option("--bundle <file>", "initial trust bundle")
     .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)
     .option("--csr <file>", "certificate request (PKCS#10, PEM or DER) for the key to certify")

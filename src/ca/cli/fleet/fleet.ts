@@ -181,7 +181,7 @@ async function initBeforeMesh(context: CommandContext, options: InitOptions, cus
       {
         kind: "usage",
         code: "bad-scope",
-        advice: "In a mesh that exists, give only --mesh, and ask its operator for `swarmkeep mesh grant`.",
+        advice: "In a mesh that exists, give only --mesh, and ask its operators for `swarmkeep mesh grant`.",
       },
     );
   }
@@ -192,7 +192,7 @@ async function initBeforeMesh(context: CommandContext, options: InitOptions, cus
     made,
     [
       `account      ${made.account}`,
-      `next         send ${made.initialGrant} to the mesh's operator, and save its mesh.json in ${made.folder}`,
+      `next         send ${made.initialGrant} to the founder, and save its mesh.json in ${made.folder}`,
     ].join("\n"),
   );
 }

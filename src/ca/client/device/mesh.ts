@@ -140,8 +140,7 @@ export class Mesh {
       {
         kind: "network",
         code: "bundle-expired",
-        advice:
-          "Check this device's clock. If it is correct, the operator of the root CA has to certify the keys again.",
+        advice: "Check this device's clock. If it is correct, the founder has to certify the keys again.",
         details: { notAfter: this.trust.validity.notAfter, now: seconds(this.#options.clock) },
       },
     );

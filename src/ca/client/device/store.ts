@@ -99,7 +99,7 @@ export interface DeviceStore {
   /** The appraisal policy's file, unchanged. */
   attestationPolicy(): Promise<Uint8Array | undefined>;
   saveAttestationPolicy(policy: Uint8Array): Promise<void>;
-  /** The swarm's statement about the TPM's attestation key, not verified. */
+  /** The committee's statement about the TPM's attestation key, not verified. */
   activation(): Promise<Uint8Array | undefined>;
   saveActivation(activation: Uint8Array): Promise<void>;
   pendingRequest(): Promise<PendingRequest | undefined>;

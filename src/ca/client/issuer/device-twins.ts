@@ -246,7 +246,7 @@ function crlOf(crls: readonly StoredCrl[], { subject }: X509Certificate): Stored
 }
 
 const WHILE_NO_TWINS =
-  "Try again; a running device does so itself. If it lasts, the operator finds the reason in the validators' /health.";
+  "Try again; a running device does so itself. If it lasts, the operators find the reason in the validators' /health.";
 
 function ed25519Key(): SwarmkeepError {
   return new SwarmkeepError(

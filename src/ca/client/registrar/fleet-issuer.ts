@@ -66,7 +66,7 @@ export async function giveFleetIssuer(
       {
         kind: "refused",
         code: "no-p256-issuer",
-        advice: "Ask the operator of the mesh to add it first (docs/issuer.md).",
+        advice: "Ask the founder to add it first (docs/issuer.md).",
       },
     );
   }

@@ -304,7 +304,7 @@ async function opened(
     throw new SwarmkeepError(`the registrar in ${folder.path} has no mesh file yet`, {
       kind: "usage",
       code: "no-mesh-file",
-      advice: "Save the mesh.json of the mesh's operator in this folder.",
+      advice: "Save the mesh.json of the founder in this folder.",
       details: { path: folder.path },
     });
   }

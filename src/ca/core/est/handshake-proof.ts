@@ -95,7 +95,7 @@ function endOfServer(shown: Uint8Array, { serverKey, trust, now, signatures }: H
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
   }
-  throw unfit("was not made with a current certificate that the swarm has issued to this validator");
+  throw unfit("was not made with a current certificate that the committee has issued to this validator");
 }
 
 const joined = (messages: readonly HandshakeMessage[]): Uint8Array =>

@@ -54,7 +54,7 @@ export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation
       ends === 0
         ? `no P-256 issuer is certified for generation ${generation}`
         : `${name} ${now > ends ? "expired" : "expires"} at ${when(ends)}`;
-    const warning = now < warnsFrom ? undefined : `${state}: the operator has to run \`swarmkeep ${command}\``;
+    const warning = now < warnsFrom ? undefined : `${state}: the founder has to run \`swarmkeep ${command}\``;
     return { subject, ends, warnsFrom, warning };
   };
   const ofList = (subject: DeadlineSubject, list: RootCrl): RootDeadline =>

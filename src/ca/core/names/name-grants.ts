@@ -99,7 +99,7 @@ function expectPermitted(name: string, permitted: readonly string[]): void {
   throw nameRefused(
     name,
     `it is outside the domains and ranges that the root CA permits (${listed(permitted)})`,
-    "The mesh's operator can permit it with `swarmkeep mesh names permit`; then it needs a grant.",
+    "The founder can permit it with `swarmkeep mesh names permit`; then it needs a grant.",
   );
 }
 

@@ -19,7 +19,7 @@ export function expectNoValidator(name: string, hosts: readonly string[]): void 
   throw nameRefused(
     name,
     `${host} is the host of a validator`,
-    "Order other names. The mesh's operator can move the validators with `swarmkeep mesh names share` and `swarmkeep mesh certify --again`.",
+    "Order other names. The founder can move the validators with `swarmkeep mesh names share` and `swarmkeep mesh certify --again`.",
   );
 }
 

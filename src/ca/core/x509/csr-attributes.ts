@@ -64,7 +64,7 @@ const OID = {
 /**
  * Requirements of this CA in the form of RFC 9908, section 3.2: a P-256 key, and a signature with SHA-256. Other keys are
  * accepted too, but cannot be listed, since a client has to meet all of the list. Extensions are not listed, because
- * the swarm sets all of them.
+ * the committee sets all of them.
  */
 export const WANTED_ATTRIBUTES: readonly CsrAttribute[] = [
   { oid: OID.ecPublicKey, values: [OID.p256] },

@@ -20,7 +20,7 @@ export interface RequestedNames extends AlternativeNames {
 }
 
 /**
- * Reads the requested names. Other extensions are only checked for their format, because the swarm decides which
+ * Reads the requested names. Other extensions are only checked for their format, because the committee decides which
  * extensions a certificate has.
  * @throws Refusal `malformed`
  * @example
@@ -52,7 +52,7 @@ export function readRequestedNames({ attributes }: CertificateRequest): Requeste
 
 /**
  * Returns the requested DNS names, sorted and without duplicates. The subject is ignored: a device's name is assigned
- * by the swarm.
+ * by the committee.
  * @throws Refusal `malformed`; `name-not-allowed` for names of other types
  * @example
  * ```ts

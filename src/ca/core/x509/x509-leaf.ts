@@ -1,5 +1,5 @@
 /**
- * X.509 certificates that the swarm issues for TLS: for devices, with the same fields as the compact form, and for
+ * X.509 certificates that the committee issues for TLS: for devices, with the same fields as the compact form, and for
  * members (docs/protocol.md, section 6.2). Every signer builds the bytes itself; a reader encodes the decoded fields
  * again and accepts only identical bytes.
  */

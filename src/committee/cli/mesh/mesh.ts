@@ -32,7 +32,7 @@ export function register(group: Command): void {
   withCustodyOptions(
     group
       .command("init")
-      .description("create a root CA, the operator's account and the parameters of a new mesh")
+      .description("create a root CA, the founder's account and the parameters of a new mesh")
       .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
       .option("--external-root <file>", "root certificate (PEM) whose key is elsewhere, such as in an HSM")
       .option(

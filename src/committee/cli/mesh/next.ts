@@ -25,7 +25,7 @@ const MOST_GRANTS = 256n;
 
 const BEGINNING = [
   "No founding has begun in this folder. Select yours with --data, or begin as",
-  "  the mesh's operator     swarmkeep mesh init --chain NAME --seats NUMBER",
+  "  the founder             swarmkeep mesh init --chain NAME --seats NUMBER",
   "  a validator's operator  swarmkeep validator init --operator NAME --listen HOST:PORT --scope SCOPE",
   "  a first registrar       swarmkeep fleet init --scope SCOPE --indexes NUMBER",
 ].join("\n");

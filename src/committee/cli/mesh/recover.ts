@@ -46,7 +46,7 @@ async function recover(context: CommandContext, { member: paths, compromised }: 
         const { request, receipt } = await requestRecovery(ledger, operator.root, sender, { members, isCompromised });
         const waits = isCompromised
           ? "more than a third of the committee to declare: swarmkeep validator declare-compromise"
-          : "the end of the window in which the swarm can cancel it with swarmkeep mesh cancel-recovery";
+          : "the end of the window in which the committee can cancel it with swarmkeep mesh cancel-recovery";
         context.print(
           { number: request.number, generation: request.generation, transaction: receipt.transactionHash },
           [

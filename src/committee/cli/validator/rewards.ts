@@ -22,7 +22,7 @@ export function registerRewards(group: Command): void {
     .description("show a validator's quality, reputation, epochs in office, rewards and slashes")
     .requiredOption("--account <address>", "account of the validator")
     .option("--all", "all epochs instead of the newest 16 or more; needs a node with the whole history")
-    .option("--mesh <file>", "mesh.json; by default that of the operator's folder")
+    .option("--mesh <file>", "mesh.json; by default that of the founder's folder")
     .action(
       action<HistoryOptions>(async (context, options) => {
         const account = parseAddress(options.account, "--account");

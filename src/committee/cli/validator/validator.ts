@@ -144,7 +144,7 @@ export function register(group: Command): void {
           const value = { folder: folder.path, ...member, ...pin };
           const named = operator !== undefined && {
             name: quotedText(operator),
-            next: `send ${folder.file(MEMBER_FILE)} to the mesh's operator; ${context.next("mesh next")} shows your steps`,
+            next: `send ${folder.file(MEMBER_FILE)} to the founder; ${context.next("mesh next")} shows your steps`,
           };
           context.print(value, [describe({ ...value, ...named }), ...news].join("\n"));
         } finally {

@@ -91,12 +91,8 @@ function validatorSteps(who: Participant, view: LedgerView | undefined): Step[] 
 function registrarSteps({ account, folder, request, command }: Participant, view: LedgerView | undefined): Step[] {
   return [
     step("account", account !== undefined, command("fleet init --scope SCOPE --indexes NUMBER")),
-    step(
-      "mesh file",
-      view !== undefined,
-      `send ${request} to the mesh's operator, and save its mesh.json in ${folder}`,
-    ),
-    step("grant", view?.hasGrant === true, `ask the mesh's operator for: swarmkeep mesh grant --registrar ${account}`),
+    step("mesh file", view !== undefined, `send ${request} to the founder, and save its mesh.json in ${folder}`),
+    step("grant", view?.hasGrant === true, `ask the operators for: swarmkeep mesh grant --registrar ${account}`),
     step("funds", (view?.balance ?? 0n) > 0n, `send ${account} funds for gas`),
   ];
 }
@@ -131,7 +127,7 @@ function commonSteps({ role, known, command }: Participant, view: LedgerView | u
       office?.certified === true,
       isOperator
         ? `let \`swarmkeep mesh found\` finish, or if it has ended, run: ${command("mesh certify")}`
-        : "wait for the mesh's operator",
+        : "wait for the founder",
     ),
     step("the mesh signs", signing?.canSign === true, `wait for ${names(away) || "the validators to take office"}`),
   ];

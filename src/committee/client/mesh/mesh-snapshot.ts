@@ -39,6 +39,6 @@ async function fetchFromSwarm({ endpoint, places, servers, signal }: SnapshotOpt
   const { number, hash } = snapshot.block;
   const now = await source.block(number);
   if (now.hash === hash) return { ...snapshot, time: now.timestamp };
-  const message = `the swarm's snapshot has block ${number} as ${hash}, and ${endpoint.label} as ${now.hash}`;
+  const message = `the committee's snapshot has block ${number} as ${hash}, and ${endpoint.label} as ${now.hash}`;
   throw new LedgerError("reorganised", message, { number, before: hash, now: now.hash });
 }

@@ -72,7 +72,7 @@ async function fromSnapshot(ledger: StateLedger, options: StateOptions): Promise
   const snapshot = await newestSnapshot(ledger);
   const log = ledger.mesh.attestationLog?.toLowerCase();
   if (options.contracts?.includes("attestations") === true && log && log !== snapshot.scope.attestationLog) {
-    throw new RangeError(`the swarm's snapshot does not follow the attestation log ${log}`);
+    throw new RangeError(`the committee's snapshot does not follow the attestation log ${log}`);
   }
   const projection = newProjection(options);
   restoreSnapshot(projection, snapshot);

@@ -137,7 +137,7 @@ async function nameSuccessor(
       return error.message;
     }
   });
-  say(`successor    the swarm named the trust anchor ${addresses.anchor}`);
+  say(`successor    the committee named the trust anchor ${addresses.anchor}`);
 }
 
 /**
@@ -154,7 +154,7 @@ async function expectUsable({ contracts, addresses }: MeshLedger, next: MeshCont
     {
       kind: "refused",
       code: "wrong-successor",
-      advice: "Remove move.json from the operator's folder and run the command again, which deploys others.",
+      advice: "Remove move.json from the founder's folder and run the command again, which deploys others.",
     },
   );
 }

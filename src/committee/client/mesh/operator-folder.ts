@@ -142,7 +142,7 @@ async function hasAccount(folder: DataFolder): Promise<boolean> {
 }
 
 function noOperator(path: string): SwarmkeepError {
-  return new SwarmkeepError(`there is no root CA and no operator's account in ${path}`, {
+  return new SwarmkeepError(`there is no root CA and no founder's account in ${path}`, {
     kind: "usage",
     code: "no-operator",
     advice: "Run `swarmkeep mesh init` first, or select its folder with --data.",

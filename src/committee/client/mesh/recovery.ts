@@ -97,19 +97,21 @@ export async function continueRecovery(ledger: MeshLedger, sender: TransactionSe
   const current = await contracts.groupKeys.generation();
   if (stage === RECOVERY_STAGE.none || stage === RECOVERY_STAGE.cancelled || generation !== current) {
     const cancelled = stage === RECOVERY_STAGE.cancelled;
-    const why = cancelled ? `the swarm cancelled request ${number}` : "there is no request to recover the current keys";
+    const why = cancelled
+      ? `the committee cancelled request ${number}`
+      : "there is no request to recover the current keys";
     throw new SwarmkeepError(why, {
       kind: "usage",
       code: "no-recovery",
       advice: cancelled
-        ? "The swarm can sign: replace the keys with `swarmkeep mesh rekey`."
+        ? "The committee can sign: replace the keys with `swarmkeep mesh rekey`."
         : "Request a recovery with --member <file...>, signed by the root CA.",
       details: { number, generation, current },
     });
   }
   const now = await blockTime(endpoint, "latest");
   if (stage === RECOVERY_STAGE.requested && !isCompromised && now <= Number(until)) {
-    throw new SwarmkeepError(`the swarm may cancel request ${number} until ${when(Number(until))}`, {
+    throw new SwarmkeepError(`the committee may cancel request ${number} until ${when(Number(until))}`, {
       kind: "usage",
       code: "window-lasts",
       advice: "Run this command again after that.",

@@ -327,7 +327,7 @@ export class ProposalKind<
       {
         kind: "usage",
         code: "wrong-mesh",
-        advice: "Use the operator's folder of the proposal's mesh.",
+        advice: "Use the founder's folder of the proposal's mesh.",
         details: { meshId, chainId, contract },
       },
     );

@@ -54,7 +54,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
       kind: "refused",
       code: "not-admitted",
       advice:
-        "Add it to the genesis document, have the swarm admit it, or run `swarmkeep validator apply` on a gateway.",
+        "Add it to the genesis document, have the committee admit it, or run `swarmkeep validator apply` on a gateway.",
       details: { account: sender.address },
     });
   }

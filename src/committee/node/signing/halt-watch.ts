@@ -49,7 +49,7 @@ export class HaltWatch {
     );
     try {
       const answers = await ask();
-      if (this.#warning !== undefined) log.warn("enough members respond again: the swarm can sign");
+      if (this.#warning !== undefined) log.warn("enough members respond again: the committee can sign");
       this.#warning = undefined;
       return answers;
     } finally {
@@ -63,7 +63,7 @@ export class HaltWatch {
       .filter(([seat]) => !this.#answered.has(seat))
       .map(([seat, account]) => ({ seat, account, endpoint: endpointOf(account) ?? "not registered" }));
     const names = missing.map(({ seat, endpoint }) => `seat ${seat} (${endpoint})`).join(", ");
-    this.#warning = `the swarm cannot sign: it needs responses of ${needed} other members, but only ${this.#answered.size} respond; missing: ${names}`;
+    this.#warning = `the committee cannot sign: it needs responses of ${needed} other members, but only ${this.#answered.size} respond; missing: ${names}`;
     log.error({ missing }, this.#warning);
   }
 }

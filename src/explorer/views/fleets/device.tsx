@@ -127,7 +127,7 @@ export function Device({ index }: { index: string }): JSX.Element {
                         label={`Fleet ${device.fleet.fleetId}`}
                       />,
                     ],
-                    ["Tenant", tenant(device.fleet.registrar)],
+                    ["Registrar", tenant(device.fleet.registrar)],
                     [
                       "Batch",
                       `${device.batch.batch}, of devices ${count(device.batch.base)} to ${count(device.batch.base + device.batch.count - 1)}`,

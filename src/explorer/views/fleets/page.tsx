@@ -29,7 +29,7 @@ const CHARGED = "Each device counts once against its grant; contracts of release
 
 const GRANTS: readonly Column<GrantLine>[] = [
   { title: "Grant", sort: "", width: 0.6, cell: ({ grantId }) => <Link kind="grant" value={String(grantId)} /> },
-  { title: "Tenant", sort: "account", width: 1.2, cell: ({ registrar }) => tenant(registrar) },
+  { title: "Registrar", sort: "account", width: 1.2, cell: ({ registrar }) => tenant(registrar) },
   { title: "Scopes and names", width: 2, cell: ({ deviceScopes, names }) => [...deviceScopes, ...names].join(", ") },
   { title: "Left", sort: "left", width: 2, cell: (grant) => <Left grant={grant} /> },
   { title: "Expires", sort: "expiry", width: 1.4, cell: ({ expiry }) => <Ends at={expiry} /> },
@@ -38,7 +38,7 @@ const GRANTS: readonly Column<GrantLine>[] = [
 
 const FLEETS: readonly Column<FleetLine>[] = [
   { title: "Fleet", sort: "", width: 0.6, cell: ({ fleetId }) => <Link kind="fleet" value={String(fleetId)} /> },
-  { title: "Tenant", sort: "account", width: 1.2, cell: ({ registrar }) => tenant(registrar) },
+  { title: "Registrar", sort: "account", width: 1.2, cell: ({ registrar }) => tenant(registrar) },
   { title: "Devices", sort: "devices", isNumber: true, cell: ({ devices }) => count(devices) },
   { title: "Scopes", width: 2, cell: ({ policy }) => policy.scopes.join(", ") },
   { title: "Longest certificate", width: 1.4, cell: ({ policy }) => span(policy.maximumLifetime) },
@@ -62,7 +62,8 @@ const BATCHES: readonly Column<BatchLine>[] = [
 ];
 
 function Left({ grant: { left, indexes, deviceScopes, cancelledBy } }: { grant: GrantLine }): JSX.Element {
-  if (cancelledBy !== undefined) return <Link kind="transaction" value={cancelledBy} label="cancelled by the swarm" />;
+  if (cancelledBy !== undefined)
+    return <Link kind="transaction" value={cancelledBy} label="cancelled by the committee" />;
   if (deviceScopes.length === 0) return <span class="quiet">names only</span>;
   return (
     <span class="meter">
@@ -98,7 +99,7 @@ function All(): JSX.Element {
       <Title>Fleets</Title>
       <p class="lead">
         {totals.value === undefined
-          ? "Tenants register devices within their grants."
+          ? "Registrars register devices within their grants."
           : `${plural(totals.value.devices, "device")} in ${plural(totals.value.fleets, "fleet")}, under ${plural(totals.value.grants, "grant")}.`}{" "}
         The ledger keeps one hash for each batch of devices; a device is found by its index. {CHARGED}
       </p>
@@ -165,7 +166,7 @@ function Fleet({ id }: { id: string }): JSX.Element {
             <Card title="Policy">
               <Facts
                 list={[
-                  ["Tenant", tenant(fleet.registrar)],
+                  ["Registrar", tenant(fleet.registrar)],
                   ["Devices", <Devices fleet={fleet} />],
                   ...policyFacts(fleet.policy),
                   [
@@ -206,14 +207,14 @@ function Tenant({ account }: { account: string }): JSX.Element {
   const fleets = useTable<FleetLine>(`/fleets?account=${encodeURIComponent(account)}`);
   return (
     <>
-      <Title kind="Tenant">
+      <Title kind="Registrar">
         <span class="mono">{account.toLowerCase()}</span>
         <Name of={account} />
       </Title>
       <p>
         <Link kind="address" value={account} label="Activity of this account" />
       </p>
-      <Loaded of={detail} what="the tenant">
+      <Loaded of={detail} what="the registrar">
         {() => (
           <>
             <Card title="Grants, and their remaining budget">
@@ -227,7 +228,7 @@ function Tenant({ account }: { account: string }): JSX.Element {
                 keyOf={({ fleetId }) => fleetId}
                 list={fleets}
                 filters={["fleet"]}
-                empty="This tenant has not registered a fleet yet."
+                empty="This registrar has not registered a fleet yet."
               />
             </Card>
           </>
@@ -249,7 +250,7 @@ function Grant({ id }: { id: string }): JSX.Element {
             <Card title="Terms">
               <Facts
                 list={[
-                  ["Tenant", tenant(grant.registrar)],
+                  ["Registrar", tenant(grant.registrar)],
                   grant.deviceScopes.length > 0 && ["Scopes", grant.deviceScopes.join(", ")],
                   grant.names.length > 0 && ["Domains and addresses", grant.names.join(", ")],
                   (grant.deviceScopes.length > 0 || grant.cancelledBy !== undefined) && [

@@ -87,7 +87,7 @@ export const view: ViewServer = {
     },
     {
       path: "/grants",
-      about: "Grants to tenants, and what is left of them",
+      about: "Grants to registrars, and what is left of them",
       list: { sorts: { expiry: "expiry", left: "remaining", account: "registrar" }, filters: ["account", "fleet"] },
       answer({ database }, query): Page<GrantLine> {
         return readPage<GrantRow, GrantLine>(database, query, {
@@ -141,7 +141,7 @@ export const view: ViewServer = {
     },
     {
       path: "/tenants/:account",
-      about: "The newest 200 grants and fleets of a tenant",
+      about: "The newest 200 grants and fleets of a registrar",
       missing: "the account never had a grant",
       parameters: { account: TENANT },
       answer({ database }, query): TenantDetail {
@@ -151,7 +151,7 @@ export const view: ViewServer = {
           account,
           MOST,
         );
-        if (grants.length === 0) throw notFound(`tenant ${account}: it never had a grant`);
+        if (grants.length === 0) throw notFound(`registrar ${account}: it never had a grant`);
         const fleets = database.all<FleetRow>(
           "SELECT * FROM fleets WHERE registrar = ? ORDER BY fleetId DESC LIMIT ?",
           account,

@@ -75,12 +75,13 @@ function signing(facts: Facts): Finding | undefined {
     return {
       level: "bad",
       title,
-      detail: `The swarm cannot sign: ${up === 0 ? "none" : `only ${up}`} of ${office.n} members ${up > 1 ? "are" : "is"} up, and ${office.t} are needed. ${NO_SERVICE}`,
+      detail: `The committee cannot sign: ${up === 0 ? "none" : `only ${up}`} of ${office.n} members ${up > 1 ? "are" : "is"} up, and ${office.t} are needed. ${NO_SERVICE}`,
       brief: "cannot sign",
       path: "/validators",
       remedy: checkValidators(awayFrom(office)),
     };
-  if (signature === undefined) return { level: "note", title, detail: "The ledger has no signature of the swarm yet." };
+  if (signature === undefined)
+    return { level: "note", title, detail: "The ledger has no signature of the committee yet." };
   const { time, hash } = signature.source;
   const path = `/transactions/${hash}`;
   const age = span(Math.max(0, now - time));
@@ -254,7 +255,7 @@ function list(facts: Facts): Finding | undefined {
     return {
       level: "warning",
       title,
-      detail: `The newest head on the ledger is ${age} old, although the swarm signs; one is due every ${span(postedEvery)}.`,
+      detail: `The newest head on the ledger is ${age} old, although the committee signs; one is due every ${span(postedEvery)}.`,
       path,
     };
   return {
@@ -324,6 +325,6 @@ function successor({ successor: next }: Facts): Finding | undefined {
   return {
     level: "warning",
     title: "Successor",
-    detail: `The swarm named a successor of this mesh: ${next}.`,
+    detail: `The committee named a successor of this mesh: ${next}.`,
   };
 }

@@ -67,7 +67,9 @@ export function membersFinding({ office, now, labels }: Facts, signing: Level | 
   if (spare >= 0 && signing === "bad") rest = `at least ${spare + 1} more cannot sign or post`;
   if (spare < 0)
     rest =
-      signing === "good" ? "some of them must be up, since the swarm signs" : `without ${it} the swarm cannot sign`;
+      signing === "good"
+        ? "some of them must be up, since the committee signs"
+        : `without ${it} the committee cannot sign`;
   const newest = Math.max(0, ...silent.map(({ seen }) => seen?.source.time ?? 0));
   const last = newest === 0 ? "never seen on the ledger" : `last seen ${span(now - newest)} ago`;
   const several = isDown

@@ -202,7 +202,7 @@ const LABELS: Readonly<Record<string, string>> = {
 
 /** Values that have a meaning of their own. */
 const MEANINGS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  admission: { 0: "by the swarm", 1: "open to every account with a stake" },
+  admission: { 0: "by the committee", 1: "open to every account with a stake" },
   finalityBlocks: { 0: "as the chain reports it" },
   epochSeconds: { 0: "unlimited: there are no scheduled rotations" },
   probesPerEpoch: { 0: "none" },

@@ -76,7 +76,7 @@ export const view: ViewServer = {
     {
       path: "/health",
       about:
-        "State of the mesh: `level` (good, note, warning or bad), `words`, all findings, the newest signature of the swarm, and what was last seen of each seat",
+        "State of the mesh: `level` (good, note, warning or bad), `words`, all findings, the newest signature of the committee, and what was last seen of each seat",
       answer: (context): Health => healthOf(factsOf(context)),
     },
   ],

@@ -145,7 +145,7 @@ function All(): JSX.Element {
     <>
       <Title>Revocation list</Title>
       <p class="lead">
-        The list has one bit for each device. The swarm signs a head over the whole list. Devices show short proofs
+        The list has one bit for each device. The committee signs a head over the whole list. Devices show short proofs
         under this head, which verifiers check offline.
       </p>
       <Card title="Current list">

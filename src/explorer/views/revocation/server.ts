@@ -208,7 +208,7 @@ export const view: ViewServer = {
     },
     {
       path: "/revocation/proofs/:index",
-      about: "Proof, signed by the swarm, whether a device is revoked or held under the newest head",
+      about: "Proof, signed by the committee, whether a device is revoked or held under the newest head",
       missing: "the ledger has no head of the revocation list yet",
       parameters: { index: DEVICE },
       answer: ({ database }, query) => proofOf(database, query.number("index")),

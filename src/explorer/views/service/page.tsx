@@ -41,7 +41,7 @@ export function Page(): JSX.Element {
                 rewardBps === 0
                   ? [["Rewards", "disabled in this mesh"]]
                   : [
-                      ["Paid in by tenants", ether(paidIn)],
+                      ["Paid in by registrars", ether(paidIn)],
                       ["Claimed by validators", ether(claimed)],
                       ["Unclaimed", ether(owed)],
                       [

@@ -137,8 +137,8 @@ function Keepers({ of: { keepers, keepersSource, replicas } }: { of: VersionDeta
     <Card title="Holders" aside={<From source={keepersSource} />}>
       {keepers === undefined ? (
         <p class="answer bad">
-          <Badge tone="bad">invalid list</Badge> The list of holders on the ledger cannot be decoded. The swarm does not
-          sign such a map, so devices do not use it.
+          <Badge tone="bad">invalid list</Badge> The list of holders on the ledger cannot be decoded. The committee does
+          not sign such a map, so devices do not use it.
         </p>
       ) : (
         <>

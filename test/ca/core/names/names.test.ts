@@ -138,7 +138,7 @@ describe("grants of names", () => {
     ]);
     const verdict = (name: string) => outcome(() => grantedUntil(name, rights));
     expect(["www.example.test", "*.www.example.test"].map(verdict)).to.deep.equal([200, 200]);
-    expect(verdict("gone.test")).to.match(/"gone.test".*root CA permits.*mesh's operator/);
+    expect(verdict("gone.test")).to.match(/"gone.test".*root CA permits.*founder/);
     expect(verdict("10.0.0.1")).to.match(/"10.0.0.1".*valid grants of the registrar A.*validators' operators/);
     for (const name of ["x.shop.example.test", "*.example.test"]) {
       expect(verdict(name)).to.match(/grant 1 gives shop.example.test to another registrar, B.*validators' operators/);
@@ -210,7 +210,7 @@ describe("names of a server", () => {
     const server = { label: "m1", scope: "grp:shop", rights: () => ({ registrar: "A", permitted, grants, hosts }) };
     const verdict = (name: string) => outcome(() => expectServerNames([name], server));
     for (const name of ["ca.example.test", "*.example.test", "fd00::1"]) {
-      expect(verdict(name), name).to.match(/host of a validator.*mesh's operator/);
+      expect(verdict(name), name).to.match(/host of a validator.*founder/);
     }
     for (const name of ["example.test", "*.ca.example.test", "fd00::2", "localhost", "127.0.0.1"]) {
       expect(verdict(name), name).to.equal(200);

@@ -25,7 +25,7 @@ export const ADMISSION = new ProposalKind<"Admission", AdmissionFields, AdmitOpt
   statements: ["Admission"],
   command: {
     name: "admit",
-    description: "propose to admit a validator; with --statement, collect the swarm's signature and submit it",
+    description: "propose to admit a validator; with --statement, collect the committee's signature and submit it",
     options: [["--member <file>", "member.json of the candidate, as `swarmkeep validator init` wrote it"], LIFETIME],
   },
   async propose(_, options, read) {

@@ -40,7 +40,7 @@ export const ATTESTED_VALIDATORS = new ProposalKind<
   command: {
     name: NAME,
     description:
-      "propose that validators have to be attested; with --statement, collect the swarm's signature and submit it",
+      "propose that validators have to be attested; with --statement, collect the committee's signature and submit it",
     options: [
       ["--fleet <number>", "validators have to be gateways of this fleet that satisfy its appraisal policy"],
       ["--none", "validators need not be attested any longer"],
@@ -64,7 +64,7 @@ export const ATTESTED_VALIDATORS = new ProposalKind<
     fleetId === 0n
       ? "  requires  no attestation of validators"
       : `  requires  that validators are attested gateways of fleet ${fleetId}: its registrar decides what they may run`,
-    `  submitted until ${when(Number(expiry))}, or until another such decision by the swarm`,
+    `  submitted until ${when(Number(expiry))}, or until another such decision by the committee`,
   ],
   call: ({ fleetId, expiry }) => ({
     method: "requireAttestedValidators",
@@ -73,7 +73,7 @@ export const ATTESTED_VALIDATORS = new ProposalKind<
   }),
   async expectCurrent(ledger, { fleetId, decision }) {
     if (decision !== (await logOf(ledger).decisions()) + 1n) {
-      throw outdated("the swarm has decided on attested validators since");
+      throw outdated("the committee has decided on attested validators since");
     }
     await expectPossible(ledger, fleetId);
   },

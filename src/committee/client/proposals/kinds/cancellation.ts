@@ -23,7 +23,7 @@ export const CANCELLATION = new ProposalKind<"RecoveryCancellation", Cancellatio
   command: {
     name: "cancel-recovery",
     alias: "object",
-    description: "propose to cancel a recovery; with --statement, collect the swarm's signature and submit it",
+    description: "propose to cancel a recovery; with --statement, collect the committee's signature and submit it",
     options: [],
   },
   propose: async (ledger) => ({ number: await cancellableRequest(ledger) }),
@@ -49,7 +49,8 @@ async function cancellableRequest({ contracts, endpoint }: MeshLedger): Promise<
   if (stage === RECOVERY_STAGE.none || isOfOthers) {
     throw refused("the root CA has not requested a replacement of the current group keys", nothing);
   }
-  if (stage === RECOVERY_STAGE.cancelled) throw refused(`the swarm has already cancelled request ${number}`, nothing);
+  if (stage === RECOVERY_STAGE.cancelled)
+    throw refused(`the committee has already cancelled request ${number}`, nothing);
   const tooLate = "Its members generate new keys: `swarmkeep mesh status` shows when they are in office.";
   if (stage === RECOVERY_STAGE.begun) throw refused(`request ${number} has begun`, tooLate);
   if (isCompromised) {

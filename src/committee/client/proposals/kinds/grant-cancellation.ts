@@ -37,7 +37,7 @@ export const GRANT_CANCELLATION = new ProposalKind<"GrantCancellation", Cancella
   isPermanent: true,
   command: {
     name: "cancel-grant",
-    description: "propose to cancel grants; with --statement, collect the swarm's signature and submit it",
+    description: "propose to cancel grants; with --statement, collect the committee's signature and submit it",
     options: [
       ["--registrar <address>", "all grants of this account, also expired ones"],
       ["--grant <number...>", "these grants"],

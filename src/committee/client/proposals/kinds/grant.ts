@@ -67,7 +67,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
   statements: ["Grant"],
   command: {
     name: "grant",
-    description: "propose a grant to a registrar; with --statement, collect the swarm's signature and submit it",
+    description: "propose a grant to a registrar; with --statement, collect the committee's signature and submit it",
     options: [
       ["--registrar <address>", "account of the registrar"],
       ["--scope <scope...>", "scopes, such as geo:u33d or grp:plant/line-2"],

@@ -28,7 +28,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
   version: ({ ceremony }) => (ceremony === undefined ? 1 : 2),
   command: {
     name: "rekey",
-    description: "propose new group keys; with --statement, collect the swarm's signature and start the ceremony",
+    description: "propose new group keys; with --statement, collect the committee's signature and start the ceremony",
     options: [LIFETIME],
   },
   async propose(ledger, options) {

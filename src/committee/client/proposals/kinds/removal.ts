@@ -33,7 +33,7 @@ export const REMOVAL = new ProposalKind<"Removal", RemovalFields, RemoveOptions>
   command: {
     name: "remove",
     description:
-      "propose to remove or replace a validator; with --statement, collect the swarm's signature and submit it",
+      "propose to remove or replace a validator; with --statement, collect the committee's signature and submit it",
     options: [
       ["--account <address>", "the validator to remove; by default that of the operator in --member"],
       ["--member <file>", "member.json of its replacement, made with the same `validator init --operator`"],

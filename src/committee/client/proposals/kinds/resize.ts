@@ -43,7 +43,7 @@ export const RESIZE = new ProposalKind<"Resize" | "CommitteeResize", ResizeField
   command: {
     name: "resize",
     description:
-      "propose the number of seats of committees; with --statement, collect the swarm's signature and submit it",
+      "propose the number of seats of committees; with --statement, collect the committee's signature and submit it",
     options: [["--seats <number>", `${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE}, from the next draw on`], LIFETIME],
   },
   async propose(ledger, options) {
@@ -62,13 +62,13 @@ export const RESIZE = new ProposalKind<"Resize" | "CommitteeResize", ResizeField
       `The mesh ${meshId}`,
       `  of        chain ${chainId}, rotation at ${rotation}`,
       `  seats     ${seats} members in committees from the next draw on: ${t} are needed for a signature, ${f} may fail`,
-      `  submitted until ${when(Number(expiry))}${decision === undefined ? "" : ", or until another decision by the swarm"}`,
+      `  submitted until ${when(Number(expiry))}${decision === undefined ? "" : ", or until another decision by the committee"}`,
     ];
   },
   call: ({ seats, expiry }) => ({ method: "resize", values: [seats, expiry], action: "resize the committee" }),
   async expectCurrent(ledger, { seats, decision }) {
     if (decision !== undefined && decision !== (await nextDecision(ledger))) {
-      throw outdated("the swarm has decided on the number of seats since");
+      throw outdated("the committee has decided on the number of seats since");
     }
     await expectPossible(ledger, Number(seats));
   },

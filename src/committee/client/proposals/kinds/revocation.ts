@@ -65,7 +65,7 @@ export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, Revok
   command: {
     name: "revoke",
     description:
-      "propose to revoke devices of any registrar; with --statement, collect the swarm's signature and submit it",
+      "propose to revoke devices of any registrar; with --statement, collect the committee's signature and submit it",
     options: [
       ["--device <index...>", "indexes, and ranges such as 256-275"],
       ["--fleet <number...>", "all devices that these fleets have now"],

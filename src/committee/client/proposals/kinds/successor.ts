@@ -35,7 +35,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
   whileMoving: true,
   command: {
     name: "succeed",
-    description: "propose the mesh's successor; with --statement, collect the swarm's signature and submit it",
+    description: "propose the mesh's successor; with --statement, collect the committee's signature and submit it",
     options: [["--successor <file>", "mesh.json of the mesh that replaces this one"], LIFETIME],
   },
   async propose({ mesh, addresses }, options) {
@@ -46,7 +46,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
       throw new SwarmkeepError("a mesh cannot be its own successor", {
         kind: "usage",
         code: "same-mesh",
-        advice: "Use --successor for the file of the new mesh, and --data for the operator's folder of the old one.",
+        advice: "Use --successor for the file of the new mesh, and --data for the founder's folder of the old one.",
       });
     }
     return {

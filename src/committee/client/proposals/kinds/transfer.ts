@@ -38,7 +38,7 @@ export const TRANSFER = new ProposalKind<"FleetTransfer", TransferFields, Transf
   command: {
     name: "transfer",
     description:
-      "propose to give fleets to another registrar; with --statement, collect the swarm's signature and submit it",
+      "propose to give fleets to another registrar; with --statement, collect the committee's signature and submit it",
     options: [
       ["--fleet <number...>", "the fleets"],
       ["--from-grant <number...>", "all fleets of these grants"],
@@ -74,7 +74,7 @@ export const TRANSFER = new ProposalKind<"FleetTransfer", TransferFields, Transf
   values: ({ fleetIds: [fleetId = 0n] }) => ({ fleetId }),
   describe: ({ meshId, chainId, fleets, fleetIds, grantId, expiry }) => [
     `${fleetIds.length === 1 ? `Fleet ${fleetIds[0]} is` : `Fleets ${fleetIds.join(", ")} are`} put under grant ${grantId}`,
-    `  submitted until ${when(Number(expiry))}, or until another transfer of the fleet by the swarm`,
+    `  submitted until ${when(Number(expiry))}, or until another transfer of the fleet by the committee`,
     `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
     "That grant's registrar then manages the devices alone, and can revoke them. `validator approve --mesh` names it.",
   ],
@@ -94,10 +94,10 @@ export const TRANSFER = new ProposalKind<"FleetTransfer", TransferFields, Transf
     const { fleets } = ledger.contracts;
     const count = await fleets.decisionCount();
     // Such a statement would stay valid after later transfers.
-    if (decisions > count) throw outdated(`it follows ${decisions} decisions of the swarm, but there are ${count}`);
+    if (decisions > count) throw outdated(`it follows ${decisions} decisions of the committee, but there are ${count}`);
     for (let position = decisions; position < count; position++) {
       const decision = await fleets.decisionAt(position);
-      if (decision.fleetId === fleetId) throw outdated(`the swarm has transferred fleet ${fleetId} since`);
+      if (decision.fleetId === fleetId) throw outdated(`the committee has transferred fleet ${fleetId} since`);
     }
     await transferTerms(ledger, fleetId, grantId);
   },
