@@ -39,11 +39,12 @@ export function isPem(text: string): boolean {
  * ```
  */
 export function pem(label: string, encoded: Uint8Array): string {
-  // 48 bytes give a line of 64 characters; built by lines, since a list has too many bytes for the arguments of one
-  // call.
-  const lines = Array.from({ length: Math.ceil(encoded.length / 48) }, (_, line) =>
-    btoa(String.fromCharCode(...encoded.subarray(48 * line, 48 * (line + 1)))),
-  );
+  // In parts, since a list has too many bytes for the arguments of one call. 48 bytes give a line of 64 characters.
+  const part = 48 * 128;
+  const lines = Array.from({ length: Math.ceil(encoded.length / part) }, (_, i) => {
+    const text: string = Reflect.apply(String.fromCharCode, undefined, encoded.subarray(part * i, part * (i + 1)));
+    return btoa(text).replace(/.{64}(?=.)/g, "$&\n");
+  });
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
 }
 

@@ -254,6 +254,7 @@ function beginnings(versions: readonly Version<ListedWord>[]): Version<ListedWor
 
 function bitsOf(word: bigint): number[] {
   const bits: number[] = [];
-  for (let rest = word, bit = 0; rest > 0n; rest >>= 1n, bit++) if ((rest & 1n) === 1n) bits.push(bit);
-  return bits;
+  const digits = word.toString(2);
+  for (let at = digits.indexOf("1"); at >= 0; at = digits.indexOf("1", at + 1)) bits.push(digits.length - 1 - at);
+  return bits.reverse();
 }

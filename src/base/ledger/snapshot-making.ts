@@ -1,5 +1,6 @@
 /** Turns a projection into a snapshot, and back. */
 import { keepOnly, refill } from "../collections/maps.js";
+import { Pace } from "../runtime/pace.js";
 import { blockTime } from "./block-time.js";
 import { dealingBytes, shapeOf } from "./dealing.js";
 import { gridBlocks, horizonAt } from "./horizon.js";
@@ -7,7 +8,7 @@ import type { Places } from "./places.js";
 import type { Projection, SavedProjection } from "./projection.js";
 import { type EncodedSnapshot, type Snapshot, type SnapshotScope, encodeSnapshot } from "./snapshot.js";
 import type { LedgerSource } from "./source.js";
-import { decodeLedgerState, encodeLedgerState } from "./state-codec.js";
+import { decodeLedgerState, ledgerStatePieces } from "./state-codec.js";
 import type { VerifiedHeader } from "./state-proof.js";
 
 export interface SnapshotSources {
@@ -42,8 +43,10 @@ export async function beginSnapshot(
   };
   projection.times.set(block.number, block.timestamp);
   const horizon = await horizonAt(block, inputs, timeOf);
+  const pace = new Pace("urgent");
   projection.prune(horizon);
-  const state = encodeLedgerState(projection.save());
+  await pace.step();
+  const state = Buffer.concat(await pace.collect(ledgerStatePieces(projection.save())));
   const blocks = new Set([
     genesis.blockNumber,
     projection.successorNamedIn ?? genesis.blockNumber,
@@ -63,6 +66,7 @@ export async function beginSnapshot(
     for (const number of blocks) {
       signal?.throwIfAborted();
       times.set(number, await timeOf(number));
+      await pace.step();
     }
     for (const { event, shape } of dealt) {
       signal?.throwIfAborted();

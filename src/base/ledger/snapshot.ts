@@ -46,7 +46,7 @@ export interface SnapshotScope {
 export interface Snapshot {
   readonly scope: SnapshotScope;
   readonly block: { readonly number: number; readonly hash: string };
-  /** `Projection.save`, encoded by `encodeLedgerState`. */
+  /** `Projection.save`, encoded by `ledgerStatePieces`. */
   readonly state: Uint8Array;
   /** Seconds since 1970, by block. */
   readonly times: ReadonlyMap<number, number>;

@@ -6,6 +6,7 @@
 import { toBeHex } from "ethers";
 
 import { BoundedMap } from "../collections/bounded-map.js";
+import { Pace } from "../runtime/pace.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
@@ -157,7 +158,12 @@ export class LedgerSource {
         throw new LedgerError("bad-proof", `${endpoint.label} did not prove the ${slots.length} requested slots`);
       }
       known?.proven(block.stateRoot, address, account.storageRoot);
-      return slots.map((slot, index) => verifyStorage(account.storageRoot, slot, entries[index], known?.nodes));
+      const [proven, pace] = [[] as bigint[], new Pace("urgent")];
+      for (const [index, slot] of slots.entries()) {
+        if (index > 0) await pace.step();
+        proven.push(verifyStorage(account.storageRoot, slot, entries[index], known?.nodes));
+      }
+      return proven;
     });
   }
 

@@ -4,6 +4,7 @@
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
+import { compareBytes } from "../crypto/bytes.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../encoding/cbor.js";
 import { toHex0x } from "../encoding/hex.js";
 import { malformed } from "../encoding/refusal.js";
@@ -16,9 +17,39 @@ const MAXIMUM_DEPTH = 24;
 /** First item of an array. */
 const KIND = { list: 0, map: 1, set: 2, history: 3 } as const;
 
-/** @throws TypeError for a value of another type than those below, or a number that is not an integer */
-export function encodeLedgerState(state: unknown): Uint8Array {
-  return encodeCbor(itemOf(state));
+/** Items of a long array that are encoded together. */
+const PIECE = 64;
+/** Major types of CBOR (RFC 8949, section 3.1). */
+const MAJOR = { array: 4, map: 5 } as const;
+
+/**
+ * Yields the encoding in pieces that each take little time. The state must not change meanwhile.
+ * @throws TypeError for a value of another type than those below, or a number that is not an integer
+ */
+export function* ledgerStatePieces(state: unknown): Generator<Uint8Array> {
+  const items = arrayOf(state);
+  if (items !== undefined) {
+    yield headOf(MAJOR.array, items.length);
+    if (items.length <= PIECE) for (const item of items) yield* ledgerStatePieces(item);
+    else {
+      for (let at = 0; at < items.length; at += PIECE) {
+        const some = items.slice(at, at + PIECE);
+        yield encodeCbor(some.map(itemOf)).subarray(headOf(MAJOR.array, some.length).length);
+      }
+    }
+  } else if (isRecord(state)) {
+    const fields = Object.entries(state).map(([name, field]) => [encodeCbor(name), field] as const);
+    yield headOf(MAJOR.map, fields.length);
+    for (const [name, field] of fields.sort(([a], [b]) => compareBytes(a, b))) {
+      yield name;
+      yield* ledgerStatePieces(field);
+    }
+  } else yield encodeCbor(itemOf(state));
+}
+
+/** The head of a container is that of its length as an integer, with another major type. */
+function headOf(major: number, length: number): Uint8Array {
+  return encodeCbor(length).map((byte, at) => (at === 0 ? byte | (major << 5) : byte));
 }
 
 /** Checks the encoding, but not the fields: only a state whose hash was verified is used. @throws Refusal `malformed` */
@@ -32,16 +63,24 @@ function itemOf(value: unknown): CborValue {
   if (value === undefined) return null;
   if (typeof value === "string" || typeof value === "boolean" || Number.isSafeInteger(value)) return value as CborValue;
   if (typeof value === "bigint" && value >= 0n) return value === 0n ? NO_BYTES : bytesOf(value);
-  // Spreading fills the holes of an array.
-  if (Array.isArray(value)) return [KIND.list, ...[...value].map(itemOf)];
-  if (value instanceof Map) return [KIND.map, ...[...value].flatMap(([key, entry]) => [itemOf(key), itemOf(entry)])];
-  if (value instanceof Set) return [KIND.set, ...[...value].map(itemOf)];
-  if (value instanceof History)
-    return [KIND.history, ...value.versions.flatMap((one) => [one.block, itemOf(one.value)])];
-  if (typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype) {
-    return new Map(Object.entries(value).map(([name, field]) => [name, itemOf(field)]));
-  }
+  const items = arrayOf(value);
+  if (items !== undefined) return items.map(itemOf);
+  if (isRecord(value)) return new Map(Object.entries(value).map(([name, field]) => [name, itemOf(field)]));
   throw new TypeError(`the ${typeof value} ${String(value)} cannot be part of a snapshot`);
+}
+
+/** Returns the kind of a container, followed by its values; undefined for other values. */
+function arrayOf(value: unknown): unknown[] | undefined {
+  // Spreading fills the holes of an array.
+  if (Array.isArray(value)) return [KIND.list, ...value];
+  if (value instanceof Map) return [KIND.map, ...[...value].flat()];
+  if (value instanceof Set) return [KIND.set, ...value];
+  if (value instanceof History) return [KIND.history, ...value.versions.flatMap((one) => [one.block, one.value])];
+  return undefined;
+}
+
+function isRecord(value: unknown): value is object {
+  return typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
 /** Big-endian, without leading zeros. */

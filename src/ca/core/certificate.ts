@@ -10,6 +10,7 @@ import { isScope } from "../../base/statements/scope.js";
 import { TAG } from "../../base/statements/tags.js";
 
 import { toBytes } from "../../base/crypto/bytes.js";
+import type { Hash } from "../../base/crypto/merkle.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
 import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
@@ -64,9 +65,21 @@ export interface SerialFields {
  * ```
  */
 export function certificateSerial({ meshId, index, period, k }: SerialFields): Uint8Array {
-  return sha256(
-    concatBytes(utf8ToBytes(TAG.serial), meshId, toBytes(index, 8), toBytes(period, 8), toBytes(k, 4)),
-  ).slice(0, 16);
+  return periodSerials({ meshId, index, period }, sha256)(k);
+}
+
+const SERIAL_TAG = utf8ToBytes(TAG.serial);
+
+/** Returns `certificateSerial` for each k of a period. @param hash SHA-256 */
+export function periodSerials(
+  { meshId, index, period }: Omit<SerialFields, "k">,
+  hash: Hash,
+): (k: number) => Uint8Array {
+  const input = concatBytes(SERIAL_TAG, meshId, toBytes(index, 8), toBytes(period, 8), new Uint8Array(4));
+  return (k) => {
+    input.set(toBytes(k, 4), input.length - 4);
+    return hash(input).slice(0, 16);
+  };
 }
 
 /**

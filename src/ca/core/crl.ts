@@ -6,7 +6,10 @@
  * the quota. A device is listed from its revocation until its last possible certificate has expired, with all serials
  * that may be unexpired.
  */
-import { certificateSerial } from "./certificate.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import type { Hash } from "../../base/crypto/merkle.js";
+import { periodSerials } from "./certificate.js";
 import type { CrlEntry } from "./x509/x509-crl.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
@@ -81,8 +84,9 @@ export function isOnList(
 }
 
 /**
- * Yields the entries of devices, in order of device, period and k. @param reason for all entries; by default each
- * device's own
+ * Yields the entries of devices, in order of device, period and k.
+ * @param reason for all entries; by default each device's own
+ * @param hash SHA-256
  */
 export function* crlEntries(
   meshId: Uint8Array,
@@ -90,14 +94,15 @@ export function* crlEntries(
   issued: number,
   times: CrlTimes,
   reason?: "removeFromCRL",
+  hash: Hash = sha256,
 ): Generator<CrlEntry> {
   for (const device of devices) {
     const { index, since, held, quota } = device;
     const { first, last } = periodsOf(device, issued, times);
     for (let period = first; period <= last; period++) {
+      const serialOf = periodSerials({ meshId, index, period }, hash);
       for (let k = 0; k < quota; k++) {
-        const serial = certificateSerial({ meshId, index, period, k });
-        yield { serial, revoked: since, reason: reason ?? (held ? "certificateHold" : undefined) };
+        yield { serial: serialOf(k), revoked: since, reason: reason ?? (held ? "certificateHold" : undefined) };
       }
     }
   }

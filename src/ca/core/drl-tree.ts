@@ -7,6 +7,7 @@
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
+import type { Hash } from "../../base/crypto/merkle.js";
 import { MERKLE } from "../../base/statements/tags.js";
 
 const HASH = 32;
@@ -29,9 +30,13 @@ const nodeInput = new Uint8Array(1 + 2 * HASH).fill(MERKLE.node, 0, 1);
  * ```
  */
 export function drlLeaf(position: number, word: Uint8Array): Uint8Array {
+  return sha256(leafBytes(position, word));
+}
+
+function leafBytes(position: number, word: Uint8Array): Uint8Array {
   leafPosition.setUint32(1, position);
   leafInput.set(word, 5);
-  return sha256(leafInput);
+  return leafInput;
 }
 
 /**
@@ -43,9 +48,13 @@ export function drlLeaf(position: number, word: Uint8Array): Uint8Array {
  * ```
  */
 export function drlNode(left: Uint8Array, right: Uint8Array): Uint8Array {
+  return sha256(nodeBytes(left, right));
+}
+
+function nodeBytes(left: Uint8Array, right: Uint8Array): Uint8Array {
   nodeInput.set(left, 1);
   nodeInput.set(right, 1 + HASH);
-  return sha256(nodeInput);
+  return nodeInput;
 }
 
 /**
@@ -80,9 +89,14 @@ export class DrlTree {
   #levels: Uint8Array[] = [];
   readonly #stale = new Set<number>();
   #words = 0;
+  readonly #hash: Hash;
 
-  /** @param words length of the list: max(1, ceil(devices / 256)) */
-  constructor(words: number) {
+  /**
+   * @param words length of the list: max(1, ceil(devices / 256))
+   * @param hash another implementation of SHA-256
+   */
+  constructor(words: number, hash: (bytes: Uint8Array) => Uint8Array = sha256) {
+    this.#hash = hash;
     this.resize(words);
   }
 
@@ -158,11 +172,11 @@ export class DrlTree {
   #groupLevels(group: number): Uint8Array[][] {
     const width = 1 << Math.min(GROUP_DEPTH, drlDepth(this.#words));
     const first = group << GROUP_DEPTH;
-    const levels = [Array.from({ length: width }, (_, i) => drlLeaf(first + i, this.word(first + i)))];
+    const levels = [Array.from({ length: width }, (_, i) => this.#hash(leafBytes(first + i, this.word(first + i))))];
     for (let below = levels[0] as Uint8Array[]; below.length > 1; below = levels.at(-1) as Uint8Array[]) {
       levels.push(
         Array.from({ length: below.length / 2 }, (_, i) =>
-          drlNode(below[2 * i] as Uint8Array, below[2 * i + 1] as Uint8Array),
+          this.#hash(nodeBytes(below[2 * i] as Uint8Array, below[2 * i + 1] as Uint8Array)),
         ),
       );
     }
@@ -180,8 +194,8 @@ export class DrlTree {
       changed = new Set([...changed].map((node) => node >> 1));
       for (const node of changed) {
         const left = 2 * node * HASH;
-        const hash = drlNode(below.subarray(left, left + HASH), below.subarray(left + HASH, left + 2 * HASH));
-        level.set(hash, node * HASH);
+        const input = nodeBytes(below.subarray(left, left + HASH), below.subarray(left + HASH, left + 2 * HASH));
+        level.set(this.#hash(input), node * HASH);
       }
     }
     this.#stale.clear();

@@ -2,7 +2,7 @@
 import { decodeBundle } from "../core/bundle.js";
 import { decodeCommitteeList } from "../core/committee-list.js";
 import { decodeDrlProof, decodeSignedDrlHead } from "../core/drl.js";
-import { decodeCrl } from "../core/x509/x509-crl.js";
+import { readCrlFrame } from "../core/x509/x509-crl.js";
 import { CA_PATH } from "../core/paths.js";
 
 /** Seconds since 1970. */
@@ -22,7 +22,7 @@ export function isHandedOver(path: string): boolean {
 /** Of a head, a proof or a certificate revocation list. @throws Refusal `malformed` */
 export function datesOf(path: string, body: Uint8Array): Dates {
   if (path !== CA_PATH.crl) return (path === CA_PATH.drlHead ? decodeSignedDrlHead(body) : decodeDrlProof(body)).head;
-  const { thisUpdate, nextUpdate } = decodeCrl(body);
+  const { thisUpdate, nextUpdate } = readCrlFrame(body);
   return { issued: thisUpdate, expires: nextUpdate };
 }
 

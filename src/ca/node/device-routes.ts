@@ -14,7 +14,7 @@ import type { EstService } from "./est/service.js";
 import { type CalledRoute, type SigningStatus, expectValidator } from "../../committee/node/published.js";
 import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
 import { x509Routes } from "./revocation/x509-routes.js";
-import { HealthStatements, signedDigests } from "./issuing/transparency.js";
+import { HealthStatements } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
 import { abilitiesRoute } from "./issuing/abilities.js";
 import { MAXIMUM_ACME_REQUEST } from "../core/acme/acme.js";
@@ -200,7 +200,7 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
         const [offset, count] = ["offset", "count"].map((name) =>
           query.has(name) ? indexParameter(query.get(name)) : undefined,
         );
-        return { body: await signedDigests(issuing.issued, indexParameter(query.get("period")), { offset, count }) };
+        return { body: await health.digests(indexParameter(query.get("period")), { offset, count }) };
       },
     },
     { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.placeOf("ed25519")) }) },

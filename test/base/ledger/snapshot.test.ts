@@ -10,7 +10,7 @@ import { MeshRecords } from "../../../src/base/ledger/mesh-records.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
 import { type SnapshotSources, beginSnapshot, restoreSnapshot } from "../../../src/base/ledger/snapshot-making.js";
 import { type EncodedSnapshot, SNAPSHOT_FORMAT, decodeSnapshot } from "../../../src/base/ledger/snapshot.js";
-import { decodeLedgerState, encodeLedgerState } from "../../../src/base/ledger/state-codec.js";
+import { decodeLedgerState, ledgerStatePieces } from "../../../src/base/ledger/state-codec.js";
 import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
 import { ledgerEvent, registerFleet } from "./support/events.js";
 import {
@@ -163,6 +163,14 @@ describe("snapshot", function () {
   });
 
   it("encodes fields in any order alike, keeps the types of values, and refuses others", () => {
+    const encodeLedgerState = (state: unknown) => Buffer.concat([...ledgerStatePieces(state)]);
+    // The decoder accepts only the one encoding of a value. Heads of arrays grow at 24 and 256 items.
+    for (const length of [22, 23, 63, 64, 87, 127, 255, 1_000]) {
+      const list = Array.from({ length }, (_, i) => ({ long: [BigInt(i)], z: i }));
+      const long = { list, z: new Map(list.entries()), aa: new Set(list.keys()) };
+      expect(decodeLedgerState(encodeLedgerState(long))).to.deep.equal(long);
+      expect(Math.max(...[...ledgerStatePieces(long)].map((piece) => piece.length))).to.be.below(1_200);
+    }
     expect(encodeLedgerState({ a: 1, b: 2 })).to.deep.equal(encodeLedgerState({ b: 2, a: 1 }));
     const state = [0, 0n, 2n ** 255n, "\uFEFF\u00e4", undefined, new Map([[1n, new Set([1])]]), { list: [] }];
     expect(decodeLedgerState(encodeLedgerState(state))).to.deep.equal(state);

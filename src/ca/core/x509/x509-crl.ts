@@ -81,40 +81,36 @@ const REASONS = new Map(
   ]),
 );
 
-/** A buffer that grows by doubling, so that writing many entries stays linear. */
-class Output {
-  #bytes = new Uint8Array(1 << 16);
-  #length = 0;
+/** Bytes of entries that are encoded at a time. */
+const PIECE_BYTES = 8_192;
+const NO_REASON = new Uint8Array();
 
-  write(part: Uint8Array): void {
-    const end = this.#length + part.length;
-    if (end > MAXIMUM_CRL_LENGTH) {
-      throw new RangeError(`the revocation list exceeds the limit of ${MAXIMUM_CRL_LENGTH} bytes`);
-    }
-    if (end > this.#bytes.length) {
-      const larger = new Uint8Array(Math.max(end, 2 * this.#bytes.length));
-      larger.set(this.#bytes);
-      this.#bytes = larger;
-    }
-    this.#bytes.set(part, this.#length);
-    this.#length = end;
-  }
-
-  get bytes(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length);
-  }
-}
-
-/** Consecutive entries usually have the same time and reason, so their encodings are cached. */
-function encodeEntries(entries: Iterable<CrlEntry>): Uint8Array {
-  const output = new Output();
+/** Yields the encoded entries in pieces. @throws RangeError above MAXIMUM_CRL_LENGTH */
+export function* crlEntryPieces(entries: Iterable<CrlEntry>): Generator<Uint8Array> {
+  let [piece, at, length] = [new Uint8Array(PIECE_BYTES), 0, 0];
   let time: { readonly seconds: number; readonly encoded: Uint8Array } | undefined;
   for (const { serial, revoked, reason } of entries) {
+    // Consecutive entries usually have the same time.
     if (time?.seconds !== revoked) time = { seconds: revoked, encoded: derTime(revoked) };
-    const code = REASONS.get(reason) ?? new Uint8Array();
-    output.write(derSequence(derInteger(serial), time.encoded, code));
+    const parts = [derInteger(serial), time.encoded, REASONS.get(reason) ?? NO_REASON];
+    const content = parts.reduce((sum, part) => sum + part.length, 0);
+    // X.690, section 8.1.3.4: the length has one byte.
+    if (content >= 0x80) throw new RangeError(`a serial has 16 bytes, not ${serial.length}`);
+    if ((length += 2 + content) > MAXIMUM_CRL_LENGTH) {
+      throw new RangeError(`the revocation list exceeds the limit of ${MAXIMUM_CRL_LENGTH} bytes`);
+    }
+    if (at + 2 + content > PIECE_BYTES) {
+      yield piece.subarray(0, at);
+      [piece, at] = [new Uint8Array(PIECE_BYTES), 0];
+    }
+    piece[at++] = DER.sequence;
+    piece[at++] = content;
+    for (const part of parts) {
+      piece.set(part, at);
+      at += part.length;
+    }
   }
-  return output.bytes;
+  if (at > 0) yield piece.subarray(0, at);
 }
 
 /**
@@ -157,9 +153,17 @@ function listExtensions(
  * ```
  */
 export function crlToSign(fields: CrlFields, authority: MeshAuthority): Uint8Array {
-  const entries = encodeEntries(fields.entries);
+  return crlOfPieces(fields, [...crlEntryPieces(fields.entries)], authority);
+}
+
+/** Same as `crlToSign`, with the result of `crlEntryPieces`. */
+export function crlOfPieces(
+  fields: Omit<CrlFields, "entries">,
+  pieces: readonly Uint8Array[],
+  authority: MeshAuthority,
+): Uint8Array {
   // RFC 5280, section 5.1.2.6: omitted if nothing is revoked.
-  const encodedEntries = entries.length === 0 ? undefined : derSequence(entries);
+  const encodedEntries = pieces.length === 0 ? undefined : derSequence(...pieces);
   return crlUnder({ ...fields, encodedEntries }, authorityAsIssuer(authority));
 }
 

@@ -8,6 +8,7 @@ import { ZeroAddress } from "ethers";
 import type { Office } from "../../../base/ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
+import { Pace } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
@@ -101,10 +102,12 @@ export class Handover {
     return this.#earlier.size;
   }
 
-  /** Takes over a whole table. @throws the signal's reason; errors of the database */
+  /** Takes over a whole table, as background work. @throws the signal's reason; errors of the database */
   async takeOver(table: Table): Promise<void> {
     const { before, office, signal } = this.#options;
+    const pace = new Pace("background");
     while (this.reached[table] < END_OF_INDEXES) {
+      await pace.step();
       const range = { from: this.reached[table], to: END_OF_INDEXES };
       this.reached[table] = await this.#take(table, range, before, [officeName(office)], signal, false);
     }

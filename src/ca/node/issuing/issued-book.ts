@@ -4,10 +4,10 @@
  * request leads to another signature. Records taken over from the previous committee have the same effect. They are in
  * a database, beside the registrars' record of certificates, and memory does not grow with their number.
  */
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 
 import { failpoint } from "../../../base/runtime/failpoint.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { certificateSerial } from "../../core/certificate.js";
@@ -86,7 +86,13 @@ export interface SerialRules {
   readonly periodSeconds: number;
 }
 
-const digestOf = (message: Uint8Array): string => hexOf(createHash("sha256").update(message).digest());
+/** Digests of the devices below `end`. */
+export interface DigestPage {
+  readonly digests: readonly string[];
+  readonly end: number;
+}
+
+const digestOf = (message: Uint8Array): string => hexOf(nativeSha256(message));
 const serialDigits = ({ index, period, k }: DeviceSerial, form: Form): string =>
   digits(index, 6) + digits(period, 6) + digits(k + form * X509_BIT, 4);
 /** The least and the greatest key with a prefix. */
@@ -260,12 +266,13 @@ export class IssuedBook {
   /**
    * Yields SHA-256 of the first `count` messages that this validator signed in a period, as hexadecimal text in order of
    * device and k. Later signatures do not change the result.
+   * @param from the first device
    */
-  async *digests(period: number, count: number): AsyncGenerator<readonly string[]> {
+  async *digests(period: number, count: number, from = 0): AsyncGenerator<DigestPage> {
     if (count === 0 || this.countOf(period) === 0) return;
     const filter = { where: "substr(entry, 7, 6) = ? AND own BETWEEN 1 AND ?", values: [keyOf(period), count] };
-    for await (const entries of this.#claims.pages(ALL_DEVICES, filter))
-      yield entries.map((one) => one.slice(SERIAL_DIGITS));
+    for await (const { entries, end } of this.#claims.pages({ ...ALL_DEVICES, from }, filter))
+      yield { digests: entries.map((one) => one.slice(SERIAL_DIGITS)), end };
   }
 
   /** Ends the periods before `period`, for which nothing more is signed. `tidy` deletes their rows. */
@@ -282,7 +289,7 @@ export class IssuedBook {
     const { firstPeriod, sweptPeriod, swept, lacksSerials } = this.#state;
     await this.certificates.forgetRecent(now, (recentFrom) => this.remember({ recentFrom }));
     if (lacksSerials) {
-      for await (const entries of this.#claims.pages(ALL_DEVICES)) await this.listSerials(entries, rules);
+      for await (const { entries } of this.#claims.pages(ALL_DEVICES)) await this.listSerials(entries, rules);
       await this.remember({ lacksSerials: false });
     }
     if (sweptPeriod < firstPeriod) {

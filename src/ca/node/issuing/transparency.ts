@@ -3,18 +3,20 @@
  * certificates that it helped to sign, in a statement signed with its registered TLS key. A certificate can be traced
  * to its signers, and one without signers is detected (docs/protocol.md, section 9).
  */
-import { createHash } from "node:crypto";
-
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { MerkleStream } from "../../../base/crypto/merkle.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytesToSign, encodeSignedObject } from "../../../base/encoding/cose.js";
 import { HttpError } from "../../../base/net/error-body.js";
+import { overloaded } from "../../../base/net/server-errors.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
+import { Pace } from "../../../base/runtime/pace.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { FairQueue } from "../../../base/runtime/work-queue.js";
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { bytesOf } from "../../record/entries.js";
-import type { IssuedBook } from "./issued-book.js";
+import type { DigestPage, IssuedBook } from "./issued-book.js";
 
 const KIND = { typ: COSE_TYP.healthStatement, algorithm: COSE_ALG.es256 } as const;
 
@@ -24,10 +26,16 @@ const KEPT_SECONDS = 30;
 const SIGNATURES_PER_SECOND = 5_000;
 /** Most signatures that are hashed while the client waits. */
 const AWAITED = 200_000;
+/** Signatures that are hashed in a second of background work. */
+const HASHED_PER_SECOND = 50_000;
 /** Maximum number of stored statements. */
 const KEPT_STATEMENTS = 64;
 /** Maximum number of digests in one answer. */
 export const MAXIMUM_DIGESTS = 32_768;
+/** Pages of records, each of at most 32,768 rows, that are read for one request before its first digest. */
+const PAGES_SKIPPED = 64;
+/** Requests for digests that wait for the one in progress. */
+const WAITING = 8;
 
 type Signatures = Pick<IssuedBook, "countOf" | "digests">;
 
@@ -38,7 +46,20 @@ interface Tree {
   readonly time: number;
 }
 
-const sha256 = (bytes: Uint8Array): Uint8Array => createHash("sha256").update(bytes).digest();
+/** A place from which the digests of a statement can be read on: the number of those before a device. */
+interface Mark {
+  readonly passed: number;
+  readonly device: number;
+}
+
+/** Ascending marks, about one for each answer, and the one at which a reader has stopped. */
+interface Marks {
+  readonly regular: Mark[];
+  last: Mark;
+}
+
+const FIRST_MARK: Mark = { passed: 0, device: 0 };
+const noMarks = (): Marks => ({ regular: [FIRST_MARK], last: FIRST_MARK });
 
 /** Health statements: COSE_Sign1 over CBOR [period, count, root, time]; root is zero if nothing was signed. */
 export class HealthStatements {
@@ -48,6 +69,15 @@ export class HealthStatements {
   readonly #kept = new BoundedMap<number, Tree & { readonly statement: Uint8Array }>(KEPT_STATEMENTS);
   /** By period. Only stored periods have signatures. */
   readonly #hashing = new Map<number, Promise<Uint8Array>>();
+
+  /** By period and count. Requests with other counts cannot displace the marks of statements. */
+  readonly #marks = {
+    stated: new BoundedMap<string, Marks>(KEPT_STATEMENTS),
+    others: new BoundedMap<string, Marks>(KEPT_STATEMENTS),
+  };
+  /** Anyone may request digests, so all requests together are one piece of background work. */
+  readonly #readers = new FairQueue(1, () => overloaded(5), () => WAITING);
+  readonly #pace = new Pace("background");
 
   /** @param externalAad separator of the TrustAnchor. */
   constructor(issued: Signatures, identity: TlsIdentity, externalAad: Uint8Array) {
@@ -79,9 +109,55 @@ export class HealthStatements {
     throw statementPending(period, count);
   }
 
+  /**
+   * Returns the digests of a period in the order of the tree: CBOR array of 32-byte strings. Pages are selected by position,
+   * since anyone may ask, and a range of devices would show when each device of any fleet gets a certificate.
+   * @param count that of a statement, to leave out later signatures
+   * @param offset number of digests before the page; undefined for all
+   * @throws SwarmkeepError `too-many-digests`; HttpError `overloaded`, also if the page was not reached yet
+   */
+  async digests(
+    period: number,
+    { count = Infinity, offset }: { readonly count?: number | undefined; readonly offset?: number | undefined } = {},
+  ): Promise<Uint8Array> {
+    const all = Math.min(count, this.#issued.countOf(period));
+    if (offset === undefined && all > MAXIMUM_DIGESTS) throw tooManyDigests(period);
+    const first = offset ?? 0;
+    const end = Math.min(all, first + MAXIMUM_DIGESTS);
+    if (first >= end) return encodeCbor([]);
+    return this.#readers.run("digests", async () => {
+      await this.#pace.step();
+      const found: Uint8Array[] = [];
+      let skipped = 0;
+      for await (const { digests, passed } of this.#read(period, all, first)) {
+        const own = bytesOf(digests.slice(Math.max(0, first - passed), end - passed).join(""));
+        for (let at = 0; at < own.length; at += 32) found.push(own.subarray(at, at + 32));
+        if (passed + digests.length >= end) break;
+        if (found.length === 0 && ++skipped === PAGES_SKIPPED) throw overloaded(1);
+      }
+      return encodeCbor(found);
+    });
+  }
+
+  /** Yields pages from the last known mark before the digest `first`, each with the number of digests before it. */
+  async *#read(period: number, count: number, first: number): AsyncGenerator<DigestPage & Pick<Mark, "passed">> {
+    const name = `${period} ${count}`;
+    const marks = this.#marks.stated.get(name) ?? this.#marks.others.remember(name, noMarks);
+    const regular = marks.regular.findLast((mark) => mark.passed <= first) as Mark;
+    let { passed, device } = marks.last.passed <= first && marks.last.device > regular.device ? marks.last : regular;
+    for await (const page of this.#issued.digests(period, count, device)) {
+      const before = passed;
+      [passed, device] = [passed + page.digests.length, page.end];
+      if (passed <= first) marks.last = { passed, device };
+      if (passed >= (marks.regular.at(-1) as Mark).passed + MAXIMUM_DIGESTS) marks.regular.push({ passed, device });
+      yield { ...page, passed: before };
+    }
+  }
+
   async #hash(period: number, count: number, time: number): Promise<Uint8Array> {
-    const tree = new MerkleStream(sha256);
-    for await (const digests of this.#issued.digests(period, count)) {
+    const tree = new MerkleStream(nativeSha256);
+    this.#marks.stated.set(`${period} ${count}`, noMarks());
+    for await (const { digests } of this.#read(period, count, 0)) {
       const all = bytesOf(digests.join(""));
       for (let at = 0; at < all.length; at += 32) tree.add(all.subarray(at, at + 32));
     }
@@ -109,38 +185,14 @@ function statementPending(period: number, count: number): HttpError {
     kind: "network",
     code: "statement-pending",
     advice: "Request the statement again after the time in Retry-After.",
-    retryAfter: Math.ceil(count / AWAITED),
+    retryAfter: Math.ceil(count / HASHED_PER_SECOND),
   });
 }
 
-/**
- * Returns the digests of a period in the order of the tree: CBOR array of 32-byte strings. Pages are selected by position,
- * since anyone may ask, and a range of devices would show when each device of any fleet gets a certificate.
- * @param count that of a statement, to leave out later signatures
- * @param offset number of digests before the page; undefined for all
- * @throws SwarmkeepError `too-many-digests`
- */
-export async function signedDigests(
-  issued: Signatures,
-  period: number,
-  { count = Infinity, offset }: { readonly count?: number | undefined; readonly offset?: number | undefined } = {},
-): Promise<Uint8Array> {
-  const all = Math.min(count, issued.countOf(period));
-  if (offset === undefined && all > MAXIMUM_DIGESTS) {
-    throw new SwarmkeepError(`period ${period} has more than ${MAXIMUM_DIGESTS} digests`, {
-      kind: "usage",
-      code: "too-many-digests",
-      advice: "Request them in pages, with the parameters `count` and `offset`.",
-    });
-  }
-  const first = offset ?? 0;
-  const end = Math.min(all, first + MAXIMUM_DIGESTS);
-  const found: Uint8Array[] = [];
-  let passed = 0;
-  for await (const digests of issued.digests(period, first < end ? all : 0)) {
-    for (const digest of digests.slice(Math.max(0, first - passed), end - passed)) found.push(bytesOf(digest));
-    passed += digests.length;
-    if (passed >= end) break;
-  }
-  return encodeCbor(found);
+function tooManyDigests(period: number): SwarmkeepError {
+  return new SwarmkeepError(`period ${period} has more than ${MAXIMUM_DIGESTS} digests`, {
+    kind: "usage",
+    code: "too-many-digests",
+    advice: "Request them in pages, with the parameters `count` and `offset`.",
+  });
 }

@@ -98,7 +98,7 @@ export class CertificateLog {
   /** Deletes the certificates whose retention has passed. */
   async forget(now: number): Promise<void> {
     const isOver = (entry: Entry): boolean => expiryOf(entry) + RECORD_KEPT.seconds < now;
-    for await (const entries of this.#all.pages(ALL_DEVICES)) {
+    for await (const { entries } of this.#all.pages(ALL_DEVICES)) {
       const earlier = byDevice(entries).flatMap((own) =>
         own.slice(0, own.length - lastOf(own, RECORD_KEPT.lastCertificates).length),
       );

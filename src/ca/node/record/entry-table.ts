@@ -1,6 +1,5 @@
 /** A table of entries in a member's database, read and changed a few thousand rows at a time. */
-import { setImmediate as nextTurn } from "node:timers/promises";
-
+import { Pace } from "../../../base/runtime/pace.js";
 import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import type { Value } from "../../../base/runtime/sqlite.js";
 import {
@@ -67,12 +66,14 @@ export class EntryTable {
     return { entries: this.#select(end, end + 1, filter, `DESC LIMIT ${most}`).reverse(), end: end + 1 };
   }
 
-  /** Yields all pages of a range, and lets the event loop turn between them. */
-  async *pages({ from, to }: DeviceRange, filter = ANY): AsyncGenerator<readonly Entry[]> {
-    for (let at = from; at < to; await nextTurn()) {
-      const { entries, end } = this.page({ from: at, to }, filter);
-      at = end;
-      yield entries;
+  /** Yields all pages of a range, as background work. */
+  async *pages({ from, to }: DeviceRange, filter = ANY): AsyncGenerator<Slice> {
+    const pace = new Pace("background");
+    for (let at = from; at < to; ) {
+      await pace.step();
+      const page = this.page({ from: at, to }, filter);
+      at = page.end;
+      yield page;
     }
   }
 
@@ -97,7 +98,9 @@ export class EntryTable {
   /** Deletes all matching rows, in short writes. */
   async removeAll({ where, values }: Filter = ANY): Promise<void> {
     const sql = `DELETE FROM ${this.#name} WHERE entry >= ? AND entry < ? AND ${where}`;
+    const pace = new Pace("background");
     for (let from = 0; from < END_OF_INDEXES;) {
+      await pace.step();
       const range = { from, to: this.#deviceAfter({ from, to: END_OF_INDEXES }, 4 * SLICE) };
       await this.#store.write(() => this.#store.statement(sql).run(keyOf(range.from), keyOf(range.to), ...values));
       from = range.to;

@@ -15,13 +15,14 @@ import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/sign
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 /** The tree of the revocation list, updated from block to block. */
 export class ListTree {
   readonly #projection: Projection;
-  #tree = new DrlTree(1);
+  #tree = new DrlTree(1, nativeSha256);
 
   constructor(projection: Projection) {
     this.#projection = projection;
@@ -31,7 +32,7 @@ export class ListTree {
   at(block: number): DrlTree {
     const words = this.#projection.wordCountAt(block);
     // Lists only grow; an earlier block than before is requested only after a restart.
-    if (words < this.#tree.words) this.#tree = new DrlTree(words);
+    if (words < this.#tree.words) this.#tree = new DrlTree(words, nativeSha256);
     this.#tree.resize(words);
     for (const position of this.#projection.bitmap.touchedWords()) {
       if (position >= words) continue;
@@ -52,8 +53,11 @@ class Proving {
   readonly #tree: ListTree;
   #list: DrlTree | undefined;
 
-  constructor(signed: SignedDrlHead, projection: Projection) {
+  /** @param previous has the same list unless a device was revoked or added */
+  constructor(signed: SignedDrlHead, projection: Projection, previous: Proving | undefined) {
     this.signed = signed;
+    const list = previous === undefined ? undefined : previous.#list;
+    if (list?.words === signed.head.words && equalBytes(list.root(), signed.head.root)) this.#list = list;
     this.#tree = new ListTree(projection);
   }
 
@@ -162,7 +166,7 @@ export class HeadStore {
   }
 
   #take(signed: SignedDrlHead): void {
-    this.#newest = new Proving(signed, this.#projection);
+    this.#newest = new Proving(signed, this.#projection, this.#newest);
     if (signed.ed25519 !== null) this.#newestEd25519 = this.#newest;
   }
 }

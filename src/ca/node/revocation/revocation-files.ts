@@ -6,12 +6,14 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { Pace } from "../../../base/runtime/pace.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import type { DrlHead } from "../../core/drl.js";
-import { type CrlEntry, crlToSign } from "../../core/x509/x509-crl.js";
+import { type CrlEntry, crlEntryPieces, crlOfPieces } from "../../core/x509/x509-crl.js";
 import type { ListedBit } from "../../../base/ledger/bitmap.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { TickClock } from "../../../base/ledger/ticks.js";
-import { type CrlTimes, type ListedDevice, crlEntries, isOnList, isX509Offered, listChanges } from "../../core/crl.js";
+import { type CrlTimes, type ListedDevice, crlEntries, isX509Offered, listChanges } from "../../core/crl.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
 import { registeredDevice } from "../issuing/issuing.js";
@@ -69,24 +71,21 @@ export class RevocationFiles {
     const { number, issued: thisUpdate, expires: nextUpdate } = head;
     const times = this.#crlTimes();
     const after = await this.#listed(head.blockNumber);
-    const fields = { number, thisUpdate, nextUpdate };
-    if (kind === FROST_KIND.crl) {
-      const listed = after.filter((device) => isOnList(device, thisUpdate, times));
-      const entries = withSingle(crlEntries(meshId, listed, thisUpdate, times), single, 0);
-      return crlToSign({ ...fields, base: undefined, entries }, authority);
-    }
+    const entriesOf = (devices: readonly ListedDevice[], reason?: "removeFromCRL"): Iterable<CrlEntry> =>
+      crlEntries(meshId, devices, thisUpdate, times, reason, nativeSha256);
+    const encode = async (base: number | undefined, entries: Iterable<CrlEntry>): Promise<Uint8Array> => {
+      const pieces = await new Pace("urgent").collect(crlEntryPieces(entries));
+      return crlOfPieces({ number, thisUpdate, nextUpdate, base }, pieces, authority);
+    };
+    if (kind === FROST_KIND.crl) return encode(undefined, withSingle([entriesOf(after)], single, 0));
     const base = this.#base(number);
     if (base < 1) return undefined;
     const baseBlock = await ticks.referenceBlock(base, finalised);
     const before = await this.#listed(baseBlock);
     const released = await this.#released(baseBlock, head.blockNumber);
     const { added, removed } = listChanges({ before, after, released }, thisUpdate, times);
-    const ofDevices = [
-      ...crlEntries(meshId, added, thisUpdate, times),
-      ...crlEntries(meshId, removed, thisUpdate, times, "removeFromCRL"),
-    ];
     const since = thisUpdate - (number - base) * ticks.parameters.tickSeconds - LATE_SECONDS;
-    return crlToSign({ ...fields, base, entries: withSingle(ofDevices, single, since) }, authority);
+    return encode(base, withSingle([entriesOf(added), entriesOf(removed, "removeFromCRL")], single, since));
   }
 
   #base(number: number): number {
@@ -118,8 +117,9 @@ export class RevocationFiles {
   async #devices(bitsOf: (word: number) => readonly ListedBit[]): Promise<ListedDevice[]> {
     const { projection } = this.#options;
     const times = this.#crlTimes();
-    const devices: ListedDevice[] = [];
+    const [devices, pace] = [[] as ListedDevice[], new Pace("urgent")];
     for (const word of projection.bitmap.touchedWords()) {
+      await pace.step();
       for (const { bit, since, held } of bitsOf(word)) {
         const index = 256 * word + bit;
         const policy = registeredDevice(projection, index)?.policy;
@@ -137,9 +137,11 @@ export class RevocationFiles {
  * Appends the single certificates that were revoked from a time on. Their serials leave the entries of devices: each may
  * appear once, and the end of a hold must not release them.
  */
-function* withSingle(ofDevices: Iterable<CrlEntry>, { records }: Listed, since: number): Generator<CrlEntry> {
+function* withSingle(ofDevices: readonly Iterable<CrlEntry>[], { records }: Listed, since: number): Generator<CrlEntry> {
   const serials = new Set(records.map(({ serial }) => bytesToHex(serial)));
-  for (const entry of ofDevices) if (serials.size === 0 || !serials.has(bytesToHex(entry.serial))) yield entry;
+  for (const entries of ofDevices) {
+    for (const entry of entries) if (serials.size === 0 || !serials.has(bytesToHex(entry.serial))) yield entry;
+  }
   // No reason: the verifiers of the releases refuse a list with any other than those of holds.
   for (const { serial, revoked } of records) if (revoked >= since) yield { serial, revoked, reason: undefined };
 }

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { MAXIMUM_CRL_LENGTH, decodeCrl } from "../../core/x509/x509-crl.js";
+import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -44,7 +44,7 @@ function describe(name: FileName, content: Uint8Array): PublishedFile {
     const { tbs, notBefore, notAfter } = decodeX509Certificate(content, name);
     return { content, tbs, number: 0, modified: notBefore, until: notAfter, etag };
   }
-  const { tbs, number, thisUpdate, nextUpdate } = decodeCrl(content);
+  const { tbs, number, thisUpdate, nextUpdate } = readCrlFrame(content);
   return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag };
 }
 

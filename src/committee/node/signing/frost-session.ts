@@ -2,7 +2,6 @@
  * Collects an Ed25519 swarm signature: requests commitments from other members, and then their shares. A member that
  * fails in the second round is excluded from the next session, so that up to f of them only cost rounds.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import {
@@ -16,6 +15,7 @@ import { combineFrost } from "../../core/frost-combiner.js";
 import { gather } from "../../core/gather.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Logger } from "../../../base/runtime/log.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Committee } from "../office/committee.js";
 import type { Peers } from "../network/peers.js";
@@ -84,7 +84,7 @@ export async function combineShares(
       });
       if (abstains) return others;
       // By message, since the number of sessions of one asker is limited, and many messages can be signed at once.
-      const { session, commitment } = signer.commit(message, `own ${bytesToHex(sha256(message))}`);
+      const { session, commitment } = signer.commit(message, `own ${bytesToHex(nativeSha256(message))}`);
       const own = { member: { seat: signer.seat }, part: { ...commitment, session } };
       return { ...others, parts: [own, ...others.parts] };
     },

@@ -12,7 +12,8 @@ import { type Contribution, type RepairPlan, contributeToRepair } from "../../..
 import type { SharePair } from "../../../base/crypto/sealing.js";
 import { type TlsIdentity, signWithTlsKey, signWithTlsKeyInPool } from "../../../base/net/tls-identity.js";
 import type { CommitmentAnswer, FrostSignRequest, PartialAnswer, ShareAnswer } from "../../core/api.js";
-import { coseStatementDigest, evidenceDigest, frostDigest } from "../../core/evidence.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { evidenceDigest, frostDigest } from "../../core/evidence.js";
 import { SessionBook } from "../../core/sessions.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { notInOffice } from "../office/not-in-office.js";
@@ -23,7 +24,7 @@ import { NonceSeries } from "./nonce-series.js";
  * TBS structure.
  */
 export function statementId(message: Uint8Array): Uint8Array {
-  return message.length === 32 ? message : coseStatementDigest(message);
+  return message.length === 32 ? message : nativeSha256(message);
 }
 
 /** First byte of an array of four in CBOR, and of a SEQUENCE in DER. */

@@ -7,6 +7,7 @@ import { toBeHex } from "ethers";
 
 import { g2FromEip2537 } from "../../../base/crypto/points.js";
 import { HttpError } from "../../../base/net/error-body.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import type { Database } from "../../database.js";
 import { type Entry, bitsOf, isIn } from "../../entries.js";
@@ -77,7 +78,7 @@ function treeOf(
   const known = trees.get(database);
   if (known?.key === key) return known;
   if (head.words > MAXIMUM_WORDS) throw notFound(`list of ${head.words} words that a proof can be made from`);
-  const tree = new DrlTree(head.words);
+  const tree = new DrlTree(head.words, nativeSha256);
   for (const { word, value } of wordsAt(database, head.blockNumber)) if (word < head.words) tree.setWord(word, value);
   if (toHex0x(tree.root()) !== head.root) {
     throw new HttpError(`the index does not match the root of head ${head.number}`, {

@@ -6,13 +6,14 @@ import {
   encodeSnapshotHeader,
   statementOf,
 } from "../../../../src/base/ledger/snapshot.js";
-import { decodeLedgerState, encodeLedgerState } from "../../../../src/base/ledger/state-codec.js";
+import { decodeLedgerState, ledgerStatePieces } from "../../../../src/base/ledger/state-codec.js";
 import { type FuzzTarget, fuzzTarget } from "../../../fuzz-target.js";
 
 export function snapshotTargets(): FuzzTarget[] {
   const word = `0x${"11".repeat(32)}`;
   const history = new History([{ block: 3, value: "text" }]);
-  const state = encodeLedgerState({ map: new Map([[1n, [true, undefined]]]), set: new Set([256n]), history });
+  const saved = { map: new Map([[1n, [true, undefined]]]), set: new Set([256n]), history };
+  const state = Uint8Array.from(Buffer.concat([...ledgerStatePieces(saved)]));
   const snapshot = encodeSnapshot({
     scope: { chainId: 1n, meshId: word, anchor: word.slice(0, 42), attestationLog: undefined },
     block: { number: 256, hash: word },

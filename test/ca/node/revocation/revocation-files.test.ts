@@ -2,6 +2,8 @@
 import { expect } from "chai";
 import { hexlify, toBeHex } from "ethers";
 
+import { CLOCK_SKEW_SECONDS } from "../../../../src/base/statements/cose.js";
+import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import type { DrlHead } from "../../../../src/ca/core/drl.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import type { TickClock } from "../../../../src/base/ledger/ticks.js";
@@ -63,6 +65,22 @@ describe("certificate revocation lists of a validator", () => {
     revoke(projection, 3);
     const list = (await listOf(projection)) as Uint8Array;
     expect(list.length).to.be.at.least(empty.length + 8 * 16);
+  });
+
+  it("have the serials of thousands of certificates in order", async () => {
+    const projection = await projectionOf([8n]);
+    const indexes = Array.from({ length: 128 }, (_, i) => 2 * i + 1);
+    for (const index of indexes) revoke(projection, index);
+    const { entries } = decodeCrl(signX509((await listOf(projection)) as Uint8Array));
+    const periods = entries.length / indexes.length / 8;
+    const last = Math.floor((NOW + CLOCK_SKEW_SECONDS) / PERIOD_SECONDS);
+    const serials = indexes.flatMap((index) =>
+      Array.from({ length: 8 * periods }, (_, i) =>
+        hex(certificateSerial({ meshId, index, period: last - periods + 1 + (i >> 3), k: i % 8 })),
+      ),
+    );
+    expect(periods).to.be.at.least(2);
+    expect(entries.map(({ serial }) => hex(serial))).to.deep.equal(serials);
   });
 
   it("contain none of other fleets, whatever their quota, since one device would fill them", async () => {

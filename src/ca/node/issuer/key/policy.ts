@@ -1,10 +1,10 @@
 /** The checks of a member before it deals, receives or uses a share of the P-256 issuer's key (docs/protocol.md, section 27.3). */
-import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes } from "@noble/hashes/utils.js";
 
 import type { KeyShare, MemberHost, SharedKey, Term } from "../../../../base/crypto/ecdsa/types.js";
 import { expectToken } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
+import { nativeSha256 } from "../../../../base/runtime/sha256.js";
 import type { Clock } from "../../../../base/runtime/clock.js";
 import { refused } from "../../../../base/statements/errors.js";
 import { type SigningStatus, notInOffice, seatOf } from "../../../../committee/node/published.js";
@@ -123,7 +123,7 @@ export class KeyPolicy {
     }
     this.#shareOf(term, record);
     await book.take(record);
-    const digest = sha256(await this.topicOf(kind)(request, issuer, owner));
+    const digest = nativeSha256(await this.topicOf(kind)(request, issuer, owner));
     this.#expectOffice(term, caller);
     return { share: this.#shareOf(term, record), digest };
   }

@@ -1,0 +1,13 @@
+/** SHA-256 by OpenSSL, for large inputs and for very many small ones. */
+import crypto from "node:crypto";
+
+/**
+ * For short inputs, a result as text takes a third of the time of a `Hash` object, which also burdens the garbage
+ * collector. Node has that function from 20.12 on.
+ */
+export function nativeSha256(bytes: Uint8Array): Uint8Array {
+  if (crypto.hash === undefined) return Uint8Array.from(crypto.createHash("sha256").update(bytes).digest());
+  const [text, digest] = [crypto.hash("sha256", bytes, "binary"), new Uint8Array(32)];
+  for (let at = 0; at < digest.length; at++) digest[at] = text.charCodeAt(at);
+  return digest;
+}

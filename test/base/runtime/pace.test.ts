@@ -1,0 +1,52 @@
+import { sha256 } from "@noble/hashes/sha2.js";
+import { expect } from "chai";
+
+import { Pace } from "../../../src/base/runtime/pace.js";
+import { nativeSha256 } from "../../../src/base/runtime/sha256.js";
+
+/** Returns the waits of work whose steps take these milliseconds, while others work for 7 ms in each wait. */
+async function waitsOf(kind: "urgent" | "background", steps: readonly number[]): Promise<number[]> {
+  let busy = 1_000;
+  const waits: number[] = [];
+  const wait = async (milliseconds: number): Promise<void> => {
+    waits.push(milliseconds);
+    busy += 7;
+  };
+  function* work(): Generator<number> {
+    for (const step of steps) {
+      busy += step;
+      yield step;
+    }
+  }
+  expect(await new Pace(kind, { busy: () => busy, wait }).collect(work())).to.deep.equal(steps);
+  return waits;
+}
+
+describe("long work", () => {
+  it("lets the event loop turn after each 10 ms", async () => {
+    expect(await waitsOf("urgent", [4, 5])).to.deep.equal([]);
+    expect(await waitsOf("urgent", [4, 5, 1, 9, 30, 2])).to.deep.equal([0, 0]);
+  });
+
+  it("rests in the background for twice the busy time, but goes on in a process that is always busy", async () => {
+    expect(await waitsOf("background", [6, 6, 3, 20, 5_000])).to.deep.equal([24, 46, 100]);
+  });
+
+  it("gives way to a callback that waits", async () => {
+    let hasTurned = false;
+    setImmediate(() => (hasTurned = true));
+    const pace = new Pace("urgent");
+    for (const end = performance.now() + 60_000; performance.now() < end;) {
+      await pace.step();
+      if (hasTurned) break;
+    }
+    expect(hasTurned).to.equal(true);
+  });
+
+  it("hashes with OpenSSL to the same bytes", () => {
+    for (let length = 0; length < 200; length++) {
+      const input = new Uint8Array(length + 1).fill(length).subarray(1);
+      expect(nativeSha256(input)).to.deep.equal(sha256(input));
+    }
+  });
+});
