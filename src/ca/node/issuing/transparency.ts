@@ -76,7 +76,11 @@ export class HealthStatements {
     others: new BoundedMap<string, Marks>(KEPT_STATEMENTS),
   };
   /** Anyone may request digests, so all requests together are one piece of background work. */
-  readonly #readers = new FairQueue(1, () => overloaded(5), () => WAITING);
+  readonly #readers = new FairQueue(
+    1,
+    () => overloaded(5),
+    () => WAITING,
+  );
   readonly #pace = new Pace("background");
 
   /** @param externalAad separator of the TrustAnchor. */

@@ -69,7 +69,7 @@ export class EntryTable {
   /** Yields all pages of a range, as background work. */
   async *pages({ from, to }: DeviceRange, filter = ANY): AsyncGenerator<Slice> {
     const pace = new Pace("background");
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       await pace.step();
       const page = this.page({ from: at, to }, filter);
       at = page.end;

@@ -137,7 +137,11 @@ export class RevocationFiles {
  * Appends the single certificates that were revoked from a time on. Their serials leave the entries of devices: each may
  * appear once, and the end of a hold must not release them.
  */
-function* withSingle(ofDevices: readonly Iterable<CrlEntry>[], { records }: Listed, since: number): Generator<CrlEntry> {
+function* withSingle(
+  ofDevices: readonly Iterable<CrlEntry>[],
+  { records }: Listed,
+  since: number,
+): Generator<CrlEntry> {
   const serials = new Set(records.map(({ serial }) => bytesToHex(serial)));
   for (const entries of ofDevices) {
     for (const entry of entries) if (serials.size === 0 || !serials.has(bytesToHex(entry.serial))) yield entry;
