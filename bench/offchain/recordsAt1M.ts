@@ -138,6 +138,9 @@ async function restartWithRecords(local: LocalMesh, devices: number, period: num
 
 const note = (text: string): void => console.error(`${Date.now()} ${text}`);
 
+const peaksOf = ({ running }: LocalMesh): Promise<number[]> =>
+  Promise.all(running.validators.map(({ pid }) => peakMegabytes(pid)));
+
 /** Lets one committee follow the other. */
 async function rotate({ running, ledger }: LocalMesh): Promise<void> {
   const { groupKeys, rotation } = ledger.contracts;
@@ -196,10 +199,12 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
   try {
     await certifyNext();
     note("the validators issue certificates");
+    note(`peaks in MB: ${await peaksOf(local)}`);
     const serving = Date.now();
     const { last, figures } = await revokeOnePercent(local, DEVICES, period);
     const revokedIn = await ledger.endpoint.provider.getBlockNumber();
     note(`the lists are signed: ${JSON.stringify(figures)}`);
+    note(`peaks in MB: ${await peaksOf(local)}`);
     await certifyNext();
     const handoverPauseSecondsAt1M = await longestGap(certifyNext, async () => {
       await rotate(local);
@@ -218,7 +223,7 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
     if (devices === DEVICES)
       await fetched(local, SNAPSHOT_PATH.header, (header) => decodeSnapshotHeader(header).block >= revokedIn);
     return {
-      validatorMegabytesAt1M: Math.max(...(await Promise.all(running.validators.map(({ pid }) => peakMegabytes(pid))))),
+      validatorMegabytesAt1M: Math.max(...(await peaksOf(local))),
       handoverPauseSecondsAt1M,
       loopPauseMillisecondsAt1M: await longestPause(pauses, serving),
       ...figures,
@@ -255,7 +260,7 @@ const ROWS: readonly (readonly [operation: string, unit: string, goal?: number])
   ["bundleBytes1M1pct", "bytes of the trust bundle of those four validators"],
   [
     "explorerMilliseconds1M1pct",
-    "ms, the slowest first answer of that mesh's explorer, of 12 about devices and revocations",
+    "ms of processor time, the slowest first answer of that mesh's explorer, of 12 about devices and revocations",
   ],
   ["explorerMegabytes1M1pct", "MB resident at most, that explorer, without a registrar's inventory"],
 ];

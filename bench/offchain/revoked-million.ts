@@ -14,8 +14,8 @@ import { startExplorerProcess } from "../../src/local/explorer-process.js";
 import { type LocalMesh, patiently, until } from "../../src/local/local-mesh.js";
 import { grantRegistrar } from "../../src/local/registrar.js";
 import { retry } from "../../src/base/runtime/retry.js";
-import { seconds } from "../ratio.js";
 import { silent } from "./local-mesh.js";
+import { processorTime } from "./processor-time.js";
 
 const REVOKED_EVERY = 100;
 const MAXIMUM_SECONDS = 600;
@@ -92,12 +92,21 @@ export async function explorerFigures(local: LocalMesh, last: number): Promise<R
     (await get("revocation")).includes(`"revoked":${last / REVOKED_EVERY + 1}`);
   await until(local.running, "the explorer counts all revoked devices", 60, shows);
   const paths = [
-    ...["overview", "fleets", "fleets/1", "fleet-totals", `devices/${last}`, "events", "transactions", "trends"],
+    "overview",
+    "fleets",
+    "fleets/1",
+    "fleet-totals",
+    `devices/${last}`,
+    "events",
+    "transactions",
+    "trends",
     ...["changes", "changes?fleet=1", `changes?q=${last}`, `proofs/${last}`].map((path) => `revocation/${path}`),
   ];
   let slowest = 0;
   for (const path of paths) {
-    const took = 1000 * (await seconds(async () => void (await get(path))));
+    const before = await processorTime(pid);
+    await get(path);
+    const took = (await processorTime(pid)) - before;
     console.error(`explorer: ${path} in ${took.toFixed(0)} ms`);
     slowest = Math.max(slowest, took);
   }

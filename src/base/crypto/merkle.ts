@@ -38,6 +38,7 @@ export class MerkleStream {
   readonly #hash: Hash;
   /** Roots of the complete subtrees, the highest first. */
   readonly #peaks: Uint8Array[] = [];
+  readonly #input = new Uint8Array(1 + 2 * 32).fill(MERKLE.node, 0, 1);
   #count = 0;
 
   constructor(hash: Hash) {
@@ -48,10 +49,14 @@ export class MerkleStream {
     return this.#count;
   }
 
+  /** @param leaf 32 bytes */
   add(leaf: Uint8Array): void {
     let node = leaf;
     for (let left = this.#count++; left % 2 === 1; left = (left - 1) / 2) {
-      node = merkleNode(this.#hash, this.#peaks.pop() as Uint8Array, node);
+      // As `merkleNode`, whose new array would take as long as the hash.
+      this.#input.set(this.#peaks.pop() as Uint8Array, 1);
+      this.#input.set(node, 1 + 32);
+      node = this.#hash(this.#input);
     }
     this.#peaks.push(node);
   }

@@ -28,11 +28,11 @@ export const DER = {
 
 /** Encodes an element: tag, shortest length, content. */
 export function der(tag: number, ...content: readonly Uint8Array[]): Uint8Array {
-  const body = concatBytes(...content);
+  const bytes = content.reduce((sum, part) => sum + part.length, 0);
   const length: number[] = [];
-  for (let rest = body.length; rest > 0; rest = Math.floor(rest / 256)) length.unshift(rest % 256);
-  const head = body.length < 0x80 ? [tag, body.length] : [tag, 0x80 | length.length, ...length];
-  return concatBytes(Uint8Array.from(head), body);
+  for (let rest = bytes; rest > 0; rest = Math.floor(rest / 256)) length.unshift(rest % 256);
+  const head = bytes < 0x80 ? [tag, bytes] : [tag, 0x80 | length.length, ...length];
+  return concatBytes(Uint8Array.from(head), ...content);
 }
 
 export const derSequence = (...content: readonly Uint8Array[]): Uint8Array => der(DER.sequence, ...content);

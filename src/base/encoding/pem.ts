@@ -41,10 +41,11 @@ export function isPem(text: string): boolean {
 export function pem(label: string, encoded: Uint8Array): string {
   // In parts, since a list has too many bytes for the arguments of one call. 48 bytes give a line of 64 characters.
   const part = 48 * 128;
-  const lines = Array.from({ length: Math.ceil(encoded.length / part) }, (_, i) => {
-    const text: string = Reflect.apply(String.fromCharCode, undefined, encoded.subarray(part * i, part * (i + 1)));
-    return btoa(text).replace(/.{64}(?=.)/g, "$&\n");
-  });
+  const lines: string[] = [];
+  for (let from = 0; from < encoded.length; from += part) {
+    const text = btoa(Reflect.apply(String.fromCharCode, undefined, encoded.subarray(from, from + part)));
+    for (let at = 0; at < text.length; at += 64) lines.push(text.slice(at, at + 64));
+  }
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
 }
 

@@ -3,11 +3,19 @@ import { performance } from "node:perf_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { pause } from "./clock.js";
+import { WorkQueue } from "./work-queue.js";
 
 /** Milliseconds of work between two turns of the event loop. */
 const PART_MILLISECONDS = 10;
 /** Rest of background work, relative to the time for which the loop was busy, and its limit in milliseconds. */
-const REST = { factor: 2, longest: 100 } as const;
+const REST = { factor: 2, longest: 50 } as const;
+
+const turns = new WorkQueue();
+
+/** Resolves in a turn of the event loop that no other caller gets, so that the parts of several works do not add up. */
+export function ownTurn(): Promise<void> {
+  return turns.run(() => nextTurn());
+}
 
 export interface PaceSystem {
   /** Returns the milliseconds for which the event loop has not been idle. */
@@ -18,7 +26,7 @@ export interface PaceSystem {
 
 const SYSTEM: PaceSystem = {
   busy: () => performance.eventLoopUtilization().active,
-  wait: (milliseconds) => (milliseconds === 0 ? nextTurn() : pause(milliseconds)),
+  wait: (milliseconds) => (milliseconds === 0 ? ownTurn() : pause(milliseconds).then(ownTurn)),
 };
 
 export class Pace {

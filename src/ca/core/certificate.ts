@@ -10,6 +10,7 @@ import { isScope } from "../../base/statements/scope.js";
 import { TAG } from "../../base/statements/tags.js";
 
 import { toBytes } from "../../base/crypto/bytes.js";
+import { CryptoError } from "../../base/crypto/errors.js";
 import type { Hash } from "../../base/crypto/merkle.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
@@ -76,8 +77,10 @@ export function periodSerials(
   hash: Hash,
 ): (k: number) => Uint8Array {
   const input = concatBytes(SERIAL_TAG, meshId, toBytes(index, 8), toBytes(period, 8), new Uint8Array(4));
+  const view = new DataView(input.buffer, input.byteOffset + input.length - 4);
   return (k) => {
-    input.set(toBytes(k, 4), input.length - 4);
+    if (k >>> 0 !== k) throw new CryptoError("scalar", `${k} does not fit into 4 bytes`);
+    view.setUint32(0, k);
     return hash(input).slice(0, 16);
   };
 }

@@ -3,6 +3,7 @@
  * revocation list; other validators fetch them.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
+import { ownTurn } from "../../base/runtime/pace.js";
 import type { PostEvery } from "../../committee/client/mesh/running-costs.js";
 import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
 import {
@@ -16,6 +17,7 @@ import {
   registeredPeers,
 } from "../../committee/node/published.js";
 import { CA_PATH } from "../core/paths.js";
+import { decodeHandoverRequest } from "../record/pages.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import { Following } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
@@ -121,7 +123,13 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       {
         method: "POST",
         path: CA_PATH.records,
-        handle: ({ body }, caller) => ({ body: inheritance.answerRange(body, expectValidator(caller).account) }),
+        handle: async ({ body }, caller) => {
+          const { account } = expectValidator(caller);
+          const { from, to } = decodeHandoverRequest(body);
+          // All members read pages at the same time. A certificate waits for the claims of a single device.
+          if (to > from + 1) await ownTurn();
+          return { body: inheritance.answerRange(body, account) };
+        },
       },
     ],
     async advance(finalised) {

@@ -1,7 +1,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
-import { Pace } from "../../../src/base/runtime/pace.js";
+import { Pace, ownTurn } from "../../../src/base/runtime/pace.js";
 import { nativeSha256 } from "../../../src/base/runtime/sha256.js";
 
 /** Returns the waits of work whose steps take these milliseconds, while others work for 7 ms in each wait. */
@@ -41,6 +41,18 @@ describe("long work", () => {
       if (hasTurned) break;
     }
     expect(hasTurned).to.equal(true);
+  });
+
+  it("of several callers goes on in different turns", async () => {
+    const order: string[] = [];
+    const work = async (name: string): Promise<void> => {
+      await ownTurn();
+      order.push(name);
+      setImmediate(() => order.push("turn"));
+    };
+    await Promise.all(["a", "b", "c", "d"].map(work));
+    expect(order.slice(0, 7).filter((name) => name === "turn").length).to.be.at.least(2);
+    expect(order.filter((name) => name !== "turn")).to.deep.equal(["a", "b", "c", "d"]);
   });
 
   it("hashes with OpenSSL to the same bytes", () => {

@@ -8,7 +8,7 @@ import { ZeroAddress } from "ethers";
 import type { Office } from "../../../base/ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
-import { Pace } from "../../../base/runtime/pace.js";
+import { Pace, ownTurn } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
@@ -182,6 +182,7 @@ export class Handover {
       isUrgent,
       signal,
     });
+    if (!isUrgent && end < range.to) await ownTurn();
     const isFew = reports.length < n - f;
     if (isFew) remaining.set(table, reports.length);
     if (table === "certificates" && isFew) this.#lacking.add(from);

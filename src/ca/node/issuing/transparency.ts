@@ -10,7 +10,7 @@ import { bytesToSign, encodeSignedObject } from "../../../base/encoding/cose.js"
 import { HttpError } from "../../../base/net/error-body.js";
 import { overloaded } from "../../../base/net/server-errors.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
-import { Pace } from "../../../base/runtime/pace.js";
+import { Pace, ownTurn } from "../../../base/runtime/pace.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { FairQueue } from "../../../base/runtime/work-queue.js";
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
@@ -22,7 +22,7 @@ const KIND = { typ: COSE_TYP.healthStatement, algorithm: COSE_ALG.es256 } as con
 
 /** Least number of seconds for which a statement is reused, since any client may request it. */
 const KEPT_SECONDS = 30;
-/** Signatures for which it is reused a second longer: hashing then takes some 2 % of a processor at any size. */
+/** Signatures for which it is reused a second longer: hashing then takes some 3 % of a processor at any size. */
 const SIGNATURES_PER_SECOND = 5_000;
 /** Most signatures that are hashed while the client waits. */
 const AWAITED = 200_000;
@@ -162,6 +162,7 @@ export class HealthStatements {
     const tree = new MerkleStream(nativeSha256);
     this.#marks.stated.set(`${period} ${count}`, noMarks());
     for await (const { digests } of this.#read(period, count, 0)) {
+      await ownTurn();
       const all = bytesOf(digests.join(""));
       for (let at = 0; at < all.length; at += 32) tree.add(all.subarray(at, at + 32));
     }

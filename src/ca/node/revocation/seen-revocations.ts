@@ -10,6 +10,7 @@ import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { Batch, Projection } from "../../../base/ledger/projection.js";
 import { isHistoryMissing } from "../../../base/ledger/pruning.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { ownTurn } from "../../../base/runtime/pace.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 export const SEEN_REVOCATIONS_FILE = "revocations.cbor";
@@ -123,6 +124,8 @@ export class SeenRevocations {
     this.#earlier = earlier;
     const words = this.#wordsAt(block.number);
     if (!this.#isDirty && areSame(words, this.#stored ?? [])) return;
+    // Encoding the words of a million devices takes as long as the other steps of a block together.
+    await ownTurn();
     await writeAtomically(this.#path, encoded([...earlier, { ...block, words }]));
     [this.#stored, this.#isDirty] = [words, false];
   }
